@@ -15,7 +15,7 @@ use crate::service::Part;
 use crate::{Call, Client, Launch, Service};
 
 /// Their names, what each needs, and the packages of Debian that have it.
-pub const ALL: [(&str, &str, &str); 8] = [
+pub const ALL: [(&str, &str, &str); 9] = [
     ("express", "npm", "nodejs npm"),
     ("fastify", "npm", "nodejs npm"),
     ("flask", "python3", "python3-venv"),
@@ -24,6 +24,7 @@ pub const ALL: [(&str, &str, &str); 8] = [
     ("java", "java", "default-jdk-headless"),
     ("php", "php", "php-cli php-sqlite3"),
     ("mcp", "npm", "nodejs npm"),
+    ("postgres", "pg_ctlcluster", "postgresql nodejs npm"),
 ];
 
 /// The replica whose app is killed.
@@ -122,7 +123,7 @@ fn call(request: &str, key: String) -> Call {
 }
 
 fn copy(source: &Path, directory: &Path) -> Result<(), String> {
-    run(Command::new("cp").arg("-rT").args([source, directory]))
+    run(Command::new("cp").arg("-rTL").args([source, directory]))
 }
 
 fn packages(directory: &Path) -> Result<(), String> {

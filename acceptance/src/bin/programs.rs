@@ -12,13 +12,10 @@ use tokio::runtime::Runtime;
 /// So often is each asked, and as often again while an app is killed.
 const REQUESTS: usize = 200;
 
-/// So often with a clock and randomness of its own.
-const FEW: usize = 20;
-
 const COLUMNS: [&str; 6] = ["program", "answered", "killed", "differ", "own", "result"];
 
 /// Runs programs that know nothing of Byzantine on four replicas: how many of 200 answers are
-/// certified, of 200 while an app is killed, and of 20 with `--determinism own`.
+/// certified, of 200 while an app is killed, and of 200 with `--determinism own`.
 #[derive(Parser)]
 struct Arguments {
     /// Which of them; all if none is named
@@ -67,7 +64,7 @@ fn row(name: &'static str, runtime: &str, packages: &str) -> Vec<Value> {
     let tried = std::thread::spawn(move || {
         let (program, runtime) = (Unmodified::install(name)?, Runtime::new().ok()?);
         let seen = runtime.block_on(program.provided(REQUESTS));
-        Some((seen, runtime.block_on(program.own(FEW))))
+        Some((seen, runtime.block_on(program.own(REQUESTS))))
     });
     let Ok(Some((seen, own))) = tried.join() else {
         return unknown("FAILED: the reason is above".to_owned());
