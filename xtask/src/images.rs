@@ -36,13 +36,18 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         // Lines of the source, for backtraces, would be most of an image.
         let mut strip = command("strip --strip-debug -o");
         output(strip.arg(context.join(program)).arg(built))?;
-        let archive = archive(name);
-        // Both would add to an archive that is there.
-        let _ = fs::remove_file(&archive);
-        builder.build(name, &context, &archive)?;
-        println!("byzantine/{name}:dev  {}", archive.display());
+        builder.build("images", name, &context)?;
     }
     Ok(())
+}
+
+/// Builds the images of others' programs that the stories run, and returns their archives.
+pub(crate) fn third_party() -> Result<Vec<PathBuf>, String> {
+    let (builder, context) = (Builder::find()?, root().join("target/images/third-party"));
+    let _ = fs::remove_dir_all(&context);
+    output(command("bash e2e/programs/install").arg(&context))?;
+    let build = |name| builder.build("e2e/programs", name, &context);
+    ["json-server", "httpbin"].into_iter().map(build).collect()
 }
 
 /// The archives that [`run`] writes.
@@ -101,9 +106,13 @@ impl Builder {
         })
     }
 
-    fn build(&self, name: &str, context: &Path, archive: &Path) -> Done {
-        let (context, archive) = (context.display(), archive.display());
-        let file = format!("--quiet --file images/Dockerfile --target {name} --tag");
+    /// Builds one target of a directory's Dockerfile, and returns its archive.
+    fn build(&self, directory: &str, name: &str, context: &Path) -> Result<PathBuf, String> {
+        let path = archive(name);
+        // Both would add to an archive that is there.
+        let _ = fs::remove_file(&path);
+        let (context, archive) = (context.display(), path.display());
+        let file = format!("--quiet --file {directory}/Dockerfile --target {name} --tag");
         let lines = match self {
             Self::Docker => [
                 format!("docker build {file} byzantine/{name}:dev {context}"),
@@ -119,8 +128,10 @@ impl Builder {
                 ]
             }
         };
-        lines
-            .iter()
-            .try_for_each(|line| output(&mut command(line)).map(drop))
+        for line in lines {
+            output(&mut command(&line))?;
+        }
+        println!("byzantine/{name}:dev  {archive}");
+        Ok(path)
     }
 }

@@ -27,8 +27,9 @@ pub(crate) fn run(arguments: &[String]) -> Done {
 
 fn prepare(cluster: &Cluster) -> Done {
     images::run(&[])?;
+    let mut archives = images::archives().chain(images::third_party()?);
     cluster.start()?;
-    images::archives().try_for_each(|archive| cluster.load(&archive))
+    archives.try_for_each(|archive| cluster.load(&archive))
 }
 
 fn tell(cluster: &Cluster, names: &[&str]) -> Done {

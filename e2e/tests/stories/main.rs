@@ -3,6 +3,7 @@
 //! first one installs, and each leaves nothing behind.
 
 mod s10_not_blind;
+mod s11_unmodified;
 mod s1_from_nothing;
 mod s2_conditions;
 mod s3_faults;
