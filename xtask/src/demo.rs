@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::Done;
-use crate::command::{built, command, run as run_command};
+use crate::command::{BUILD_ALL, built, command, run as run_command};
 
 /// What the demonstration runs. As for tests, most of it is compiled once for a newcomer's first
 /// two commands.
@@ -21,7 +21,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
 /// # Errors
 /// When they cannot be built, or one does not answer alike everywhere.
 pub(crate) fn programs(arguments: &[String]) -> Done {
-    run_command(&mut command(BUILD))?;
+    run_command(&mut command(BUILD_ALL))?;
     run_command(Command::new(built("programs")).args(arguments))
 }
 
@@ -34,14 +34,14 @@ pub(crate) fn soak(arguments: &[String]) -> Done {
 
 /// Runs the long tests, or those whose name has a word in it.
 pub(crate) fn acceptance(arguments: &[String]) -> Done {
-    run_command(&mut command("cargo build --locked --workspace --bins"))?;
+    run_command(&mut command(BUILD_ALL))?;
     let line = "cargo test --locked --workspace --test acceptance --";
     run_command(command(line).args(arguments))
 }
 
 /// Runs the attacks, against other programs where `--programs DIRECTORY` names some.
 pub(crate) fn abuse(arguments: &[String]) -> Done {
-    run_command(&mut command("cargo build --locked --workspace --bins"))?;
+    run_command(&mut command(BUILD_ALL))?;
     let mut tests = command("cargo test --locked --workspace --test abuse --");
     match arguments {
         [option, directory, rest @ ..] if option == "--programs" => {

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::Done;
-use crate::command::{command, output, root, run as run_command};
+use crate::command::{BUILD_ALL, command, output, root, run as run_command};
 
 /// Each image, and the program in it.
 const IMAGES: [(&str, &str); 6] = [
@@ -61,7 +61,7 @@ fn archive(name: &str) -> PathBuf {
 
 /// Compiles the programs; where they are.
 fn compile(arguments: &[String]) -> Result<PathBuf, String> {
-    let mut build = command("cargo build --locked --workspace --bins");
+    let mut build = command(BUILD_ALL);
     run_command(build.args(arguments))?;
     let release = arguments.iter().any(|argument| argument == "--release");
     Ok(root().join(if release {
