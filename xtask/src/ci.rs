@@ -13,13 +13,14 @@ use crate::command::{built, command, output, timed, timed_beside};
 /// the long tests are left out of `cargo test`, and so of those. Steps behind a `&` run beside the
 /// others, and take what these leave of the processors.
 const STEPS: &str = "
-    & simulations: nice -n 19 {sim} ci --schedules 10000 --minutes 40 --from {seed}
+    & simulations: nice -n 19 {sim} ci --schedules 10000 --minutes 75 --from {seed}
     format: cargo fmt --all --check
     directions and documents: cargo xtask check
     lints: cargo clippy --locked --workspace --all-targets -- --deny warnings
     lints of the long tests: cargo clippy --locked --workspace --test acceptance --test abuse \
      --test stories -- --deny warnings
-    licences, bans and sources: cargo deny --locked check licenses bans sources
+    licences, bans and sources: cargo deny --locked check --hide-inclusion-graph \
+     licenses bans sources
     advisories: cargo deny --locked check advisories
     programs: cargo build --locked --workspace --bins --examples
     tests: cargo test --locked --workspace --no-fail-fast

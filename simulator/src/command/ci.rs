@@ -92,7 +92,7 @@ impl Ci {
             say!("the time was up: give more threads or minutes for all of them");
         }
         tell_failures(&tally);
-        Verdict::of(tally.failures.is_empty() && tally.vacuous().is_empty())
+        Verdict::of(runs >= wanted && tally.failures.is_empty() && tally.vacuous().is_empty())
     }
 }
 
