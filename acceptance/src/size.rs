@@ -7,7 +7,7 @@ pub const PAYMENTS_VARIABLE: &str = "BYZANTINE_PAYMENTS";
 /// Set to 1 to go on without third-party programs that cannot be installed.
 pub const SKIP_VARIABLE: &str = "BYZANTINE_SKIP_THIRD_PARTY";
 
-const PAYMENTS: usize = 1_000;
+const PAYMENTS: usize = 400;
 
 /// Requests in flight at a time.
 const IN_FLIGHT: usize = 1_000;

@@ -10,6 +10,10 @@ const SEARCHES: &str = "
     attacks: {sim} attack --all --n 4 --seeds 25 --measured 10
     built-in bugs: {sim} sabotage --times 5 --from {seed}
     looks of the operator: env BYZANTINE_LOOKS=100000 cargo test --workspace --test scripted
+    faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
+    a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse crowd
+    a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse faulty
+    unmodified programs: cargo xtask programs
     mutants: cargo mutants --shard 0/20
     fuzzing: cargo xtask fuzz 5
     soak: cargo xtask soak";

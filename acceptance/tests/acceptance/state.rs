@@ -103,7 +103,8 @@ async fn a_replica_loses_all_but_its_keys(service: &mut Service, wallet: &mut Wa
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disks_hold_no_more_than_what_proofs_stand_on() {
-    let mut service = Launch::wallet_with(SPEC).start().await;
+    // Most of its time it waits for bodies to grow old.
+    let mut service = Launch::wallet_with(SPEC).beside_others().start().await;
     let started = Instant::now();
     let (mut sizes, mut round) = (Vec::new(), 0);
     while started.elapsed() < STEADY {
@@ -137,6 +138,8 @@ async fn forgetful(launch: Launch) -> (Service, Wallet) {
         wallet
             .pay(&format!("{:?}", started.elapsed()), ROUND / 4)
             .await;
+        // Bodies have to grow a minute old; more requests would not hasten that.
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
     wallet.check("before").await;
     (service, wallet)

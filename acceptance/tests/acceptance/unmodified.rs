@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use byzantine_acceptance::unmodified::Unmodified;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_acceptance::{Call, Client, Launch, Service};
 
 /// A request of each kind, many times.
 const REQUESTS: usize = 60;
@@ -45,10 +45,16 @@ async fn a_request_takes_hardly_longer() {
         let launch = launch.with_options(&["--determinism", determinism]);
         services.push(launch.start().await);
     }
+    let clients: Vec<_> = services.iter().map(Service::client).collect();
     let mut ratios = Vec::new();
     for pair in 0..10 {
-        let own = duration(&services[0], pair).await;
-        ratios.push(duration(&services[1], pair).await / own);
+        let (mut own, mut provided) = (0.0, 0.0);
+        for number in 0..30 {
+            let call = Call::get("/", format!("{pair}-{number}"));
+            own += duration(&clients[0], &call).await;
+            provided += duration(&clients[1], &call).await;
+        }
+        ratios.push(provided / own);
     }
     ratios.sort_by(f64::total_cmp);
     let median = f64::midpoint(ratios[4], ratios[5]);
@@ -59,12 +65,9 @@ async fn a_request_takes_hardly_longer() {
     }
 }
 
-/// How long a hundred requests take that follow each other.
-async fn duration(service: &Service, pair: usize) -> f64 {
-    let (client, began) = (service.client(), Instant::now());
-    for number in 0..100 {
-        let call = Call::get("/", format!("{pair}-{number}"));
-        assert_eq!(client.call(&call, 0).await.status(), 200);
-    }
+/// How many seconds a request takes.
+async fn duration(client: &Client, call: &Call) -> f64 {
+    let began = Instant::now();
+    assert_eq!(client.call(call, 0).await.status(), 200);
     began.elapsed().as_secs_f64()
 }
