@@ -1,0 +1,194 @@
+/** A client that takes any gateway's answer with a valid proof, and none without. */
+export function createClient(options: ClientOptions): Client
+
+/** Reads a policy for {@link verify}. Rejects with `E_POLICY` or `E_NO_CRYPTO`. */
+export function parsePolicy(text: string): Promise<Policy>
+
+/** Checks one response, offline. Rejects with the error of the first step that fails. */
+export function verify(
+  policy: Policy,
+  response: Received,
+  conditions?: Conditions,
+): Promise<Certified>
+
+export interface ClientOptions {
+  /** The gateways' origins, such as `https://r0.example`; each gateway once. */
+  servers: Iterable<string | URL>
+  /** The policy's text, from whoever operates the service. All trust starts here. */
+  policy: string
+  /** How long one gateway is waited for in the first lap; doubled in each later one. 3000. */
+  timeoutMs?: number
+  /** How long one request is tried under one key. 30000. */
+  deadlineMs?: number
+  /** The most that is read of an answer. 8 MiB, which no service exceeds. */
+  maxBodyBytes?: number
+  /** What {@link Client.checkpoint} said in an earlier run. */
+  checkpoint?: string
+  /** Told each step of each call. */
+  onEvent?: (event: CallEvent) => void
+  /** What sends, in place of the global `fetch`. It must add no field that reaches the app. */
+  fetch?: (url: string, init: RequestInit) => Promise<Response>
+}
+
+export interface Client {
+  /** As the global `fetch`, for a path, or a URL at any of the servers. */
+  fetch(this: void, input: string | URL | Request, init?: RequestInit): Promise<VerifiedResponse>
+  /** The gateways that have failed or lied so far. */
+  noticed(): Noticed[]
+  /** The largest checkpoint seen; every answer so far is in its log. */
+  checkpoint(): string | undefined
+}
+
+/** Status, fields and body are the certified ones. */
+export interface VerifiedResponse extends Response {
+  readonly certified: Answer
+  clone(): VerifiedResponse
+}
+
+export interface Answer extends Certified {
+  /** Who delivered it. */
+  gateway: string
+  /** The request's idempotency key, without quotes. */
+  key: string
+  /** Of the request's and the answer's content, in hexadecimal. Nothing rests on SHA-1. */
+  digests(algorithm?: 'SHA-256' | 'SHA-1'): Promise<{ input: string; output: string }>
+}
+
+export interface Noticed {
+  gateway: string
+  /** Attempts that gave no usable answer, lies included. */
+  failures: number
+  failedAtMs: number
+  /** Calls in which its answer did not verify, and another did. */
+  lies: number
+  /** What was wrong with the last of these, with the `evidence`. */
+  lastLie?: ByzantineError
+}
+
+export type CallEvent = { gateway: string; key: string } & (
+  | { type: 'sent' | 'answered' | 'verified' }
+  | { type: 'signature'; replica: number; valid: boolean }
+  | { type: 'failed'; error: ByzantineError }
+)
+
+export interface Policy {
+  readonly origin: string
+  readonly service: string
+  /** How many replicas must sign. */
+  readonly quorum: number
+  /** By their numbers; keys are in base64. */
+  readonly replicas: readonly { readonly name: string; readonly publicKey: string }[]
+}
+
+/** Field lines in order. A value has one character for each byte, as in `Headers`. */
+export type Fields = [name: string, value: string][]
+
+export interface Received {
+  status: number
+  headers: Fields
+  body: Uint8Array
+  /** Fields may be hidden, as in a browser: certified ones that are absent are not missed. */
+  partial?: boolean
+}
+
+export interface OwnRequest {
+  method: string
+  /** A URL, or a path with its query. */
+  url: string
+  headers?: Fields
+  body?: Uint8Array
+  /** Without quotes; absent if the gateway was left to choose. */
+  key?: string | null
+  /** The signer's public key in base64, or `-`. */
+  client?: string
+  /** More fields may have been sent than `headers` has. */
+  partial?: boolean
+}
+
+export interface Conditions {
+  /** Without it, a proof shows only that this is the answer to some request. */
+  request?: OwnRequest | null
+  /** The proof's text; counts in place of the `Byzantine-Proof` field. */
+  proof?: string | null
+  redirected?: boolean
+  maxAgeMs?: number | null
+  nowMs?: number | null
+  /** A checkpoint seen before, and the consistency path between it and the proof's, in base64. */
+  seen?: { checkpoint: string; path: string[] } | null
+  onSignature?: (signature: { replica: number; valid: boolean }) => void
+}
+
+export interface Certified {
+  status: number
+  fields: Fields
+  body: Uint8Array
+  /** `app`, or why the replicas answered in its place (502, 422, 408, 429). */
+  kind: 'app' | 'verdict' | 'reused' | 'late' | 'limit'
+  /** The request's place in the agreed order: its batch, and its `index` in that. */
+  sequence: number
+  index: number
+  /** The agreed time. */
+  timeMs: number
+  /** Until when the request can be repeated under its key without running again. */
+  untilMs: number
+  signers: number[]
+  freshness: 'unbound' | 'gateway-key' | 'own-key'
+  /** Request fields that reached the app with values that could not be checked. */
+  unchecked: string[]
+  /** The whole proof, to keep. The members below are parts of it. */
+  proof: string
+  leaf: string
+  checkpoint: string
+  /** The leaf's place in the log. */
+  position: number
+  /** Its siblings up to the root, in base64. */
+  path: { hash: string; side: 'left' | 'right' }[]
+}
+
+/** The steps of docs/proof-format.md §11. */
+export type VerificationCode =
+  | 'E_POLICY'
+  | 'E_NO_PROOF'
+  | 'E_PROOF_FORMAT'
+  | 'E_ORIGIN'
+  | 'E_SIGNATURE'
+  | 'E_QUORUM'
+  | 'E_LEAF'
+  | 'E_INCLUSION'
+  | 'E_FIELDS'
+  | 'E_REDIRECTED'
+  | 'E_KEY'
+  | 'E_REQUEST'
+  | 'E_STATUS'
+  | 'E_BODY'
+  | 'E_STALE'
+  | 'E_ROLLBACK'
+
+/** Explained in README.md. */
+export type ClientCode =
+  | 'E_NO_CRYPTO'
+  | 'E_TIMEOUT'
+  | 'E_KEY_TAKEN'
+  | 'E_TOO_LARGE'
+  | 'E_UNREACHABLE'
+  | 'E_BUSY'
+  | 'E_LIMIT'
+
+export class ByzantineError extends Error {
+  private constructor()
+  readonly code: VerificationCode | ClientCode
+  /** Of a failed call: the key under which to send it again. */
+  readonly key?: string
+  /** Of a failed call: the last error of each gateway. */
+  readonly attempts?: ByzantineError[]
+  readonly gateway?: string
+  /** The header field that was altered, lost or added. */
+  readonly field?: string
+  /** The status of an answer without a proof: a gateway's word only. */
+  readonly status?: number
+  /** The answer that did not verify, as it came; `proof` if that was behind a link. */
+  readonly evidence?: { response: Received; proof?: string }
+  /** Of `E_ROLLBACK`: the two checkpoints, and whether they contradict each other outright. */
+  readonly checkpoints?: [string, string]
+  readonly proven?: boolean
+}

@@ -1,0 +1,257 @@
+// The page of a service: sends a request through the client, and shows what happened to it.
+//
+// Whatever comes from a gateway or the app enters the document as text, never as markup.
+
+import { createClient, parsePolicy } from './byzantine.js'
+
+const SHOWN_BYTES = 64 * 1024
+const LOAD_TIMEOUT_MS = 10_000
+const REFRESH_MS = 2000
+
+const KINDS = {
+  app: 'the app answered',
+  verdict: 'the replicas found no common answer of the app, and say',
+  reused: 'the key was used for another request, so the replicas say',
+  late: 'the request came too late, so the replicas say',
+  limit: 'a quota is used up, so the replicas say',
+}
+
+const OBSERVATIONS = {
+  equivocation: 'signed two statements that contradict each other',
+  'bad-signature': 'sent a signature that is not valid',
+  'wrong-answer': 'gave a wrong answer and was outvoted',
+  'invalid-message': 'sent a message that no correct replica sends',
+  silent: 'was silent',
+  slow: 'was slow',
+}
+
+const request = document.forms.request.elements
+const settings = document.forms.settings.elements
+
+/** The gateways by the numbers of their replicas, where this gateway knows them. */
+let gateways = []
+let client
+let sentAt
+
+// ---- Writing into the document ----
+
+const byId = (id) => document.getElementById(id)
+const listed = (items) => new Intl.ListFormat('en-GB').format(items.map(String))
+const times = (count) => (count === 1 ? 'once' : `${count} times`)
+const short = (hash) => element('code', '', `${hash.slice(0, 8)}…`)
+const write = (id, ...content) => byId(id).replaceChildren(...content)
+
+function element(tag, className, ...children) {
+  const made = Object.assign(document.createElement(tag), { className })
+  made.append(...children)
+  return made
+}
+
+/** Leaves a list alone that says the same already, and with it what the reader has selected. */
+function writeList(id, items) {
+  const shown = items.length > 0 ? items : [element('li', '', 'Nothing so far.')]
+  if (shown.map((item) => item.textContent).join('') !== byId(id).textContent) write(id, ...shown)
+}
+
+function nameOf(gateway) {
+  return `Gateway ${gateways.includes(gateway) ? gateways.indexOf(gateway) : new URL(gateway).host}`
+}
+
+// ---- The service ----
+
+async function load(name) {
+  const signal = AbortSignal.timeout(LOAD_TIMEOUT_MS)
+  const response = await fetch(new URL(name, import.meta.url), { signal })
+  if (response.ok) return response.text()
+  throw new Error(`This gateway answers ${response.status} for its ${name}. Try another one.`)
+}
+
+async function start() {
+  const [policy, service] = await Promise.all([load('policy'), load('service').then(JSON.parse)])
+  gateways = service.ports.map((port) => Object.assign(new URL(location), { port }).origin)
+  // Behind a proxy or a tunnel, the ports are those of another machine.
+  if (!gateways.includes(location.origin)) gateways = []
+  settings.policy.value = policy
+  settings.servers.value = gateways.join('\n') || location.origin
+  showSummary(await parsePolicy(policy), service)
+  await configure()
+  watchReports()
+}
+
+function showSummary({ service, replicas, quorum }, { faults }) {
+  document.title = `${service} · answers with proofs`
+  write('service', service)
+  write(
+    'summary',
+    `This service runs on ${replicas.length} replicas, of which ${faults} may crash or lie. `,
+    `An answer is shown here only after your browser has checked that ${quorum} of them signed it.`,
+  )
+}
+
+async function configure() {
+  const [policy, servers] = [settings.policy.value, settings.servers.value.trim().split(/\s+/)]
+  const { replicas } = await parsePolicy(policy)
+  client = createClient({ servers, policy, onEvent: showEvent })
+  write('replicas', ...replicas.map(replicaItem))
+  write('fingerprint', await fingerprint(policy))
+  write('problem')
+  clearAnswer()
+  showSeen()
+  byId('send').disabled = false
+}
+
+async function fingerprint(text) {
+  const hash = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text))
+  return Array.from(new Uint8Array(hash), (byte) => byte.toString(16).padStart(2, '0')).join('')
+}
+
+function replicaItem({ publicKey }, replica) {
+  const address = gateways[replica] ? `gateway at ${new URL(gateways[replica]).host}` : ''
+  const details = [element('span', 'quiet', address), element('code', '', publicKey)]
+  return element('li', '', `Replica ${replica} `, ...details)
+}
+
+function showProblem(error) {
+  write('problem', error.message)
+  byId('send').disabled = true
+  byId('problem').scrollIntoView({ block: 'nearest' })
+}
+
+// ---- What was noticed ----
+
+function showSeen() {
+  writeList('seen', client.noticed().map(seenItem))
+}
+
+function seenItem({ gateway, lies, lastLie, failures }) {
+  const name = nameOf(gateway)
+  if (lies === 0) return element('li', '', `${name} gave no usable answer, ${times(failures)}.`)
+  const charge = element('strong', 'bad', `${name} lied ${times(lies)}`)
+  return element('li', '', charge, `, or something on the way to it did. ${lastLie.message}.`)
+}
+
+/** Asks again and again: a wrong answer may be noticed after the right one has left. */
+async function watchReports() {
+  try {
+    if (!document.hidden) showReports(JSON.parse(await load('service')))
+  } catch {
+    writeList('reported', [element('li', '', 'Its gateway does not answer at present.')])
+  }
+  setTimeout(watchReports, REFRESH_MS)
+}
+
+function showReports({ replica, noticed }) {
+  write('reporter', `By replica ${replica}, on its word alone`)
+  writeList('reported', noticed.filter(({ kind }) => kind in OBSERVATIONS).map(reportItem))
+}
+
+function reportItem({ kind, replica, count }) {
+  const name = element('strong', 'bad', `Replica ${replica}`)
+  return element('li', '', name, ` ${OBSERVATIONS[kind]}, ${times(count)}.`)
+}
+
+// ---- A request and its way ----
+
+const hasBody = () => !['GET', 'HEAD'].includes(request.verb.value)
+
+function readForm() {
+  const lines = request.fields.value.split('\n').filter((line) => line.trim())
+  const headers = new Headers(lines.map(parseField))
+  const body = (hasBody() && request.content.value) || undefined
+  const looksLikeJson = /^\s*[[{]/.test(body ?? '')
+  if (looksLikeJson && !headers.has('content-type')) headers.set('content-type', 'application/json')
+  return { method: request.verb.value, headers, body }
+}
+
+function parseField(line) {
+  const [, name, value] = /^([^:]+):(.*)$/.exec(line) ?? []
+  if (!name) throw new Error(`“${line}” is no header field: write it as “name: value”.`)
+  return [name.trim(), value]
+}
+
+async function send() {
+  // Not `disabled`, which would take the keyboard's focus away.
+  byId('send').ariaDisabled = 'true'
+  clearAnswer()
+  write('verdict', 'Waiting for an answer with a valid proof…')
+  sentAt = performance.now()
+  try {
+    showAnswer((await client.fetch(request.path.value, readForm())).certified)
+  } catch (error) {
+    write('verdict', element('span', 'bad', `✗ No verified answer. ${error.message}`))
+  }
+  showSeen()
+  byId('send').ariaDisabled = 'false'
+}
+
+function clearAnswer() {
+  for (const id of ['answer', 'journey', 'proof']) byId(id).hidden = true
+  for (const id of ['verdict', 'steps', 'body']) write(id)
+}
+
+function showEvent({ type, gateway, replica, valid, error }) {
+  const name = nameOf(gateway)
+  if (type === 'sent') addStep('', `Sent to ${name.toLowerCase()}.`)
+  if (type === 'answered') addStep('', `${name} answered, with a proof.`)
+  if (type === 'failed') addStep('bad', `✗ ${name} is passed over. ${error.message}`)
+  if (type === 'signature' && valid) addStep('good', `✓ Replica ${replica} signed the root.`)
+  if (type === 'signature' && !valid) addStep('bad', `✗ Not the signature of replica ${replica}.`)
+}
+
+function addStep(tone, text) {
+  const elapsed = element('span', 'quiet', `${Math.round(performance.now() - sentAt)} ms`)
+  byId('steps').append(element('li', '', elapsed, element('span', tone, text)))
+  byId('journey').hidden = false
+}
+
+// ---- The answer and its proof ----
+
+function showAnswer(certified) {
+  const { kind, status, fields, body, unchecked, sequence, index, timeMs } = certified
+  const time = new Date(timeMs).toLocaleTimeString('en-GB')
+  addStep('good', `✓ The proof shows: ordered as request ${sequence}.${index}, at ${time}.`)
+  addStep('good', '✓ Status, fields and body are the signed ones.')
+  write('verdict', element('span', 'good', `✓ Verified: ${KINDS[kind]} ${status}.`))
+  write('body', bodyText(body))
+  write('fields', fields.map(([name, value]) => `${name}: ${value}`).join('\n'))
+  const caveat = `A browser cannot check which values the app saw for ${listed(unchecked)}.`
+  write('unchecked', unchecked.length > 0 ? caveat : '')
+  drawProof(certified)
+  byId('answer').hidden = byId('proof').hidden = false
+}
+
+function bodyText(body) {
+  if (body.length === 0) return element('em', '', 'No body.')
+  const rest = body.length > SHOWN_BYTES ? `\n… and ${body.length - SHOWN_BYTES} more bytes` : ''
+  return new TextDecoder().decode(body.subarray(0, SHOWN_BYTES)) + rest
+}
+
+function drawProof({ position, path, checkpoint, signers, proof }) {
+  const [, size, root] = checkpoint.split('\n')
+  const node = (className, ...content) => element('li', className, element('span', '', ...content))
+  write(
+    'tree',
+    node('', `This answer: entry ${position} of the log`),
+    ...path.map(({ hash, side }) => node(side, short(hash))),
+    node('', `Root of ${size} entries: `, short(root)),
+    node('good', `✓ Signed by replicas ${listed(signers)}`),
+  )
+  write('proof-text', proof)
+}
+
+// ---- Wiring ----
+
+function onSubmit(form, act) {
+  byId(form).addEventListener('submit', (event) => {
+    event.preventDefault()
+    if (byId('send').ariaDisabled !== 'true') act().catch(showProblem)
+  })
+}
+
+const showBodyField = () => (byId('content').hidden = !hasBody())
+
+onSubmit('request', send)
+onSubmit('settings', configure)
+request.verb.addEventListener('change', showBodyField)
+addEventListener('pageshow', showBodyField)
+start().catch(showProblem)

@@ -1,0 +1,271 @@
+// The client against gateways that do what a test tells them.
+
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { gzipSync } from 'node:zlib'
+import { parsePolicy, verify } from '../byzantine.js'
+import { range } from './support/environment.js'
+import { certify, policyWith, PUBLIC_KEYS } from './support/notary.js'
+import { isAboutLog, Puppets } from './support/puppets.js'
+
+const POST = { method: 'POST', body: 'abc', headers: { 'x-tenant': 'ada' } }
+
+const scene = (name, play) =>
+  test(name, { timeout: 60_000 }, async (t) => play(await Puppets.start(t), t))
+const textOf = async (call) => (await call).text()
+const liarsOf = (client) => client.noticed().flatMap(({ lies, gateway }) => (lies ? [gateway] : []))
+const limit = (service, request) => certify(service.log, request, { kind: 'limit', status: 429 })
+const withFields = (request, fields) => ({ ...request, headers: { ...request.headers, ...fields } })
+
+function flood(outgoing) {
+  const more = () => outgoing.write(Buffer.alloc(2 ** 17))
+  outgoing.on('drain', more)
+  more()
+}
+
+describe('as fetch', () => {
+  scene(
+    'only what is certified is handed on, and all that was sent is checked',
+    async (service) => {
+      service.act = (request) => {
+        const answer = service.honest(request)
+        const fields = [...answer.fields, ['set-cookie', 'a=b'], ['content-encoding', 'gzip']]
+        return { ...answer, fields, body: gzipSync(answer.body) }
+      }
+      const request = new Request(`${service.servers[2]}//a b?c#d`, POST)
+      const response = (await service.client().fetch(request)).clone()
+      assert.equal(await response.text(), 'POST //a%20b?c abc')
+      assert.deepEqual([...response.headers], [['x-app', 'echo']])
+      assert.deepEqual(response.certified.unchecked, [])
+      const { input } = await response.certified.digests('SHA-1')
+      assert.equal(input, 'a9993e364706816aba3e25717850c26c9cd0d89d')
+    },
+  )
+
+  scene('forms and streams are sent again byte for byte', async (service) => {
+    const form = new FormData()
+    form.set('file', new Blob(['abc']))
+    for (const body of [form, new Blob(['abc']).stream()]) {
+      service.culprit = undefined
+      service.corruptNext((request) => service.honest(request) && { status: 504 })
+      const call = service.client().fetch('/', { method: 'PUT', body, duplex: 'half' })
+      assert.match(await textOf(call), /abc/)
+    }
+    assert.equal(service.ran.length, 2)
+  })
+
+  scene('any status, cookies and links pass, with the proof behind a link', async (service) => {
+    const fields = [
+      ['link', '</next>; rel="next"'],
+      ['set-cookie', 'a=1'],
+      ['set-cookie', 'b=2'],
+    ]
+    service.linked = true
+    for (const status of [204, 304, 404, 503, 999]) {
+      service.app = () => ({ status, fields })
+      const response = await service.client().fetch('/')
+      assert.deepEqual([response.status, [...response.headers]], [status, fields])
+    }
+  })
+
+  scene('certified redirects are followed, within the service only', async (service) => {
+    const [echo, { fetch }] = [service.app, service.client()]
+    service.app = (request) => {
+      const [status, location] = request.url.slice(1).split('?')
+      return location ? { status: +status, fields: [['location', location]] } : echo(request)
+    }
+    const keyed = { ...POST, headers: { 'idempotency-key': 'once' } }
+    for (const _ of range(2)) assert.equal(await textOf(fetch('/307?/a', keyed)), 'POST /a abc')
+    assert.equal(service.ran.length, 2)
+    assert.equal(await textOf(fetch('/303?/a', POST)), 'GET /a ')
+    assert.equal((await fetch('/302?/a', { redirect: 'manual' })).status, 302)
+    await assert.rejects(fetch('/302?/a', { redirect: 'error' }), TypeError)
+    await assert.rejects(fetch('/302?//elsewhere.example'), /none of the client's servers/)
+  })
+
+  scene('an abort ends the call with its reason, and blames nobody', async (service) => {
+    const [controller, client] = [new AbortController(), service.client()]
+    service.act = () => controller.abort(new Error('enough'))
+    await assert.rejects(client.fetch('/', { signal: controller.signal }), /enough/)
+    assert.deepEqual(client.noticed(), [])
+  })
+
+  scene('the request leaves before its body is hashed', async (service, t) => {
+    const { mock } = t.mock.method(crypto.subtle, 'digest')
+    const hashed = () => mock.calls.some((call) => call.arguments[1].length === POST.body.length)
+    const moments = []
+    await service
+      .client({
+        fetch: (...sent) => (moments.push(hashed()), fetch(...sent)),
+        onEvent: ({ type }) => type === 'sent' && moments.push(hashed()),
+      })
+      .fetch('/', POST)
+    assert.deepEqual(moments, [false, true])
+  })
+})
+
+describe('one faulty gateway', () => {
+  const lies = {
+    E_BODY: (answer) => ({ ...answer, body: 'other' }),
+    E_STATUS: (answer) => ({ ...answer, status: 409 }),
+    E_FIELDS: (answer) => ({ ...answer, fields: [] }),
+    E_PROOF_FORMAT: (answer) => ({ ...answer, proof: 'trust me' }),
+  }
+  for (const [code, lie] of Object.entries(lies)) {
+    scene(`is named for ${code}, with evidence, and not asked again`, async (service) => {
+      const client = service.client()
+      service.corruptNext((request) => lie(service.honest(request)))
+      for (const _ of range(5)) assert.equal(await textOf(client.fetch('/', POST)), 'POST / abc')
+      const [{ gateway, lies, lastLie }, ...others] = client.noticed()
+      assert.deepEqual([gateway, lies, others, service.ran.length], [service.culprit, 1, [], 5])
+      const again = verify(await parsePolicy(service.policy), lastLie.evidence.response)
+      await assert.rejects(again, { code })
+    })
+  }
+
+  const failures = {
+    'is silent': () => {},
+    'stops in the body': (outgoing) => void outgoing.write('a'),
+    'never stops': flood,
+    'hangs up': (outgoing) => void outgoing.destroy(),
+    refuses: () => ({ status: 400, body: '{"detail":{"toString":1}}' }),
+    'wants a year': () => ({ status: 503, fields: [['retry-after', '31536000']] }),
+    'points elsewhere': () => ({ status: 307, fields: [['location', '/elsewhere']] }),
+    'has no proof': () => ({ body: 'other' }),
+    'has used up its quota': (_, service, request) => limit(service, request),
+  }
+  for (const [name, fail] of Object.entries(failures)) {
+    scene(`that ${name} is passed over`, async (service) => {
+      const client = service.client({ timeoutMs: 200 })
+      service.corruptNext((request, outgoing) => fail(outgoing, service, request))
+      assert.equal(await textOf(client.fetch('/', POST)), 'POST / abc')
+      assert.deepEqual([liarsOf(client), service.ran.length], [[], 1])
+    })
+  }
+
+  scene('that alters a write is named, and the write is not repeated', async (service) => {
+    const client = service.client()
+    service.corruptNext((request) => service.honest(withFields(request, { 'x-tenant': 'eve' })))
+    await assert.rejects(client.fetch('/', POST), { code: 'E_KEY_TAKEN' })
+    assert.deepEqual([liarsOf(client), service.ran.length], [[service.culprit], 1])
+  })
+
+  scene('that alters a read is named, and the read is answered', async (service) => {
+    const client = service.client()
+    service.corruptNext((request) => service.honest(withFields(request, { 'x-admin': '1' })))
+    assert.equal(await textOf(client.fetch('/')), 'GET / ')
+    assert.equal(client.noticed()[0].lastLie.field, 'x-admin')
+  })
+
+  scene('cannot end a call by refusing while the others are busy', async (service) => {
+    let refusals = 0
+    service.act = (request) => {
+      if (request.gateway !== service.servers[0])
+        return refusals < 3 ? { status: 503 } : service.honest(request)
+      refusals++
+      return { status: 400 }
+    }
+    assert.ok((await service.client().fetch('/')).ok)
+  })
+})
+
+describe('all gateways', () => {
+  scene('take turns', async (service) => {
+    const client = service.client()
+    for (const _ of range(4)) await client.fetch('/')
+    assert.deepEqual(service.ran.map(({ gateway }) => gateway).sort(), service.servers)
+  })
+
+  scene('are asked at once after one lap', async (service) => {
+    let asked = 0
+    service.act = (request) =>
+      ++asked <= 4 ? { status: 503 } : asked === 8 && service.honest(request)
+    assert.ok((await service.client().fetch('/')).ok)
+  })
+
+  scene('silent: the deadline ends the call, and the error has its key', async (service) => {
+    service.act = () => {}
+    const call = service.client({ deadlineMs: 100 }).fetch('/')
+    await assert.rejects(call, {
+      code: 'E_TIMEOUT',
+      key: /^[0-9a-f]{32}$/,
+      message: /may have run/,
+    })
+  })
+
+  scene('but one refusing: the call ends with their words', async (service) => {
+    const refusal = { status: 413, body: '{"detail":"Too long."}' }
+    service.act = ({ gateway }) => (gateway === service.servers[0] ? { status: 503 } : refusal)
+    await assert.rejects(service.client().fetch('/'), { status: 413, message: /Too long/ })
+  })
+
+  scene('flooding: no more is read than allowed', async (service) => {
+    service.act = (_, outgoing) => flood(outgoing)
+    await assert.rejects(service.client({ maxBodyBytes: 9 }).fetch('/'), { code: 'E_TOO_LARGE' })
+  })
+
+  scene('out of quota: the certified 429 is the answer', async (service) => {
+    service.act = (request) =>
+      isAboutLog(request) ? service.honest(request) : limit(service, request)
+    assert.equal((await service.client().fetch('/')).status, 429)
+  })
+
+  scene('are innocent of a wrong policy', async (service) => {
+    const client = service.client({ policy: policyWith(PUBLIC_KEYS.toReversed()) })
+    await assert.rejects(client.fetch('/'), { code: 'E_QUORUM' })
+    assert.deepEqual(liarsOf(client), [])
+  })
+})
+
+describe('the log', () => {
+  scene('is followed through calls that overtake each other', async (service) => {
+    const client = service.client()
+    await Promise.all(range(20).map(() => client.fetch('/')))
+    assert.deepEqual([client.checkpoint().split('\n')[1], client.noticed()], ['20', []])
+  })
+
+  const paths = { wrong: () => ({ body: 'x\n' }), withheld: () => {}, endless: flood }
+  for (const [name, path] of Object.entries(paths)) {
+    scene(`is not forked by one gateway's ${name} path`, async (service) => {
+      const client = service.client()
+      await client.fetch('/')
+      service.corruptNext((request, outgoing) =>
+        isAboutLog(request) ? path(outgoing) : service.honest(request),
+      )
+      await client.fetch('/')
+      assert.deepEqual(client.noticed(), [])
+    })
+  }
+
+  for (const [name, size] of Object.entries({ shorter: 0, 'as long': 2, longer: 5 })) {
+    scene(`rewritten, and ${name}, is refused in a later run`, async (service) => {
+      const earlier = service.client()
+      for (const _ of range(3)) await earlier.fetch('/')
+      service.log = range(size).map(() => Buffer.alloc(32))
+      const client = service.client({ checkpoint: earlier.checkpoint() })
+      await assert.rejects(client.fetch('/'), { code: 'E_ROLLBACK' })
+      assert.equal(client.checkpoint(), earlier.checkpoint())
+    })
+  }
+
+  scene('cannot show two branches to two calls at once', async (service) => {
+    const client = service.client()
+    await client.fetch('/')
+    const [trunk] = service.log
+    const branches = { 2: [trunk], 3: [trunk, trunk] }
+    const held = new Map()
+    service.act = async (request) => {
+      const size = request.url.at(-1)
+      // Each branch is shown to continue the trunk only when both have been asked about.
+      if (isAboutLog(request) && held.size < 2) {
+        await new Promise((release) => {
+          if (held.set(size, release).size === 2) held.forEach((waiting) => waiting())
+        })
+      }
+      service.log = branches[size]
+      return service.honest(request)
+    }
+    const results = await Promise.allSettled([client.fetch('/2'), client.fetch('/3')])
+    assert.deepEqual(results.map(({ reason }) => reason?.code).sort(), ['E_ROLLBACK', undefined])
+  })
+})

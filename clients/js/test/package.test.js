@@ -1,0 +1,53 @@
+// What the package promises: its size, its declarations and its README.
+
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { gzipSync } from 'node:zlib'
+import { minify } from 'terser'
+import { PACKAGE } from './support/environment.js'
+import { startWallet } from './support/wallet.js'
+
+const read = (name) => readFileSync(`${PACKAGE}/${name}`, 'utf8')
+const RUNTIME = process.env.BYZANTINE_RUNTIME?.split(' ') ?? [process.execPath]
+const TSC = [
+  `${PACKAGE}/node_modules/.bin/tsc`,
+  '--typeRoots',
+  `${PACKAGE}/node_modules/@types`,
+  ...'--noEmit --strict --skipDefaultLibCheck --module nodenext --lib es2023'.split(' '),
+]
+
+test('the module is at most 12 kB, minified and gzipped', async (t) => {
+  const { length } = gzipSync((await minify(read('byzantine.js'), { module: true })).code)
+  t.diagnostic(`${length} bytes`)
+  assert.ok(length <= 12_000)
+})
+
+test('exports and error codes are the declared ones', () => {
+  const names = (file) => new Set(read(file).match(/'E_\w+'|(?<=^export .*(function|class) )\w+/gm))
+  assert.deepEqual(names('byzantine.js'), names('byzantine.d.ts'))
+})
+
+function install(directory) {
+  const dependencies = { 'byzantine-client': '*' }
+  writeFileSync(`${directory}/package.json`, JSON.stringify({ type: 'module', dependencies }))
+  mkdirSync(`${directory}/node_modules`)
+  symlinkSync(PACKAGE, `${directory}/node_modules/byzantine-client`)
+}
+
+test("the README's examples print what they say, and pass tsc", { timeout: 180_000 }, async (t) => {
+  const { directory, port } = await startWallet(t, '--fault', '2=lying-gateway')
+  const examples = read('README.md')
+    .match(/(?<=^```js\n).*?(?=^```)/gms)
+    .join('')
+  const run = async ([program, ...options], file) => {
+    writeFileSync(`${directory}/${file}`, examples.replace('15080', port))
+    const where = { cwd: directory, env: { ...process.env, NO_COLOR: '1' } }
+    return (await promisify(execFile)(program, [...options, file], where)).stdout
+  }
+  install(directory)
+  assert.equal(await run(RUNTIME, 'examples.js'), examples.match(/(?<=\/\/ → ).*\n/g).join(''))
+  assert.equal(await run(TSC, 'examples.ts'), '')
+})

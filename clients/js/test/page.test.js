@@ -1,0 +1,156 @@
+// The page and the module in Chromium.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { after, test } from 'node:test'
+import { checkLooks, INSECURE_HOST, launch } from './support/browser.js'
+import { FULL, PACKAGE, range } from './support/environment.js'
+import { Puppets } from './support/puppets.js'
+import { allVectors, expected, handMade, outcome } from './support/vectors.js'
+import { startWallet } from './support/wallet.js'
+
+const HOME = '/.well-known/byzantine/'
+const PATIENT = { timeout: 180_000 }
+
+const browser = await launch()
+after(() => browser.close())
+
+async function open(t, gateway) {
+  const [page, errors] = [await browser.newPage(), []]
+  page.on('pageerror', (error) => errors.push(error))
+  t.after(async () => {
+    await page.close()
+    assert.deepEqual(errors, [])
+  })
+  await page.goto(gateway + HOME)
+  return page
+}
+
+/** Fills in the form, presses Enter, and returns the verdict and the body that are shown. */
+async function send(page, path, json) {
+  await page.waitForSelector('#send:enabled')
+  await page.selectOption('[name=verb]', json ? 'POST' : 'GET')
+  if (json) await page.fill('[name=content]', JSON.stringify(json))
+  await page.fill('[name=path]', path)
+  await page.keyboard.press('Enter')
+  await page.waitForSelector('#send[aria-disabled=false]')
+  return Promise.all([page.textContent('#verdict'), page.textContent('#body')])
+}
+
+/** Opens as many accounts as there are gateways, so that each has its turn; then adds them up. */
+async function bank(page, afterEach) {
+  for (const [i, owner] of ['ada', 'bob', 'cyd', 'dan'].entries()) {
+    const shown = await send(page, '/accounts', { owner, opening: 100 + i })
+    const body = JSON.stringify({ balance: 100 + i, owner })
+    assert.deepEqual(shown, ['✓ Verified: the app answered 201.', body])
+    await afterEach?.()
+  }
+  const total = await send(page, '/total')
+  assert.deepEqual(total, ['✓ Verified: the app answered 200.', '{"total":406}'])
+}
+
+/** Waits for a charge, and demands that nobody else is called a liar. */
+async function named(t, page, charge) {
+  const items = page.locator('#seen li, #reported li')
+  const text = await items.filter({ hasText: charge }).textContent()
+  const others = items.filter({ hasText: /lied|wrong/, hasNotText: charge })
+  assert.deepEqual(await others.allTextContents(), [])
+  t.diagnostic(text)
+}
+
+test('a lying gateway is passed over and named, legibly', PATIENT, async (t) => {
+  const { servers } = await startWallet(t, '--fault', '2=lying-gateway')
+  const page = await open(t, servers[0])
+  let looked = false
+  await bank(page, async () => {
+    if (looked || !(await page.textContent('#seen')).includes('lied')) return
+    await checkLooks(page)
+    looked = true
+  })
+  assert.ok(looked)
+  await named(t, page, 'Gateway 2 lied')
+})
+
+test('a replica with wrong answers is outvoted and named', PATIENT, async (t) => {
+  const { servers } = await startWallet(t, '--fault', '1=wrong-answer')
+  const page = await open(t, servers[0])
+  await bank(page)
+  await named(t, page, 'Replica 1 gave a wrong answer')
+})
+
+test('a killed gateway is passed over and named', PATIENT, async (t) => {
+  const wallet = await startWallet(t)
+  const page = await open(t, wallet.servers[0])
+  await wallet.unsupervised(async () => {
+    wallet.kill(3)
+    await bank(page)
+  })
+  await named(t, page, 'Gateway 3 gave no usable answer')
+})
+
+/** Puppets that serve the page as a gateway behind a load balancer does. */
+async function puppetsWithPage(t) {
+  const service = await Puppets.start(t)
+  const file = (name, type) => ({
+    fields: [['content-type', `text/${type}`]],
+    body: readFileSync(`${PACKAGE}/${name}`),
+  })
+  const files = {
+    '': file('page/index.html', 'html'),
+    'page.css': file('page/page.css', 'css'),
+    'page.js': file('page/page.js', 'javascript'),
+    'byzantine.js': file('byzantine.js', 'javascript'),
+    policy: { body: service.policy },
+    service: { body: '{"replica":0,"faults":1,"ports":[],"noticed":[]}' },
+  }
+  service.act = (request) => files[request.url.replace(HOME, '')] ?? service.honest(request)
+  return service
+}
+
+test('markup is shown as text, and an altered answer not at all', PATIENT, async (t) => {
+  const service = await puppetsWithPage(t)
+  const [page, honest] = [await open(t, service.servers[0]), service.act]
+  service.app = () => ({ fields: [['set-cookie', 'a=b']], body: '<b>bold</b>' })
+  for (const _ of range(2)) assert.equal((await send(page, '/'))[1], '<b>bold</b>')
+  assert.match(await page.textContent('#unchecked'), /cookie and user-agent/)
+  service.act = (request) => ({ ...honest(request), body: 'other' })
+  const [verdict, body] = await send(page, '/')
+  assert.match(verdict, /No verified answer. E_BODY/)
+  assert.deepEqual([body, await page.isVisible('#proof')], ['', false])
+})
+
+test('without crypto.subtle the page names the remedy', PATIENT, async (t) => {
+  const { servers } = await puppetsWithPage(t)
+  const page = await open(t, servers[0].replace('127.0.0.1', INSECURE_HOST))
+  assert.match(await page.textContent('#problem:not(:empty)'), /E_NO_CRYPTO.*HTTPS.*byz proxy/)
+})
+
+/** Runs in the page: each vector's outcome, and the milliseconds that it took. */
+async function runVectors(outcome, vectors) {
+  const { parsePolicy, verify } = await import('/.well-known/byzantine/byzantine.js')
+  const [policies, results] = [{}, []]
+  for (const vector of vectors) {
+    const [policy, start] = [
+      (policies[vector.policy] ??= parsePolicy(vector.policy)),
+      performance.now(),
+    ]
+    results.push([await outcome(verify, policy, vector), performance.now() - start])
+  }
+  return JSON.stringify(results)
+}
+
+test('the vectors end alike in the browser, and quickly', PATIENT, async (t) => {
+  const page = await open(t, (await puppetsWithPage(t)).servers[0])
+  const run = async (vectors) =>
+    JSON.parse(await page.evaluate(`(${runVectors})(${outcome}, ${JSON.stringify(vectors)})`))
+  const vectors = allVectors()
+  assert.deepEqual(
+    (await run(vectors)).map(([result]) => result),
+    vectors.map(expected),
+  )
+  const transfer = handMade.find(({ name }) => name === 'transfer.json')
+  const times = (await run(Array(201).fill(transfer))).map(([, ms]) => ms).sort((a, b) => a - b)
+  t.diagnostic(`${vectors.length} vectors; median of a proof: ${times[100].toFixed(1)} ms`)
+  // On a busy machine, a time says nothing about the code.
+  if (FULL) assert.ok(times[100] <= 2)
+})

@@ -1,0 +1,135 @@
+// Makes proofs as a quorum would, for what real replicas cannot be made to do, such as a fork.
+
+import { createHash, createPrivateKey, createPublicKey, sign } from 'node:crypto'
+import { range } from './environment.js'
+
+const SERVICE = 'echo.test.example'
+const ORIGIN = `${SERVICE}/0-0123456789abcdef`
+const NOT_LISTED =
+  /^(sec-.*|host|connection|origin|referer|pragma|cache-control|accept-encoding|content-length)$/
+const FIRST = ['authorization', 'content-type']
+
+const bytes = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part)))
+const sha256 = (...parts) =>
+  createHash('sha256')
+    .update(bytes(...parts))
+    .digest()
+const base64 = (...parts) => bytes(...parts).toString('base64')
+const digest = (data) => base64(sha256(data))
+const text = (...lines) => lines.map((line) => `${line}\n`).join('')
+
+function keyPair(phrase) {
+  const key = bytes(Buffer.from('302e020100300506032b657004220420', 'hex'), sha256(phrase))
+  const secret = createPrivateKey({ key, format: 'der', type: 'pkcs8' })
+  const point = createPublicKey(secret).export({ format: 'der', type: 'spki' }).subarray(-32)
+  return { secret, point }
+}
+
+const LOG = { name: ORIGIN, type: 1, ...keyPair(text('byzantine-log/v1', ORIGIN)) }
+const COSIGNERS = range(4).map((i) => ({ name: `${ORIGIN}/r${i}`, type: 4, ...keyPair(`r${i}`) }))
+const idOf = ({ name, type, point }) => sha256(name, [10, type], point).subarray(0, 4)
+const keyText = (key) => `${key.name}+${idOf(key).toString('hex')}+${base64([key.type], key.point)}`
+
+export const PUBLIC_KEYS = COSIGNERS.map(({ point }) => point)
+
+export function policyWith(points) {
+  const witnesses = points.map((point, i) => `witness r${i} ${keyText({ ...COSIGNERS[i], point })}`)
+  return text(`log ${keyText(LOG)}`, ...witnesses, 'group q 3 r0 r1 r2 r3', 'quorum q')
+}
+
+// The tree, by the recursive definitions of RFC 6962 §2.1.
+
+function halves(hashes) {
+  const split = 2 ** Math.ceil(Math.log2(hashes.length) - 1)
+  return [hashes.slice(0, split), hashes.slice(split)]
+}
+
+const root = (hashes) =>
+  hashes.length === 1 ? hashes[0] : sha256([1], ...halves(hashes).map(root))
+
+function pathOfLast(hashes) {
+  if (hashes.length === 1) return []
+  const [left, right] = halves(hashes)
+  return [...pathOfLast(right), root(left)]
+}
+
+function subproof(size, hashes, whole) {
+  if (size === hashes.length) return whole ? [] : [root(hashes)]
+  const [left, right] = halves(hashes)
+  if (size <= left.length) return [...subproof(size, left, whole), root(right)]
+  return [...subproof(size - left.length, right, false), root(left)]
+}
+
+const pathText = (path) => text(...path.map((hash) => base64(hash)))
+
+export const consistency = (log, first, second) =>
+  pathText(subproof(first, log.slice(0, second), true))
+
+function signedCheckpoint(log) {
+  const checkpoint = text(ORIGIN, log.length, base64(root(log)))
+  const line = (key, time, prefix) => {
+    const signature = sign(null, bytes(prefix, checkpoint), key.secret)
+    return `— ${key.name} ${base64(idOf(key), time, signature)}`
+  }
+  const cosign = (key) => line(key, Buffer.alloc(8), text('cosignature/v1', 'time 0'))
+  return text(checkpoint, line(LOG, [], ''), ...COSIGNERS.slice(1).map(cosign))
+}
+
+/** The first digest, and the line with the second. */
+export function requestDigests({
+  method,
+  url,
+  headers: { 'idempotency-key': key, ...headers },
+  body,
+}) {
+  const [path, query = ''] = url.split('?')
+  const components = {
+    '@method': method,
+    '@path': path,
+    '@query': `?${query}`,
+    'idempotency-key': key,
+    'content-digest': `sha-256=:${digest(body)}:`,
+  }
+  for (const name of FIRST) if (name in headers) components[name] = headers[name]
+  const base = text(...Object.entries(components).map(([name, value]) => `"${name}": ${value}`))
+  const list = Object.keys(components).join('" "')
+  const first = digest(`${base}"@signature-params": ("${list}");tag="byzantine-request"`)
+  const names = Object.keys(headers)
+    .filter((name) => !NOT_LISTED.test(name) && !FIRST.includes(name))
+    .sort()
+  const lines = names.map((name) => `${name}: ${headers[name]}`)
+  const second = digest(text('byzantine-request-fields/v1', first, ...lines))
+  return [first, ['request-fields', second, ...names].join(' ')]
+}
+
+/** Appends an answer, whose fields are sorted, to the log. */
+export function certify(log, request, { kind = 'app', status = 200, fields = [], body = '' }) {
+  const [first, second] = requestDigests(request)
+  const lines = fields.map((field) => field.join(': '))
+  const block = text('byzantine-fields/v1', second, 'request-dropped', ...lines)
+  const key = sha256(text('byzantine-key/v1', '-', JSON.parse(request.headers['idempotency-key'])))
+  const leaf = text(
+    'byzantine-response/v1',
+    `service ${SERVICE}`,
+    `seq ${log.length} 0`,
+    'time 0',
+    `kind ${kind}`,
+    `key ${base64(key)}`,
+    `id ${first}`,
+    'until 1',
+    `request ${first}`,
+    `status ${status}`,
+    `fields ${digest(block)}`,
+    `content ${Buffer.byteLength(body)} ${digest(body)}`,
+    'state -',
+  )
+  const index = log.push(sha256([0], leaf)) - 1
+  const head = text(
+    'c2sp.org/tlog-proof@v1',
+    `extra ${base64(leaf, '\n', block)}`,
+    `index ${index}`,
+  )
+  const proof = `${head}${pathText(pathOfLast(log))}\n${signedCheckpoint(log)}`
+  const link = `/.well-known/byzantine/proof/${key.toString('hex')}/${sha256(leaf).toString('hex')}`
+  return { status, fields, body, proof, link }
+}

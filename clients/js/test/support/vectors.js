@@ -1,0 +1,36 @@
+// The vectors that all verifiers share (docs/proof-format.md §13).
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { REPOSITORY } from './environment.js'
+
+const DIRECTORY = `${REPOSITORY}/proof/vectors`
+const read = (name) => readFileSync(`${DIRECTORY}/${name}`, 'utf8')
+
+export const handMade = readdirSync(DIRECTORY)
+  .filter((name) => name.endsWith('.json'))
+  .map((name) => ({ ...JSON.parse(read(name)), name }))
+
+export function allVectors() {
+  const lines = read('generated.jsonl').trimEnd().split('\n')
+  return [...handMade, ...lines.map((line, i) => ({ ...JSON.parse(line), name: `line ${i + 1}` }))]
+}
+
+export const expected = ({ expect, certified }) => (expect === 'verified' ? certified : expect)
+
+/** What is certified, or the error's name. It uses nothing outside, so a browser can run it. */
+export async function outcome(verify, parsing, vector) {
+  const toBytes = (text) => new Uint8Array(text.length).map((_, i) => text.charCodeAt(i))
+  const withBytes = (message) => message && { ...message, body: toBytes(message.body) }
+  const { proof, redirected, seen, now_ms: nowMs, max_age_ms: maxAgeMs } = vector
+  const request = withBytes(vector.request)
+  try {
+    const conditions = { request, proof, redirected, seen, nowMs, maxAgeMs }
+    const certified = await verify(await parsing, withBytes(vector.response), conditions)
+    const { leaf, fields, position, checkpoint, signers, freshness, unchecked } = certified
+    const body = String.fromCharCode(...certified.body)
+    return { leaf, fields, body, position, checkpoint, signers, freshness, unchecked }
+  } catch (error) {
+    if (error.name === 'ByzantineError') return error.code
+    throw error
+  }
+}
