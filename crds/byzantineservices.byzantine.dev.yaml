@@ -417,26 +417,15 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
-                  coveredRequestHeaders:
-                    description: Request headers that the proof names besides those it always names.
-                    items:
-                      maxLength: 100
-                      type: string
-                      x-kubernetes-validations:
-                      - message: it is not a header name in lower case; write one such as `x-tenant`
-                        rule: self.matches('^[a-z0-9!#$%&*+.^_`|~-]+$')
-                    maxItems: 64
-                    type: array
-                    x-kubernetes-list-type: set
                   dropRequestHeaders:
-                    description: Request headers that do not reach the app.
+                    description: Request headers that do not reach the app. Every proof lists them.
                     items:
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
                       - message: it is not a header name in lower case; write one such as `x-tenant`
                         rule: self.matches('^[a-z0-9!#$%&*+.^_`|~-]+$')
-                    maxItems: 64
+                    maxItems: 16
                     type: array
                     x-kubernetes-list-type: set
                   dropResponseHeaders:
@@ -485,10 +474,8 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: 'http.dropRequestHeaders: every request''s proof names idempotency-key, content-digest, content-type and host; remove them from this list'
-                  rule: '!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, !(h in [''idempotency-key'', ''content-digest'', ''content-type'', ''host'']))'
-                - message: 'http: what is in dropRequestHeaders cannot be proved by coveredRequestHeaders; keep it in one of the two lists'
-                  rule: '!has(self.dropRequestHeaders) || !has(self.coveredRequestHeaders) || self.dropRequestHeaders.all(h, !(h in self.coveredRequestHeaders))'
+                - message: 'http.dropRequestHeaders: every request''s proof names idempotency-key, content-digest, content-type, authorization and host; remove them from this list'
+                  rule: '!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, !(h in [''authorization'', ''idempotency-key'', ''content-digest'', ''content-type'', ''host'']))'
               networkPolicy:
                 default:
                   enabled: true

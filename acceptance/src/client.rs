@@ -199,6 +199,7 @@ impl Client {
             method: call.method,
             url: &url,
             headers: &own,
+            partial: false,
             body: &call.body,
             key: Some(&key),
             client: byzantine_proof::Client::Anonymous,

@@ -9,6 +9,7 @@ use crate::call::CallArguments;
 use crate::doctor::DoctorArguments;
 use crate::keygen::KeygenArguments;
 use crate::policy::PolicyArguments;
+use crate::proxy::ProxyArguments;
 use crate::run::{GuardArguments, RunArguments, SidecarArguments};
 use crate::status::StatusArguments;
 use crate::verify::VerifyArguments;
@@ -42,6 +43,8 @@ pub(crate) enum Command {
     Run(Box<RunArguments>),
     /// Send a request, verify the answer, print it; go to the next gateway if one fails
     Call(CallArguments),
+    /// Serve verified answers on this machine, to programs that check no proofs
+    Proxy(ProxyArguments),
     /// Verify a saved response offline
     Verify(VerifyArguments),
     /// Print the policy: whose signatures a proof needs

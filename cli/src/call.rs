@@ -1,32 +1,20 @@
 //! `byz call`: send, fail over, verify, print what was certified.
 
-mod attempt;
-
-use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_proof::{Client, IdempotencyKey, MaxAge, Policy, Verified};
+use byzantine_proof::{IdempotencyKey, Policy, Verified};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
 use crate::arguments::OutputFormat;
+use crate::client::{Client, ClientOptions, Failure, Key, fresh_key};
 use crate::error::CliError;
 use crate::explanation;
-use crate::files;
-use crate::http_client::{HttpClient, parse_url};
-use crate::instant::now_ms;
+use crate::http_client::{is_readable, parse_url};
 use crate::output;
 use crate::request::RequestOptions;
 use crate::verify::parse_key;
-use attempt::{Attempt, Outcome};
-
-/// How often all gateways are tried before giving up.
-const ROUNDS: usize = 3;
-
-/// The longest time that a gateway's `Retry-After` is waited for.
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 /// Arguments of `byz call`.
 #[derive(Debug, Args)]
@@ -47,50 +35,35 @@ pub(crate) struct CallArguments {
     /// The method, then URLs: the first in full, others may be scheme, host and port only
     #[arg(value_name = "[METHOD] URL", required = true)]
     words: Vec<String>,
-    /// The trusted policy, from `byz policy` or the data directory of `byz run`
-    #[arg(long, env = "BYZANTINE_POLICY", value_name = "FILE")]
-    policy: Option<PathBuf>,
     #[command(flatten)]
     options: RequestOptions,
-    /// How long one gateway may take
-    #[arg(long, default_value = "15s", value_name = "DURATION")]
-    timeout: humantime::Duration,
-    /// The oldest answer to accept, such as 30s
-    #[arg(long, value_name = "DURATION")]
-    max_age: Option<humantime::Duration>,
+    #[command(flatten)]
+    client: ClientOptions,
     /// Print the certified status and header fields, too
     #[arg(short, long)]
     include: bool,
     /// Print the answer to a terminal as it is, though it may steer it
     #[arg(long)]
     raw: bool,
-    /// Do not say on standard error what was verified
-    #[arg(short, long)]
-    quiet: bool,
     /// text or json
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
 }
 
-/// One request and the gateways to try.
-struct Call {
-    policy: Policy,
-    key: IdempotencyKey,
-    requests: Vec<Request<Bytes>>,
-    timeout: Duration,
-    max_age_ms: Option<u64>,
-}
-
 pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliError> {
-    let call = Call::new(&arguments)?;
-    let verified = call.run(&arguments).await?;
+    let (method, urls) = method_and_urls(&arguments.words, arguments.options.body.is_some())?;
+    let client = Client::new(&arguments.client, &urls)?;
+    let (request, mut key) = request(&arguments, method, &urls[0])?;
+    warn_of_readers(request.headers(), &urls);
+    let verified = client.call(&request, &mut key).await;
+    let verified = verified.map_err(|failures| no_answer(&failures, &key.value))?;
     match arguments.output {
         OutputFormat::Json => {
-            let mut document = explanation::proved_json(&verified, &call.policy);
-            document["idempotencyKey"] = call.key.as_str().into();
+            let mut document = explanation::proved_json(&verified, &client.policy);
+            document["idempotencyKey"] = key.value.as_str().into();
             output::print_json(&document);
         }
-        OutputFormat::Text => print(&arguments, &verified, &call.policy),
+        OutputFormat::Text => print(&arguments, &verified, &client.policy),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -112,142 +85,60 @@ fn print(arguments: &CallArguments, verified: &Verified, policy: &Policy) {
     if output::is_watched() && !verified.body.ends_with(b"\n") {
         output::note("");
     }
-    if !arguments.quiet {
+    if !arguments.client.quiet {
         output::note(explanation::summary(verified, policy));
     }
 }
 
-impl Call {
-    fn new(arguments: &CallArguments) -> Result<Self, CliError> {
-        let (method, urls) = method_and_urls(&arguments.words, arguments.options.body.is_some())?;
-        let policy = files::read_policy(arguments.policy.as_deref())?;
-        let key = match &arguments.options.key {
-            Some(text) => parse_key(text)?,
-            None => fresh_key(),
-        };
-        let body = Bytes::from(arguments.options.body()?);
-        let headers = headers(arguments, &key, &body)?;
-        let request = |url: Uri| {
-            let mut request = Request::new(body.clone());
-            *request.method_mut() = method.clone();
-            *request.uri_mut() = url;
-            *request.headers_mut() = headers.clone();
-            request
-        };
-        let millis = |age: humantime::Duration| u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-        Ok(Self {
-            policy,
-            key,
-            requests: urls.into_iter().map(request).collect(),
-            timeout: arguments.timeout.into(),
-            max_age_ms: arguments.max_age.map(millis),
-        })
-    }
-
-    /// Tries every gateway in turn, the same request under the same key.
-    async fn run(&self, arguments: &CallArguments) -> Result<Verified, CliError> {
-        let client = HttpClient::of(self.requests.iter().map(Request::uri))?;
-        self.warn_of_readers();
-        let (mut report, mut refused) = (Vec::new(), false);
-        for round in 0..ROUNDS {
-            let mut pause = Duration::from_millis(200);
-            for request in &self.requests {
-                let (attempt, fault) = match self.attempt(&client, request).await {
-                    Outcome::Verified(verified) => return Ok(*verified),
-                    Outcome::Failed {
-                        why,
-                        unverified,
-                        pause: asked,
-                    } => {
-                        pause = asked.unwrap_or(pause).min(LONGEST_PAUSE);
-                        (why, unverified)
-                    }
-                };
-                refused |= fault;
-                let line = format!("  {}: {attempt}", request.uri());
-                if !arguments.quiet {
-                    output::note(format_args!("byz:{line}"));
-                }
-                report.push(line);
-            }
-            if round + 1 < ROUNDS {
-                tokio::time::sleep(pause).await;
-            }
-        }
-        let kept = report.split_off(report.len().saturating_sub(self.requests.len()));
-        Err(self.failure(&kept, refused))
-    }
-
-    /// The proof protects the answer; nothing protects what a request carries over plain HTTP.
-    fn warn_of_readers(&self) {
-        let secret = [header::AUTHORIZATION, header::COOKIE];
-        for request in &self.requests {
-            let carried = secret
-                .iter()
-                .find(|name| request.headers().contains_key(*name));
-            if let Some(name) = carried.filter(|_| is_readable(request.uri())) {
-                output::warn(format_args!(
-                    "{name} goes to {} as plain text, for everybody on the way to read: use \
-                     https:// there",
-                    request.uri().host().unwrap_or_default()
-                ));
-            }
-        }
-    }
-
-    async fn attempt(&self, client: &HttpClient, request: &Request<Bytes>) -> Outcome {
-        let max_age = self.max_age_ms.map(|max_age_ms| MaxAge {
-            now_ms: now_ms(),
-            max_age_ms,
-        });
-        let attempt = Attempt {
-            client,
-            policy: &self.policy,
-            key: &self.key,
-            signer: Client::Anonymous,
-            timeout: self.timeout,
-            max_age,
-        };
-        attempt.run(request).await
-    }
-
-    fn failure(&self, lines: &[String], refused: bool) -> CliError {
-        let next = if refused {
-            "a gateway's answer is not what a quorum certified; call another gateway with the \
-             same key, and tell the operator"
-        } else {
-            "check the addresses and `byz status`; call again with the same --key, so that the \
-             request runs once at most"
-        };
-        let attempts = format!("{}\n  key: {}", lines.join("\n"), self.key.as_str());
-        CliError::NoAnswer {
-            attempts,
-            next,
-            refused,
-        }
-    }
-}
-
-/// Whether others see what is sent there.
-fn is_readable(url: &Uri) -> bool {
-    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    let address = host.parse::<std::net::IpAddr>();
-    let local = address.map_or(host == "localhost", |address| address.is_loopback());
-    url.scheme_str() == Some("http") && !local
-}
-
-/// Random, so that the answer cannot be older than the call.
-pub(crate) fn fresh_key() -> IdempotencyKey {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).expect("every supported system has random bytes");
-    IdempotencyKey::new(&hex::encode(bytes)).expect("32 hexadecimal digits are a key")
-}
-
-fn headers(
+/// The request and its key: that of `--key`, of `-H`, or a random one.
+fn request(
     arguments: &CallArguments,
-    key: &IdempotencyKey,
-    body: &Bytes,
-) -> Result<HeaderMap, CliError> {
+    method: Method,
+    url: &Uri,
+) -> Result<(Request<Bytes>, Key), CliError> {
+    let mut request = Request::new(Bytes::from(arguments.options.body()?));
+    *request.headers_mut() = headers(arguments, request.body())?;
+    *request.method_mut() = method;
+    *request.uri_mut() = url.clone();
+    let field = request.headers().get("idempotency-key");
+    let field = field.map(|value| value.to_str().unwrap_or_default());
+    let key = arguments.options.key.as_deref().or(field).map(parse_key);
+    let (fresh, value) = (key.is_none(), key.transpose()?.unwrap_or_else(fresh_key));
+    Ok((request, Key { value, fresh }))
+}
+
+/// The proof protects the answer; nothing protects what a request carries over plain HTTP.
+fn warn_of_readers(headers: &HeaderMap, urls: &[Uri]) {
+    let secret = [header::AUTHORIZATION, header::COOKIE];
+    let Some(name) = secret.iter().find(|name| headers.contains_key(*name)) else {
+        return;
+    };
+    for url in urls.iter().filter(|url| is_readable(url)) {
+        output::warn(format_args!(
+            "{name} goes to {} as plain text, for everybody on the way to read: use https:// there",
+            url.host().unwrap_or_default()
+        ));
+    }
+}
+
+fn no_answer(failures: &[Failure], key: &IdempotencyKey) -> CliError {
+    let refused = failures.iter().any(|failure| failure.unverified);
+    let next = if refused {
+        "a gateway's answer is not what a quorum certified; call another gateway with the same \
+         key, and tell the operator"
+    } else {
+        "check the addresses and `byz status`; call again with the same --key, so that the request \
+         runs once at most"
+    };
+    let attempts = format!("  {}\n  key: {}", Failure::list(failures), key.as_str());
+    CliError::NoAnswer {
+        attempts,
+        next,
+        refused,
+    }
+}
+
+fn headers(arguments: &CallArguments, body: &Bytes) -> Result<HeaderMap, CliError> {
     let mut headers = arguments.options.fields()?;
     if arguments.options.body.is_some() {
         let json = serde_json::from_slice::<serde::de::IgnoredAny>(body).is_ok();
@@ -261,8 +152,6 @@ fn headers(
     }
     let fields = headers.entry(header::ACCEPT);
     fields.or_insert(HeaderValue::from_static("*/*"));
-    let key = key.to_string().parse().expect("a key is printable ASCII");
-    headers.insert("idempotency-key", key);
     Ok(headers)
 }
 

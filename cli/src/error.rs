@@ -66,6 +66,13 @@ pub(crate) enum CliError {
          \n  next: install ca-certificates, or name a file of authorities with SSL_CERT_FILE"
     )]
     NoAuthorities { source: io::Error },
+    #[error("{url} has a path\n  next: give gateways by scheme, host and port only")]
+    GatewayPath { url: String },
+    #[error(
+        "cannot read the checkpoint in {}: {source}\n  next: restore it; or remove it, and a fork \
+         before now goes unnoticed", .path.display()
+    )]
+    Checkpoint { path: PathBuf, source: io::Error },
     #[error("no URL\n  next: byz call [METHOD] http://127.0.0.1:15080/path")]
     NoUrl,
     #[error(
@@ -233,6 +240,7 @@ impl CliError {
             Self::Header { .. }
             | Self::Url { .. }
             | Self::NoUrl
+            | Self::GatewayPath { .. }
             | Self::PolicyNotNamed
             | Self::Method { .. }
             | Self::DifferentTargets { .. }
@@ -253,6 +261,7 @@ impl CliError {
             | Self::InputTooLong { .. }
             | Self::NotText { .. }
             | Self::Policy { .. }
+            | Self::Checkpoint { .. }
             | Self::NoData { .. }
             | Self::NoStatus { .. }
             | Self::NoPolicy { .. }

@@ -28,7 +28,7 @@ pub(crate) fn proved(verified: &Verified, policy: &Policy) -> String {
 pub(crate) fn summary(verified: &Verified, policy: &Policy) -> String {
     format!(
         "verified: {} answered {} as request {}.{} at {}, signed by replicas {} of {}",
-        service(policy),
+        policy.origin().service(),
         verified.leaf.status,
         verified.leaf.sequence,
         verified.leaf.index,
@@ -49,7 +49,7 @@ fn paragraphs(verified: &Verified, policy: &Policy) -> [(&'static str, String); 
                 decided(leaf.kind, leaf.status)
             ),
         ),
-        ("service", service(policy).to_owned()),
+        ("service", policy.origin().service().to_owned()),
         (
             "by", // n, k: whoever wants to lie needs more than the service tolerates.
             format!(
@@ -90,6 +90,7 @@ fn decided(kind: LeafKind, status: u16) -> String {
         LeafKind::Reused => {
             format!("the key belongs to another request, so this one did not run: {status}")
         }
+        LeafKind::Late => format!("the request came too late, so it did not run: {status}"),
         LeafKind::Limit => format!("a limit was reached, so the request did not run: {status}"),
     }
 }
@@ -104,7 +105,7 @@ fn bound(freshness: Freshness) -> &'static str {
     }
 }
 
-fn limits(verified: &Verified) -> Vec<&'static str> {
+fn limits(verified: &Verified) -> Vec<String> {
     let mut limits = match verified.freshness {
         Freshness::Unbound => vec!["that this answers your request: it answers some request"],
         Freshness::GatewayKey => vec![
@@ -116,14 +117,12 @@ fn limits(verified: &Verified) -> Vec<&'static str> {
     limits.push("that nothing changed since: later requests may have");
     limits.push("that the app is right: the replicas agree on what it answered");
     limits.push("header fields that are not certified, such as date and server");
-    limits
-}
-
-fn service(policy: &Policy) -> &str {
-    let origin = policy.origin().as_str();
-    origin
-        .rsplit_once('/')
-        .map_or(origin, |(service, _)| service)
+    let names = &verified.unchecked;
+    let unchecked = names.iter().next().map(|_| {
+        format!("what the app got in these fields; give them all with -H to compare:{names}")
+    });
+    let limits = limits.into_iter().map(str::to_owned);
+    unchecked.into_iter().chain(limits).collect()
 }
 
 /// `0, 1 and 3`.
@@ -155,7 +154,7 @@ pub(crate) fn proved_json(verified: &Verified, policy: &Policy) -> Value {
     };
     json!({
         "verified": true,
-        "service": service(policy),
+        "service": policy.origin().service(),
         "origin": policy.origin().as_str(),
         "kind": leaf.kind.as_str(),
         "status": leaf.status,
@@ -174,6 +173,7 @@ pub(crate) fn proved_json(verified: &Verified, policy: &Policy) -> Value {
         "replicas": policy.cosigners().len(),
         "request": if verified.freshness == Freshness::Unbound { "not-compared" } else { "equal" },
         "freshness": freshness,
+        "unchecked": verified.unchecked.iter().collect::<Vec<_>>(),
         "doesNotProve": limits(verified),
     })
 }

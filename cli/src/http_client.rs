@@ -151,3 +151,11 @@ pub(crate) fn parse_url(text: &str) -> Result<Uri, CliError> {
         _ => Err(refused("it starts with neither http:// nor https://")),
     }
 }
+
+/// Whether others see what is sent there.
+pub(crate) fn is_readable(url: &Uri) -> bool {
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    let address = host.parse::<std::net::IpAddr>();
+    let local = address.map_or(host == "localhost", |address| address.is_loopback());
+    url.scheme_str() == Some("http") && !local
+}

@@ -1,5 +1,7 @@
 //! Points in time as people read them.
 
+use byzantine_proof::MaxAge;
+
 /// RFC 3339 in UTC with milliseconds, or the bare number when it is no date.
 pub(crate) fn rfc3339(unix_ms: u64) -> String {
     let timestamp = i64::try_from(unix_ms)
@@ -18,6 +20,14 @@ pub(crate) fn now_ms() -> u64 {
         .ok()
         .and_then(|since| u64::try_from(since.as_millis()).ok())
         .unwrap_or(0)
+}
+
+/// No older than `age`, as of now.
+pub(crate) fn max_age(age: humantime::Duration) -> MaxAge {
+    MaxAge {
+        now_ms: now_ms(),
+        max_age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod arguments;
 mod audit;
 mod bench;
 mod call;
+mod client;
 mod data;
 mod doctor;
 mod error;
@@ -16,6 +17,7 @@ mod instant;
 mod keygen;
 mod output;
 mod policy;
+mod proxy;
 mod request;
 mod run;
 mod status;
@@ -43,6 +45,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
     match command {
         Command::Run(arguments) => block_on(run::execute(*arguments)),
         Command::Call(arguments) => block_on(call::execute(arguments)),
+        Command::Proxy(arguments) => block_on(proxy::execute(arguments)),
         Command::Verify(arguments) => verify::execute(&arguments),
         Command::Policy(arguments) => block_on(policy::execute(arguments)),
         Command::Status(arguments) => block_on(status::execute(arguments)),

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_proof::{
-    Client, Conditions, FieldBlock, IdempotencyKey, MaxAge, OwnRequest, PROOF_HEADER,
-    SavedResponse, SavedResponseError, TlogProof, Verified, VerifyError, decode_header, verify,
+    Client, Conditions, IdempotencyKey, OwnRequest, SavedResponse, SavedResponseError, Verified,
+    VerifyError, verify,
 };
 use clap::Args;
 use http::{HeaderMap, HeaderValue, header};
@@ -15,7 +15,7 @@ use crate::arguments::OutputFormat;
 use crate::error::CliError;
 use crate::explanation;
 use crate::files;
-use crate::instant::now_ms;
+use crate::instant::max_age;
 use crate::output;
 use crate::request::{RequestOptions, borrowed};
 
@@ -47,6 +47,9 @@ pub(crate) struct VerifyArguments {
     request: Option<String>,
     #[command(flatten)]
     options: RequestOptions,
+    /// -H names every field that was sent: refuse an answer to a request with more
+    #[arg(long, requires = "url")]
+    all_headers: bool,
     /// The proof, where the response only links to it
     #[arg(long, value_name = "FILE")]
     proof: Option<PathBuf>,
@@ -69,8 +72,16 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
         Ok(saved) => saved,
         Err(error) => return Ok(unreadable(arguments, &error)),
     };
-    let own = OwnParts::new(arguments, &saved)?;
-    match decide(arguments, &own, &policy, &saved)? {
+    let mut own = OwnParts::new(arguments)?;
+    let mut decided = decide(arguments, &own, &policy, &saved)?;
+    let by_curl = arguments.options.body.is_some() && !arguments.all_headers;
+    if by_curl && matches!(decided, Err(VerifyError::Request { .. })) {
+        // Unless told another, curl sends this content type with every body.
+        let form = HeaderValue::from_static("application/x-www-form-urlencoded");
+        own.headers.entry(header::CONTENT_TYPE).or_insert(form);
+        decided = decide(arguments, &own, &policy, &saved)?;
+    }
+    match decided {
         Ok(verified) => {
             match arguments.output {
                 OutputFormat::Text => output::print(explanation::proved(&verified, &policy)),
@@ -112,18 +123,14 @@ struct OwnParts {
 }
 
 impl OwnParts {
-    fn new(arguments: &VerifyArguments, saved: &SavedResponse<'_>) -> Result<Self, CliError> {
+    fn new(arguments: &VerifyArguments) -> Result<Self, CliError> {
         let options = &arguments.options;
-        let (body, mut headers) = (options.body()?, options.fields()?);
+        let (body, headers) = (options.body()?, options.fields()?);
         let posts = options.body.is_some();
         let method = arguments
             .request
             .as_deref()
             .unwrap_or(if posts { "POST" } else { "GET" });
-        if posts && covers_content_type(arguments, saved) {
-            let form = HeaderValue::from_static("application/x-www-form-urlencoded");
-            headers.entry(header::CONTENT_TYPE).or_insert(form);
-        }
         let key = options.key.as_deref().map(parse_key).transpose()?;
         Ok(Self {
             method: method.to_owned(),
@@ -132,23 +139,6 @@ impl OwnParts {
             key,
         })
     }
-}
-
-/// curl sends a content type with every body; it counts where the certified request has one.
-fn covers_content_type(arguments: &VerifyArguments, saved: &SavedResponse<'_>) -> bool {
-    let inline = || decode_header(saved.field(PROOF_HEADER)?.as_bytes()).ok();
-    let text = match &arguments.proof {
-        Some(path) => files::read_text(path).ok(),
-        None => inline(),
-    };
-    let proof = text.and_then(|text| TlogProof::parse(&text).ok());
-    let block = proof.and_then(|proof| FieldBlock::parse(&proof.fields).ok());
-    block.is_some_and(|block| {
-        block
-            .request_fields()
-            .names()
-            .any(|name| name == "content-type")
-    })
 }
 
 /// A key as `Idempotency-Key` carries it.
@@ -169,6 +159,7 @@ fn decide(
         method: &own.method,
         url,
         headers: &own_headers,
+        partial: !arguments.all_headers,
         body: &own.body,
         key: own.key.as_ref(),
         client: Client::Anonymous,
@@ -178,16 +169,12 @@ fn decide(
         .as_deref()
         .map(files::read_text)
         .transpose()?;
-    let max_age = arguments.max_age.map(|age| MaxAge {
-        now_ms: now_ms(),
-        max_age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
-    });
     let proof = proof.as_deref();
     let conditions = Conditions {
         request,
         proof,
         redirected: saved.redirected,
-        max_age,
+        max_age: arguments.max_age.map(max_age),
         seen: None,
     };
     Ok(verify(policy, &saved.received(), &conditions))

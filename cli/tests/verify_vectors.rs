@@ -75,6 +75,7 @@ fn verify(vector: &Value, saved: &[u8]) -> Output {
             );
             command.args(["-H", &field]);
         }
+        command.args((request["partial"] == false).then_some("--all-headers"));
         if let Some(key) = request["key"].as_str() {
             command.args(["--key", key]);
         }
@@ -117,6 +118,10 @@ fn vectors_are_decided_as_published() {
         };
         assert_eq!(output.status.code(), Some(code), "{name}");
         if code == 0 {
+            assert_eq!(
+                told["unchecked"], vector["certified"]["unchecked"],
+                "{name}"
+            );
             assert_eq!(told["body"], vector["certified"]["body"], "{name}");
         } else {
             assert!(

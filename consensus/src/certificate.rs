@@ -141,7 +141,7 @@ impl CheckpointCertificate {
             certificate.root,
         );
         let named =
-            leaf.sequence == certificate.sequence.0 && leaf.origin == *judge.membership.origin();
+            leaf.sequence == certificate.sequence.0 && leaf.service == *judge.membership.service();
         if included && named {
             Ok(certificate.sequence)
         } else {

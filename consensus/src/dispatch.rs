@@ -235,12 +235,13 @@ impl Replica {
             .is_multiple_of(self.config.checkpoint_interval);
         let count = |number| u32::try_from(number).expect("a batch has at most 256 requests");
         BatchLeaf {
-            origin: self.config.membership.origin().clone(),
+            service: self.config.membership.service().clone(),
             sequence: batch.sequence.0,
             time_ms: self.time.0,
             batch: batch.digest,
             leaves: count(leaves),
             duplicates: count(duplicates),
+            calls: self.ordinal,
             resolved: batch
                 .resolutions
                 .iter()
@@ -267,6 +268,7 @@ impl Replica {
                 request_id: item.request_id,
                 request: body(item),
                 verdict: item.verdict,
+                expires: item.expires,
             });
         Execution {
             sequence: run.sequence,

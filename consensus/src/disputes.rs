@@ -143,7 +143,6 @@ mod tests {
             request: String::new(),
             ours: Answer {
                 leaf: Bytes::new(),
-                request_fields: vec![],
                 fields: Bytes::new(),
                 content: vec![0; content].into(),
             },

@@ -8,9 +8,7 @@ use crate::blob::Blob;
 use crate::counted::at_most;
 use crate::request::Request;
 use crate::types::{RequestId, Sequence, UnixMillis};
-
-/// The most request fields that a digest covers: those that the service names, and two more.
-const REQUEST_FIELDS: usize = 34;
+use crate::verdict::Place;
 
 /// One committed batch, to be run on the app strictly in the order of sequences.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +26,18 @@ pub struct Execution {
     pub recorded: Option<Vec<Outcome>>,
 }
 
+impl Execution {
+    /// Where the answer to one of its items stands.
+    pub const fn place(&self, item: &ExecutionItem) -> Place {
+        Place {
+            sequence: self.sequence,
+            index: item.index,
+            time: self.time,
+            expires: item.expires,
+        }
+    }
+}
+
 /// One request that makes a leaf.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutionItem {
@@ -39,6 +49,8 @@ pub struct ExecutionItem {
     pub request: Request,
     /// What exactly-once says about it.
     pub verdict: Verdict,
+    /// When its key may be forgotten.
+    pub expires: UnixMillis,
 }
 
 /// Whether a request runs.
@@ -109,9 +121,6 @@ impl Outcome {
 pub struct Answer {
     /// The text of the response leaf.
     pub leaf: Bytes,
-    /// Which request fields the leaf's request digest covers.
-    #[borsh(deserialize_with = "at_most::<_, _, REQUEST_FIELDS>")]
-    pub request_fields: Vec<String>,
     /// The text of the field block.
     pub fields: Bytes,
     /// The content; none where the leaf says that it is long, as it lies apart then.

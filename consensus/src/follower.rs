@@ -238,12 +238,13 @@ impl Follower {
     fn batch_leaf(&self, batch: &Batch, leaves: usize) -> Option<BatchLeaf> {
         let checkpoint = self.sequence.0.is_multiple_of(self.interval);
         Some(BatchLeaf {
-            origin: self.membership.origin().clone(),
+            service: self.membership.service().clone(),
             sequence: self.sequence.0,
             time_ms: self.time.0,
             batch: batch.digest(),
             leaves: u32::try_from(leaves).ok()?,
             duplicates: u32::try_from(batch.requests.len() - leaves).ok()?,
+            calls: self.ordinal,
             resolved: batch.resolutions.iter().map(|it| it.sequence.0).collect(),
             middleware: checkpoint.then(|| self.keys.digest(self.ordinal)),
         })
@@ -254,7 +255,6 @@ impl Follower {
 fn bare_answer(leaf: &Bytes) -> Answer {
     Answer {
         leaf: leaf.clone(),
-        request_fields: Vec::new(),
         fields: Bytes::new(),
         content: Bytes::new(),
     }

@@ -230,6 +230,7 @@ impl Replica {
             sequence,
             index,
             time: run.time,
+            expires: item.expires,
         };
         Some(self.config.verdicts.verdict(place, &request, why))
     }

@@ -27,6 +27,8 @@ pub struct Place {
     pub index: u32,
     /// The agreed time.
     pub time: UnixMillis,
+    /// When the request's key may be forgotten.
+    pub expires: UnixMillis,
 }
 
 /// In what the promised answers to one request differ, as far as the promises show it.
@@ -96,21 +98,23 @@ fn differing_fields(blocks: &[FieldBlock]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_proof::{Client, IdempotencyKey, LeafKind, Origin, RequestFields, key_hash};
+    use byzantine_proof::{Client, IdempotencyKey, LeafKind, RequestFields, ServiceName, key_hash};
 
     use super::*;
 
     /// An answer as a PROMISE shows it.
     fn answer(status: u16, content: &str, fields: &[(&str, &str)]) -> (String, String) {
         let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
-        let block = FieldBlock::build(RequestFields::new([]).unwrap(), fields).unwrap();
+        let block = FieldBlock::build(RequestFields::default(), fields).unwrap();
         let leaf = ResponseLeaf {
-            origin: Origin::parse("wallet.bank.example.org/0-0123456789abcdef").unwrap(),
+            service: ServiceName::parse("wallet.bank.example.org").unwrap(),
             sequence: 1,
             index: 0,
             time_ms: 1,
             kind: LeafKind::App,
             key: key_hash(&Client::Anonymous, &IdempotencyKey::parse("\"k\"").unwrap()),
+            id: Digest::of(b"id"),
+            until_ms: 1,
             request: Digest::of(b"request"),
             status,
             fields: block.digest(),

@@ -2,7 +2,7 @@
 
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::service::Origin;
+use crate::service::ServiceName;
 use crate::text::{Lines, decimal, digest, pair, small_decimal};
 use crate::tree;
 
@@ -12,8 +12,8 @@ const MAX_RESOLVED: usize = 1024;
 /// What a sequence contained.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BatchLeaf {
-    /// Which log.
-    pub origin: Origin,
+    /// Which service, in whichever epoch.
+    pub service: ServiceName,
     /// The sequence number.
     pub sequence: u64,
     /// The agreed time, in milliseconds since 1970.
@@ -24,6 +24,8 @@ pub struct BatchLeaf {
     pub leaves: u32,
     /// Requests that had been answered before and made no leaf.
     pub duplicates: u32,
+    /// App calls so far, this sequence included.
+    pub calls: u64,
     /// Sequences whose results were settled by this one, ascending.
     pub resolved: Vec<u64>,
     /// Digest of the middleware's state, at checkpoint intervals only.
@@ -34,25 +36,27 @@ impl BatchLeaf {
     /// Reads a leaf; only the exact form that [`BatchLeaf::to_text`] writes is accepted.
     ///
     /// # Errors
-    /// [`ProofError::Grammar`] or [`ProofError::Origin`].
+    /// [`ProofError::Grammar`] or [`ProofError::ServiceName`].
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new("batch leaf", text);
         lines.exactly("byzantine-batch/v1")?;
-        let origin = Origin::parse(lines.field("origin")?)?;
+        let service = ServiceName::parse(lines.field("service")?)?;
         let sequence = lines.parsed("seq", decimal)?;
         let time_ms = lines.parsed("time", decimal)?;
         let batch = lines.parsed("batch", digest)?;
         let (leaves, duplicates) = lines.parsed("count", counts)?;
+        let calls = lines.parsed("calls", decimal)?;
         let resolved = lines.parsed("resolved", sequences)?;
         let middleware = lines.digest_or_none("middleware")?;
         lines.end()?;
         Ok(Self {
-            origin,
+            service,
             sequence,
             time_ms,
             batch,
             leaves,
             duplicates,
+            calls,
             resolved,
             middleware,
         })
@@ -70,14 +74,15 @@ impl BatchLeaf {
             .middleware
             .map_or_else(|| "-".to_owned(), Digest::to_base64);
         format!(
-            "byzantine-batch/v1\norigin {}\nseq {}\ntime {}\nbatch {}\ncount {} {}\n\
-             resolved {resolved}\nmiddleware {middleware}\n",
-            self.origin,
+            "byzantine-batch/v1\nservice {}\nseq {}\ntime {}\nbatch {}\ncount {} {}\n\
+             calls {}\nresolved {resolved}\nmiddleware {middleware}\n",
+            self.service,
             self.sequence,
             self.time_ms,
             self.batch.to_base64(),
             self.leaves,
             self.duplicates,
+            self.calls,
         )
     }
 
@@ -111,12 +116,13 @@ mod tests {
 
     fn leaf() -> BatchLeaf {
         BatchLeaf {
-            origin: Origin::parse("a.b.c/0-0123456789abcdef").unwrap(),
+            service: ServiceName::parse("a.b.c").unwrap(),
             sequence: 7,
             time_ms: 9,
             batch: Digest::of(b"batch"),
             leaves: 2,
             duplicates: 1,
+            calls: 8,
             resolved: vec![3, 5],
             middleware: Some(Digest::of(b"state")),
         }

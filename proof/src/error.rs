@@ -161,10 +161,10 @@ pub enum ProofError {
         /// The refused path or query.
         target: String,
     },
-    /// A request lacks a header field that is to be covered.
-    #[error("the request has no usable `{name}` header, which the certified request has")]
-    MissingRequestField {
-        /// The missing field's name.
+    /// A header field of a request that no gateway forwards.
+    #[error("the request's `{name}` has a value beyond visible ASCII")]
+    RequestField {
+        /// The field's name.
         name: String,
     },
     /// Hashes that are no frontier of a tree of that size.

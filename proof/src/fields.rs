@@ -1,5 +1,5 @@
-//! The field block: the certified header fields of a response, and which fields of the request
-//! its digest covers.
+//! The field block: the certified header fields of a response, and the second digest of its
+//! request.
 //!
 //! The block's digest is the leaf's `fields`, so nothing in it can be changed unnoticed.
 
@@ -36,8 +36,7 @@ impl FieldBlock {
     pub const MAX_BYTES: usize = MAX_BLOCK_BYTES;
 
     /// Joins response fields, given in the order received; outer spaces and tabs of values are
-    /// cut off, letter case of names does not matter. `request_fields` are those that the
-    /// request's digest covers.
+    /// cut off, letter case of names does not matter.
     ///
     /// # Errors
     /// [`ProofError::FieldName`], [`ProofError::FieldValue`] or [`ProofError::TooLong`].
@@ -62,8 +61,8 @@ impl FieldBlock {
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         check_length(text.len())?;
         let mut lines = Lines::new(FORMAT, text);
-        let request_fields = RequestFields::parse(lines.field("request-fields")?)?;
         lines.exactly("byzantine-fields/v1")?;
+        let request_fields = RequestFields::read(&mut lines)?;
         let mut fields = Vec::new();
         while !lines.rest().is_empty() {
             let expected = "<name>: <value>";
@@ -82,12 +81,9 @@ impl FieldBlock {
         }
     }
 
-    /// `request-fields <names>`, `byzantine-fields/v1`, then a line per field.
+    /// `byzantine-fields/v1`, two lines about the request, then a line per field.
     pub fn to_text(&self) -> String {
-        let mut text = format!(
-            "request-fields {}\nbyzantine-fields/v1\n",
-            self.request_fields
-        );
+        let mut text = format!("byzantine-fields/v1\n{}", self.request_fields);
         for Field { name, value } in &self.fields {
             // Writing to a String cannot fail.
             let _ = match printable(value) {
@@ -114,7 +110,7 @@ impl FieldBlock {
         named.map(|field| field.value.as_slice())
     }
 
-    /// The request's fields that its digest covers.
+    /// What it says about the request.
     pub fn request_fields(&self) -> &RequestFields {
         &self.request_fields
     }
@@ -180,8 +176,7 @@ mod tests {
     use super::*;
 
     fn block(fields: &[(&str, &[u8])]) -> Result<FieldBlock, ProofError> {
-        let request_fields = RequestFields::new(["content-type"]).unwrap();
-        FieldBlock::build(request_fields, fields.iter().copied())
+        FieldBlock::build(RequestFields::default(), fields.iter().copied())
     }
 
     #[test]
@@ -193,17 +188,18 @@ mod tests {
             ("x-city", "Zürich".as_bytes()),
             ("x-empty", b""),
         ];
-        let text = "request-fields content-type\nbyzantine-fields/v1\ncontent-type: text/plain\n\
+        let text = "content-type: text/plain\n\
                     set-cookie: b=1\nset-cookie: a=2\nx-city;bs: WsO8cmljaA==\nx-empty: \n";
+        let text = block(&[]).unwrap().to_text() + text;
         let block = block(&fields).unwrap();
         assert_eq!(block.to_text(), text);
-        assert_eq!(FieldBlock::parse(text).as_ref(), Ok(&block));
+        assert_eq!(FieldBlock::parse(&text).as_ref(), Ok(&block));
         assert_eq!(block.values("set-cookie").count(), 2);
     }
 
     #[test]
     fn other_forms_are_refused() {
-        let head = "request-fields -\nbyzantine-fields/v1\n";
+        let head = block(&[]).unwrap().to_text();
         let bad = [
             "b: 1\na: 2\n",
             "A: 1\n",

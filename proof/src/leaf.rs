@@ -7,7 +7,7 @@ use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::idempotency_key::IdempotencyKey;
 use crate::keys::PublicKey;
-use crate::service::Origin;
+use crate::service::ServiceName;
 use crate::text::{Lines, decimal, digest, pair, small_decimal};
 use crate::tree;
 
@@ -25,6 +25,8 @@ pub enum LeafKind {
     Verdict,
     /// The key was used before with another request: a certified 422.
     Reused,
+    /// The request was ordered too late to run: a certified 408.
+    Late,
     /// A replicated quota is exhausted: a certified 429.
     Limit,
 }
@@ -36,12 +38,19 @@ impl LeafKind {
             Self::App => "app",
             Self::Verdict => "verdict",
             Self::Reused => "reused",
+            Self::Late => "late",
             Self::Limit => "limit",
         }
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let kinds = [Self::App, Self::Verdict, Self::Reused, Self::Limit];
+        let kinds = [
+            Self::App,
+            Self::Verdict,
+            Self::Reused,
+            Self::Late,
+            Self::Limit,
+        ];
         kinds.into_iter().find(|kind| kind.as_str() == text)
     }
 }
@@ -67,8 +76,8 @@ pub fn key_hash(client: &Client, key: &IdempotencyKey) -> Digest {
 /// One answered request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResponseLeaf {
-    /// Which log.
-    pub origin: Origin,
+    /// Which service, in whichever epoch.
+    pub service: ServiceName,
     /// The sequence number of the batch.
     pub sequence: u64,
     /// The place in the batch, from 0.
@@ -79,7 +88,11 @@ pub struct ResponseLeaf {
     pub kind: LeafKind,
     /// [`key_hash`] of client and idempotency key.
     pub key: Digest,
-    /// Digest of the RFC 9421 signature base of the request.
+    /// The request's name among the replicas; verifiers do not look into it.
+    pub id: Digest,
+    /// Up to when key and id are remembered, in milliseconds since 1970.
+    pub until_ms: u64,
+    /// The first digest: of the RFC 9421 signature base of the request.
     pub request: Digest,
     /// The status code, 200 to 999.
     pub status: u16,
@@ -97,7 +110,7 @@ impl ResponseLeaf {
     /// Reads a leaf; only the exact form that [`ResponseLeaf::to_text`] writes is accepted.
     ///
     /// # Errors
-    /// [`ProofError::Grammar`], [`ProofError::TooLong`] or [`ProofError::Origin`].
+    /// [`ProofError::Grammar`], [`ProofError::TooLong`] or [`ProofError::ServiceName`].
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         if text.len() > MAX_LEAF_BYTES {
             let (length, limit) = (text.len(), MAX_LEAF_BYTES);
@@ -109,11 +122,13 @@ impl ResponseLeaf {
         }
         let mut lines = Lines::new(FORMAT, text);
         lines.exactly("byzantine-response/v1")?;
-        let origin = Origin::parse(lines.field("origin")?)?;
+        let service = ServiceName::parse(lines.field("service")?)?;
         let (sequence, index) = lines.parsed("seq", sequence_and_index)?;
         let time_ms = lines.parsed("time", decimal)?;
         let kind = lines.parsed("kind", LeafKind::parse)?;
         let key = lines.parsed("key", digest)?;
+        let id = lines.parsed("id", digest)?;
+        let until_ms = lines.parsed("until", decimal)?;
         let request = lines.parsed("request", digest)?;
         let status = lines.parsed("status", status)?;
         let fields = lines.parsed("fields", digest)?;
@@ -121,12 +136,14 @@ impl ResponseLeaf {
         let state = lines.digest_or_none("state")?;
         lines.end()?;
         Ok(Self {
-            origin,
+            service,
             sequence,
             index,
             time_ms,
             kind,
             key,
+            id,
+            until_ms,
             request,
             status,
             fields,
@@ -139,14 +156,16 @@ impl ResponseLeaf {
     /// The text that is hashed into the tree.
     pub fn to_text(&self) -> String {
         format!(
-            "byzantine-response/v1\norigin {}\nseq {} {}\ntime {}\nkind {}\nkey {}\nrequest {}\n\
-             status {}\nfields {}\ncontent {} {}\nstate {}\n",
-            self.origin,
+            "byzantine-response/v1\nservice {}\nseq {} {}\ntime {}\nkind {}\nkey {}\nid {}\n\
+             until {}\nrequest {}\nstatus {}\nfields {}\ncontent {} {}\nstate {}\n",
+            self.service,
             self.sequence,
             self.index,
             self.time_ms,
             self.kind.as_str(),
             self.key.to_base64(),
+            self.id.to_base64(),
+            self.until_ms,
             self.request.to_base64(),
             self.status,
             self.fields.to_base64(),
@@ -182,12 +201,14 @@ pub(crate) mod tests {
 
     pub(crate) fn leaf() -> ResponseLeaf {
         ResponseLeaf {
-            origin: Origin::parse("wallet.bank.example.org/0-0123456789abcdef").unwrap(),
+            service: ServiceName::parse("wallet.bank.example.org").unwrap(),
             sequence: 1042,
             index: 3,
             time_ms: 1_795_000_000_123,
             kind: LeafKind::App,
             key: key_hash(&Client::Anonymous, &IdempotencyKey::parse("\"k\"").unwrap()),
+            id: Digest::of(b"id"),
+            until_ms: 1_795_000_060_123,
             request: Digest::of(b"request"),
             status: 200,
             fields: Digest::of(b"fields"),

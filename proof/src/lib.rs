@@ -1,7 +1,7 @@
 //! Building and verifying proofs: what replicas sign, and how anyone checks it offline.
 //!
 //! Everything here is a function of its arguments: no files, sockets, clocks or randomness. Each
-//! text has exactly one accepted form, so that no byte of a proof can be changed unnoticed.
+//! text has exactly one accepted form, so that no two verifiers read it differently.
 //! The formats are specified in `docs/proof-format.md`; most are the transparency-log
 //! community's (<https://c2sp.org>), so that stock verifiers accept them.
 
@@ -13,6 +13,7 @@ mod digest;
 mod enrolment;
 mod error;
 mod fields;
+mod forwarding;
 mod header;
 mod idempotency_key;
 mod keys;
@@ -40,6 +41,7 @@ pub use digest::Digest;
 pub use enrolment::{Enrolment, Possession};
 pub use error::ProofError;
 pub use fields::{Field, FieldBlock};
+pub use forwarding::{forwarded, is_forwarded, is_hop_by_hop};
 pub use header::{
     MAX_INLINE_BYTES, PROOF_HEADER, PROOF_RELATION, decode_header, encode_header, linked_proof,
     proof_link, proof_path,
@@ -51,7 +53,7 @@ pub use membership::{MAX_MEMBERS, Member, Membership, ReplicaId};
 pub use note::{KeyId, LogKey, NoteSignature, SignedCheckpoint, SignedNote};
 pub use policy::Policy;
 pub use request_digest::{RequestBase, RequestParts};
-pub use request_fields::RequestFields;
+pub use request_fields::{FieldNames, RequestFields};
 pub use request_target::split_url;
 pub use saved_response::{SavedResponse, SavedResponseError};
 pub use service::{Origin, ServiceName};
@@ -59,6 +61,6 @@ pub use tile::Tile;
 pub use tlog_proof::TlogProof;
 pub use verify::{
     Conditions, Freshness, Headers, MaxAge, OwnRequest, ReceivedResponse, SeenCheckpoint, Verified,
-    verify,
+    check_continuity, verify,
 };
 pub use verify_error::{FieldsMismatch, RequestMismatch, VerifyError};

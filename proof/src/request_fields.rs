@@ -1,126 +1,121 @@
-//! Which header fields of a request its digest covers, besides those that it always covers.
+//! The second digest of a request: over every field that reached the app and is not in the first.
+//!
+//! It stands apart because a browser does not know all that it sends, yet can check the first.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::text::is_lower_token;
+use crate::text::{Lines, digest, is_lower_token};
 
-/// Covered wherever present, whatever the service's configuration.
-const ALWAYS: [&str; 2] = ["authorization", "content-type"];
-
-/// Covered in every request on lines of their own.
-const FIXED: [&str; 2] = ["content-digest", "idempotency-key"];
-
-/// The most covered fields.
-const MAX_FIELDS: usize = 32;
-
-/// Lower-case field names in order, without `content-digest` and `idempotency-key`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct RequestFields(BTreeSet<String>);
+/// What a field block says about the request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RequestFields {
+    /// The second digest.
+    pub digest: Digest,
+    /// The fields that it covers.
+    pub names: FieldNames,
+    /// The fields that the service keeps from its app: `dropRequestHeaders`.
+    pub dropped: FieldNames,
+}
 
 impl RequestFields {
-    /// Checks names; letter case does not matter.
-    ///
-    /// # Errors
-    /// [`ProofError::FieldName`] for what is no field name, for `content-digest` and
-    /// `idempotency-key`, and for the 33rd name.
-    pub fn new<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Self, ProofError> {
-        let mut fields = BTreeSet::new();
-        for name in names {
-            let name = name.to_ascii_lowercase();
-            let full = fields.len() == MAX_FIELDS;
-            if full || !is_lower_token(&name) || FIXED.contains(&name.as_str()) {
-                return Err(ProofError::FieldName { name });
-            }
-            fields.insert(name);
+    /// Covers `fields` of the request whose first digest is `first`.
+    pub(crate) fn of(
+        first: Digest,
+        fields: &BTreeMap<String, Vec<u8>>,
+        dropped: FieldNames,
+    ) -> Result<Self, ProofError> {
+        let mut text = format!("byzantine-request-fields/v1\n{}\n", first.to_base64()).into_bytes();
+        for (name, value) in fields {
+            text.extend([name.as_bytes(), b": ", value, b"\n"].concat());
         }
-        Ok(Self(fields))
+        let names = FieldNames::new(fields.keys().map(String::as_str))?;
+        Ok(Self {
+            digest: Digest::of(&text),
+            names,
+            dropped,
+        })
     }
 
-    /// Those of `content-type`, `authorization` and `covered` (the service's
-    /// `coveredRequestHeaders`) that a request with the headers `present` has.
-    pub fn of_request<'a>(covered: &Self, present: impl IntoIterator<Item = &'a str>) -> Self {
-        let present = present.into_iter().map(str::to_ascii_lowercase);
-        let counts = |name: &String| ALWAYS.contains(&name.as_str()) || covered.0.contains(name);
-        Self(present.filter(counts).collect())
+    /// Reads the two lines that `Display` writes.
+    pub(crate) fn read(lines: &mut Lines<'_>) -> Result<Self, ProofError> {
+        let (digest, names) = lines.parsed("request-fields", |text| {
+            let (first, names) = text.split_at(text.find(' ').unwrap_or(text.len()));
+            digest(first).zip(FieldNames::parse(names))
+        })?;
+        let word = "request-dropped";
+        let dropped = lines
+            .next(word)?
+            .strip_prefix(word)
+            .and_then(FieldNames::parse);
+        let dropped = dropped.ok_or_else(|| lines.error(word))?;
+        Ok(Self {
+            digest,
+            names,
+            dropped,
+        })
     }
+}
 
-    /// The names that every service covers and this list lacks.
-    pub(crate) fn missing_from(&self, present: &Self) -> Option<&str> {
-        let always = |name: &&String| ALWAYS.contains(&name.as_str());
-        self.0
-            .iter()
-            .filter(always)
-            .find(|name| !present.0.contains(*name))
-            .map(String::as_str)
-    }
-
-    /// The names, ascending.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(String::as_str)
-    }
-
-    /// Reads the names, parted by single spaces and ascending, or `-` for none.
-    ///
-    /// # Errors
-    /// [`ProofError::FieldName`].
-    pub fn parse(text: &str) -> Result<Self, ProofError> {
-        let names = text.split(' ').filter(|_| text != "-");
-        let fields = Self::new(names)?;
-        let refused = || ProofError::FieldName {
-            name: text.chars().take(100).collect(),
-        };
-        if fields.to_string() == text {
-            Ok(fields)
-        } else {
-            Err(refused())
+/// Those of no request that anybody could have sent.
+impl Default for RequestFields {
+    fn default() -> Self {
+        let (names, dropped) = Default::default();
+        Self {
+            digest: Digest::from_bytes([0; 32]),
+            names,
+            dropped,
         }
     }
 }
 
 impl fmt::Display for RequestFields {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
-            return formatter.write_str("-");
-        }
-        let names: Vec<&str> = self.names().collect();
-        formatter.write_str(&names.join(" "))
+        let digest = self.digest.to_base64();
+        writeln!(formatter, "request-fields {digest}{}", self.names)?;
+        writeln!(formatter, "request-dropped{}", self.dropped)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Distinct field names in lower case, ascending.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct FieldNames(BTreeSet<String>);
 
-    #[test]
-    fn texts_have_one_form() {
-        for text in ["-", "accept", "accept content-type"] {
-            assert_eq!(RequestFields::parse(text).unwrap().to_string(), text);
+impl FieldNames {
+    /// Checks names; letter case does not matter.
+    ///
+    /// # Errors
+    /// [`ProofError::FieldName`] for what is no field name.
+    pub fn new<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Self, ProofError> {
+        let names: BTreeSet<String> = names.into_iter().map(str::to_ascii_lowercase).collect();
+        match names.iter().find(|name| !is_lower_token(name)) {
+            Some(name) => Err(ProofError::FieldName { name: name.clone() }),
+            None => Ok(Self(names)),
         }
-        let bad = [
-            "",
-            " ",
-            "b a",
-            "a a",
-            "A",
-            "a  b",
-            "a ",
-            "content-digest",
-            "a:b",
-            "- a -",
-        ];
-        for text in bad {
-            assert!(RequestFields::parse(text).is_err(), "{text}");
-        }
-        assert!(RequestFields::parse("idempotency-key").is_err());
     }
 
-    #[test]
-    fn only_what_is_present_is_covered() {
-        let covered = RequestFields::new(["Accept-Language", "x-tenant"]).unwrap();
-        let present = ["X-Tenant", "Content-Type", "accept"];
-        let fields = RequestFields::of_request(&covered, present);
-        assert_eq!(fields.to_string(), "content-type x-tenant");
+    /// The names, ascending.
+    pub fn iter(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(String::as_str)
+    }
+
+    /// The first name that `other` lacks.
+    pub(crate) fn missing_from(&self, other: &Self) -> Option<String> {
+        self.0.difference(&other.0).next().cloned()
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let names = Self::new(text.split(' ').skip(1)).ok()?;
+        (names.to_string() == text).then_some(names)
+    }
+}
+
+/// Each name behind a space.
+impl fmt::Display for FieldNames {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.iter()
+            .try_for_each(|name| write!(formatter, " {name}"))
     }
 }

@@ -102,6 +102,11 @@ impl Origin {
         }
     }
 
+    /// The service's name: what stands before the `/`.
+    pub fn service(&self) -> &str {
+        self.0.split('/').next().unwrap_or_default()
+    }
+
     /// The text.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -125,7 +125,7 @@ pub(crate) mod tests {
         let fields = FieldBlock::build(RequestFields::default(), headers).unwrap();
         let digest = fields.digest();
         let leaf = ResponseLeaf {
-            origin: origin.clone(),
+            service: membership.service().clone(),
             fields: digest,
             ..leaf::tests::leaf()
         };

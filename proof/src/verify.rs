@@ -13,10 +13,10 @@ use crate::header::{PROOF_HEADER, decode_header, linked_proof, proof_link};
 use crate::idempotency_key::IdempotencyKey;
 use crate::leaf::{Client, ResponseLeaf, key_hash};
 use crate::membership::ReplicaId;
-use crate::note::{LogKey, SignedNote};
+use crate::note::{LogKey, NoteSignature, SignedNote};
 use crate::policy::Policy;
-use crate::request_digest::RequestParts;
-use crate::request_fields::RequestFields;
+use crate::request_digest::{RequestBase, RequestParts};
+use crate::request_fields::{FieldNames, RequestFields};
 use crate::request_target::split_url;
 use crate::tlog_proof::TlogProof;
 use crate::tree;
@@ -46,8 +46,10 @@ pub struct OwnRequest<'a> {
     pub method: &'a str,
     /// The URL or the absolute path.
     pub url: &'a str,
-    /// All header fields sent; those that the certified request does not cover are ignored.
+    /// The header fields sent.
     pub headers: Headers<'a>,
+    /// Whether more fields may have been sent than the verifier knows, as by a browser or curl.
+    pub partial: bool,
     /// The content, empty if there was none.
     pub body: &'a [u8],
     /// The idempotency key sent; none if the gateway was left to make one.
@@ -113,10 +115,14 @@ pub struct Verified {
     pub position: u64,
     /// The cosigned tree head.
     pub checkpoint: Checkpoint,
+    /// Its signature lines, which make it evidence.
+    pub signatures: Vec<NoteSignature>,
     /// Who cosigned it, ascending.
     pub signers: Vec<ReplicaId>,
     /// What is known about when the answer was made.
     pub freshness: Freshness,
+    /// Fields that reached the app and could not be compared with a partial own request.
+    pub unchecked: FieldNames,
 }
 
 /// Verifies a response.
@@ -135,8 +141,8 @@ pub fn verify(
     if conditions.redirected {
         return Err(VerifyError::Redirected);
     }
-    let freshness = match &conditions.request {
-        None => Freshness::Unbound,
+    let (freshness, unchecked) = match &conditions.request {
+        None => (Freshness::Unbound, FieldNames::default()),
         Some(own) => check_request(own, received, &leaf, block.request_fields())?,
     };
     check_status(&leaf, received)?;
@@ -152,12 +158,15 @@ pub fn verify(
         body,
         position,
         checkpoint,
+        signatures: proof.note.signatures,
         signers,
         freshness,
+        unchecked,
     })
 }
 
-fn values<'a>(headers: Headers<'a>, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+/// The lines of a field, without outer white space.
+pub(crate) fn values<'a>(headers: Headers<'a>, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
     let named = headers
         .iter()
         .filter(move |(other, _)| other.eq_ignore_ascii_case(name));
@@ -175,9 +184,10 @@ fn read_proof(
     let headers: Vec<&[u8]> = values(received.headers, PROOF_HEADER).collect();
     match headers[..] {
         [] => {
-            let link = values(received.headers, "link").find_map(linked_proof);
+            // The gateway's stands behind the app's.
+            let link = values(received.headers, "link").filter_map(linked_proof);
             Err(VerifyError::NoProof {
-                link: link.map(str::to_owned),
+                link: link.last().map(str::to_owned),
             })
         }
         [value] => decode_header(value)
@@ -232,8 +242,11 @@ fn check_signatures(policy: &Policy, note: &SignedNote) -> Result<Vec<ReplicaId>
 
 fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, VerifyError> {
     let leaf = ResponseLeaf::parse(&proof.leaf).map_err(|cause| VerifyError::Leaf { cause })?;
-    if &leaf.origin != policy.origin() {
-        let (expected, found) = (policy.origin().to_string(), leaf.origin.to_string());
+    let (expected, found) = (
+        policy.origin().service().to_owned(),
+        leaf.service.to_string(),
+    );
+    if found != expected {
         let cause = ProofError::ForeignOrigin { expected, found };
         return Err(VerifyError::Leaf { cause });
     }
@@ -267,7 +280,7 @@ fn check_request(
     received: &ReceivedResponse<'_>,
     leaf: &ResponseLeaf,
     covered: &RequestFields,
-) -> Result<Freshness, VerifyError> {
+) -> Result<(Freshness, FieldNames), VerifyError> {
     let returned = returned_key(received);
     let key = own.key.or(returned.as_ref());
     let hash = key.map(|key| key_hash(&own.client, key));
@@ -277,12 +290,11 @@ fn check_request(
             own: hash,
         });
     };
-    check_covered(own, key, leaf, covered).map_err(|cause| VerifyError::Request { cause })?;
-    Ok(if own.key.is_some() {
-        Freshness::OwnKey
-    } else {
-        Freshness::GatewayKey
-    })
+    let unchecked = check_first_digest(own, key, leaf, &covered.dropped)
+        .and_then(|base| check_second_digest(&base.fields, covered, own.partial))
+        .map_err(|cause| VerifyError::Request { cause })?;
+    let freshness = own.key.map_or(Freshness::GatewayKey, |_| Freshness::OwnKey);
+    Ok((freshness, unchecked))
 }
 
 /// The key that the gateway says it made; the leaf's hash shows whether that is true.
@@ -291,19 +303,12 @@ fn returned_key(received: &ReceivedResponse<'_>) -> Option<IdempotencyKey> {
     IdempotencyKey::parse(std::str::from_utf8(value).ok()?).ok()
 }
 
-fn check_covered(
+fn check_first_digest(
     own: &OwnRequest<'_>,
     key: &IdempotencyKey,
     leaf: &ResponseLeaf,
-    covered: &RequestFields,
-) -> Result<(), RequestMismatch> {
-    let present = own.headers.iter().map(|(name, _)| *name);
-    let always = RequestFields::of_request(&RequestFields::default(), present);
-    if let Some(name) = always.missing_from(covered) {
-        return Err(RequestMismatch::Uncovered {
-            name: name.to_owned(),
-        });
-    }
+    dropped: &FieldNames,
+) -> Result<RequestBase, RequestMismatch> {
     let unbuildable = |cause| RequestMismatch::Unbuildable { cause };
     let target = split_url(own.url).ok_or_else(|| ProofError::Target {
         target: own.url.to_owned(),
@@ -323,9 +328,9 @@ fn check_covered(
         content: Digest::of(body),
         headers,
     };
-    let base = parts.base_over(covered.clone()).map_err(unbuildable)?;
+    let base = parts.base(dropped).map_err(unbuildable)?;
     if base.digest == leaf.request {
-        return Ok(());
+        return Ok(base);
     }
     let (certified, rebuilt) = (leaf.request, base.digest);
     Err(RequestMismatch::Digest {
@@ -333,6 +338,24 @@ fn check_covered(
         rebuilt,
         base: base.text,
     })
+}
+
+/// Returns the fields that could not be checked.
+fn check_second_digest(
+    own: &RequestFields,
+    certified: &RequestFields,
+    partial: bool,
+) -> Result<FieldNames, RequestMismatch> {
+    if let Some(name) = own.names.missing_from(&certified.names) {
+        return Err(RequestMismatch::Dropped { name });
+    }
+    let names = certified.names.clone();
+    match names.missing_from(&own.names) {
+        Some(_) if partial => Ok(names),
+        Some(name) => Err(RequestMismatch::Added { name }),
+        None if own.digest == certified.digest => Ok(FieldNames::default()),
+        None => Err(RequestMismatch::Altered { names }),
+    }
 }
 
 fn check_status(leaf: &ResponseLeaf, received: &ReceivedResponse<'_>) -> Result<(), VerifyError> {
@@ -430,7 +453,11 @@ fn check_age(leaf: &ResponseLeaf, max_age: Option<MaxAge>) -> Result<(), VerifyE
     }
 }
 
-fn check_continuity(
+/// The last step alone, for verifiers that fetch the path once they know the proof's checkpoint.
+///
+/// # Errors
+/// [`VerifyError::Rollback`].
+pub fn check_continuity(
     checkpoint: &Checkpoint,
     seen: Option<SeenCheckpoint<'_>>,
 ) -> Result<(), VerifyError> {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::digest::Digest;
 use crate::error::ProofError;
+use crate::request_fields::FieldNames;
 use crate::service::Origin;
 
 /// A failed verification. [`VerifyError::name`] is the name shared by all verifiers; `Display`
@@ -110,7 +111,7 @@ pub enum VerifyError {
 /// How the own request differs from the certified one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RequestMismatch {
-    /// The digests differ.
+    /// The first digests differ.
     Digest {
         /// The leaf's.
         certified: Digest,
@@ -119,12 +120,22 @@ pub enum RequestMismatch {
         /// The own request's signature base.
         base: String,
     },
-    /// The own request has a field that must be covered, and the certified one has none.
-    Uncovered {
+    /// A field of the own request did not reach the app.
+    Dropped {
         /// The field's name.
         name: String,
     },
-    /// The own request has no such base, for instance because it lacks a covered field.
+    /// A field reached the app that the own request has not.
+    Added {
+        /// The field's name.
+        name: String,
+    },
+    /// The second digests differ.
+    Altered {
+        /// The fields, of which at least one has another value.
+        names: FieldNames,
+    },
+    /// The own request is none that a gateway takes.
     Unbuildable {
         /// Why.
         cause: ProofError,
@@ -327,7 +338,7 @@ impl VerifyError {
                 name: "E_REQUEST",
                 meaning: "the replicas answered another request than yours",
                 next: "compare method, URL, body and headers with what was sent; if they are \
-                       right, the gateway altered the request",
+                       right, the gateway or a proxy before it altered the request",
             },
         }
     }
@@ -384,21 +395,39 @@ fn shown_values(name: &str, values: &[String]) -> String {
     shown.join(" | ")
 }
 
+/// A line of a signature base as it may stand in a log.
+fn without_secret(line: &str) -> &str {
+    let secret = line.starts_with("\"authorization\":");
+    if secret {
+        "\"authorization\": …"
+    } else {
+        line
+    }
+}
+
 impl fmt::Display for RequestMismatch {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Digest { rebuilt, base, .. } => {
-                let base = base.replace('\n', "\n    ");
+                let base = base.lines().map(without_secret).collect::<Vec<_>>();
+                let base = base.join("\n    ");
                 write!(
                     formatter,
                     "request sha-256 {rebuilt} (yours), that is of\n    {base}"
                 )
             }
-            Self::Uncovered { name } => {
+            Self::Dropped { name } => {
                 write!(
                     formatter,
                     "your request has `{name}`, the certified one has not"
                 )
+            }
+            Self::Added { name } => write!(
+                formatter,
+                "the certified request has `{name}`, yours has not"
+            ),
+            Self::Altered { names } => {
+                write!(formatter, "the certified request differs in one of:{names}")
             }
             Self::Unbuildable { cause } => cause.fmt(formatter),
         }

@@ -23,15 +23,12 @@ pub struct Http {
     /// Paths that go to the one replica they reach, unordered and without proof.
     #[schemars(schema_with = "format::paths")]
     pub unordered_paths: Vec<String>,
-    /// Request headers that do not reach the app.
-    #[schemars(schema_with = "format::headers")]
+    /// Request headers that do not reach the app. Every proof lists them.
+    #[schemars(schema_with = "format::headers", length(max = 16))]
     pub drop_request_headers: Vec<String>,
     /// Response headers that are removed, because they differ between replicas.
     #[schemars(schema_with = "format::headers")]
     pub drop_response_headers: Vec<String>,
-    /// Request headers that the proof names besides those it always names.
-    #[schemars(schema_with = "format::headers")]
-    pub covered_request_headers: Vec<String>,
     /// Which web pages may call.
     pub cors: Cors,
 }
@@ -45,7 +42,6 @@ impl Default for Http {
             unordered_paths: Vec::new(),
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
-            covered_request_headers: Vec::new(),
             cors: Cors::default(),
         }
     }

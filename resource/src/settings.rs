@@ -28,7 +28,6 @@ impl Spec {
                 "keysPerGateway": http.keys_per_gateway,
                 "dropRequestHeaders": http.drop_request_headers,
                 "dropResponseHeaders": http.drop_response_headers,
-                "coveredRequestHeaders": http.covered_request_headers,
                 "unorderedPaths": http.unordered_paths,
                 "corsAllowOrigins": self.http.cors.allow_origins,
             },

@@ -34,7 +34,6 @@ spec:
     unorderedPaths: [/events]
     dropRequestHeaders: [user-agent]
     dropResponseHeaders: [x-trace]
-    coveredRequestHeaders: [x-tenant]
     cors: {allowOrigins: ["https://example.org", "http://localhost:8000"]}
   consensus:
     replyQuorum: 5

@@ -5,21 +5,17 @@
 //! Header fields are sorted by name, so that proxies which reorder them change no request-id.
 
 mod content_digest;
-mod forwarding;
-
-use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use byzantine_consensus::{Body, Request};
-use byzantine_proof::{IdempotencyKey, ProofError, RequestBase, RequestFields, RequestParts};
+use byzantine_proof::{
+    FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, forwarded, is_forwarded,
+};
 use http::request::Parts;
-use http::{Method, Version};
+use http::{HeaderMap, Method, Version, header};
 
 use crate::idempotency::key_of;
 use crate::problem::{Problem, ProblemKind};
-
-pub(crate) use forwarding::is_hop_by_hop;
-use forwarding::{Forwarding, wants_upgrade};
 
 /// The longest target in bytes.
 const MAX_TARGET_BYTES: usize = 8 * 1024;
@@ -30,27 +26,23 @@ const MAX_METHOD_BYTES: usize = 32;
 /// The most bytes of forwarded header fields.
 const MAX_HEADER_BYTES: usize = 16 * 1024;
 
+/// The most bytes of their names, a space before each: the answer's field block lists them.
+const MAX_NAME_BYTES: usize = 1024;
+
 /// What a service's settings say about requests; equal on all its replicas.
 #[derive(Debug, Clone)]
 pub struct RequestRules {
-    dropped: BTreeSet<String>,
-    covered: RequestFields,
+    dropped: FieldNames,
     max_body_bytes: usize,
     /// Where the app's whole state is, in one spelling.
     reserved: Option<String>,
 }
 
 impl RequestRules {
-    /// `dropped`: `spec.http.dropRequestHeaders`; `covered`: `spec.http.coveredRequestHeaders`.
-    pub fn new<'a>(
-        dropped: impl IntoIterator<Item = &'a str>,
-        covered: RequestFields,
-        max_body_bytes: usize,
-    ) -> Self {
-        let dropped = dropped.into_iter().map(str::to_ascii_lowercase).collect();
+    /// `dropped`: `spec.http.dropRequestHeaders`.
+    pub fn new(dropped: FieldNames, max_body_bytes: usize) -> Self {
         Self {
             dropped,
-            covered,
             max_body_bytes,
             reserved: None,
         }
@@ -76,10 +68,14 @@ impl RequestRules {
     pub fn canonicalise(&self, head: &Parts, body: Bytes) -> Result<Request, Problem> {
         check_orderable(head)?;
         let (key, key_source) = key_of(&head.headers)?;
+        let sent = head.headers.iter();
+        let sent: Vec<_> = sent
+            .map(|(name, value)| (name.as_str(), value.as_bytes()))
+            .collect();
         let request = Request {
             method: head.method.as_str().to_owned(),
             target: target(head)?,
-            headers: Forwarding::of(&head.headers, &self.dropped).fields(&head.headers),
+            headers: forwarded(&sent, &self.dropped).into_iter().collect(),
             body: Body::Inline(body),
             key: key.as_str().to_owned(),
             key_source,
@@ -129,7 +125,7 @@ impl RequestRules {
             content: request.body.digest(),
             headers: &headers,
         };
-        parts.base(&self.covered).map_err(problem)
+        parts.base(&self.dropped).map_err(problem)
     }
 }
 
@@ -161,6 +157,15 @@ fn check_orderable(head: &Parts) -> Result<(), Problem> {
         return Err(Problem::new(ProblemKind::NotOrderable, detail));
     }
     Ok(())
+}
+
+/// Whether the client asks to leave HTTP. An offer of h2c is passed over, as RFC 9113 §3.1 wants.
+fn wants_upgrade(headers: &HeaderMap) -> bool {
+    let h2c = |value: &http::HeaderValue| value.as_bytes().eq_ignore_ascii_case(b"h2c");
+    headers
+        .get_all(header::UPGRADE)
+        .iter()
+        .any(|value| !h2c(value))
 }
 
 fn check_method(method: &str) -> Result<(), Problem> {
@@ -217,7 +222,12 @@ fn split_target(target: &str) -> Result<(&str, Option<&str>), Problem> {
         .map_or((target, None), |(path, query)| (path, Some(query))))
 }
 
-fn check_headers(request: &Request, dropped: &BTreeSet<String>) -> Result<(), Problem> {
+fn check_headers(request: &Request, dropped: &FieldNames) -> Result<(), Problem> {
+    let names = request.headers.iter().map(|(name, _)| 1 + name.len());
+    if names.sum::<usize>() > MAX_NAME_BYTES {
+        let detail = format!("The header fields' names have more than {MAX_NAME_BYTES} bytes.");
+        return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
+    }
     let mut bytes = 0;
     for (name, value) in &request.headers {
         bytes += name.len() + value.len() + 4;
@@ -225,18 +235,37 @@ fn check_headers(request: &Request, dropped: &BTreeSet<String>) -> Result<(), Pr
             let detail = format!("The header fields have more than {MAX_HEADER_BYTES} bytes.");
             return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
         }
-        forwarding::check_field(name, value, dropped)?;
+        check_field(name, value, dropped)?;
     }
-    if request
-        .headers
-        .is_sorted_by(|left, right| left.0 <= right.0)
-    {
+    if request.headers.is_sorted_by(|left, right| left.0 < right.0) {
         return Ok(());
     }
     Err(Problem::new(
         ProblemKind::InvalidHeader,
-        "The header fields are not sorted by name.",
+        "The header fields are not sorted by name, one line each.",
     ))
+}
+
+/// Whether a field of an ordered request is one that [`forwarded`] could have made.
+fn check_field(name: &str, value: &[u8], dropped: &FieldNames) -> Result<(), Problem> {
+    let refused = |why: &str| {
+        let detail = format!("The header field `{}` {why}.", name.escape_default());
+        Err(Problem::new(ProblemKind::InvalidHeader, detail))
+    };
+    let lower = !name.bytes().any(|byte| byte.is_ascii_uppercase());
+    if !lower || http::HeaderName::from_bytes(name.as_bytes()).is_err() {
+        return refused("has no lower-case field name");
+    }
+    if !is_forwarded(name, dropped) {
+        return refused("is not for the application");
+    }
+    if !value.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
+        return refused("has a value beyond visible ASCII");
+    }
+    if value.trim_ascii().len() != value.len() {
+        return refused("has outer white space");
+    }
+    Ok(())
 }
 
 fn check_body(request: &Request, limit: usize) -> Result<(), Problem> {
@@ -254,7 +283,7 @@ mod tests {
     use super::*;
 
     fn rules() -> RequestRules {
-        RequestRules::new(["X-Debug"], RequestFields::new(["x-tenant"]).unwrap(), 100)
+        RequestRules::new(FieldNames::new(["X-Debug"]).unwrap(), 100)
     }
 
     fn canonical(builder: http::request::Builder, body: &'static [u8]) -> Result<Request, Problem> {
@@ -289,12 +318,8 @@ mod tests {
             .iter()
             .map(|(name, value)| (name.as_str(), &value[..]))
             .collect();
-        let expected: [(&str, &[u8]); 4] = [
-            ("cookie", b"a=1; b=2"),
-            ("x-a", b"1"),
-            ("x-b", b"2"),
-            ("x-b", b"3"),
-        ];
+        let expected: [(&str, &[u8]); 3] =
+            [("cookie", b"a=1; b=2"), ("x-a", b"1"), ("x-b", b"2, 3")];
         assert_eq!(fields, expected);
         assert_eq!(
             (request.target.as_str(), request.key.as_str()),
@@ -392,6 +417,11 @@ mod tests {
             headers("x\r\nevil", b"1"),
             headers("x", b"1\r\nevil: 2"),
             headers("X", b"1"),
+            headers(&"x".repeat(MAX_NAME_BYTES), b"1"),
+            Request {
+                headers: vec![("x".to_owned(), b"1".to_vec()); 2],
+                ..good.clone()
+            },
             Request {
                 method: "GET / HTTP/1.1\r\n".to_owned(),
                 ..good.clone()

@@ -204,8 +204,6 @@ pub struct Http {
     pub drop_request_headers: Vec<String>,
     /// Response headers that are dropped.
     pub drop_response_headers: Vec<String>,
-    /// Request headers that the leaf's request digest covers besides the fixed ones.
-    pub covered_request_headers: Vec<String>,
     /// Paths passed to this replica's app without ordering or proof.
     pub unordered_paths: Vec<String>,
     /// Origins whose pages may read responses.
@@ -223,7 +221,6 @@ impl Default for Http {
             keys_per_gateway: GATEWAY_KEYS,
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
-            covered_request_headers: Vec::new(),
             unordered_paths: Vec::new(),
             cors_allow_origins: Vec::new(),
             loopback_ports: Vec::new(),

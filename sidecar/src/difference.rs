@@ -171,7 +171,7 @@ fn excerpt(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use byzantine_proof::{LeafKind, Origin, RequestFields};
+    use byzantine_proof::{LeafKind, RequestFields, ServiceName};
 
     use super::*;
 
@@ -179,12 +179,14 @@ mod tests {
         let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
         let block = FieldBlock::build(RequestFields::default(), fields).unwrap();
         let leaf = ResponseLeaf {
-            origin: Origin::parse("a.b.c/0-00").unwrap(),
+            service: ServiceName::parse("a.b.c").unwrap(),
             sequence: 1,
             index: 0,
             time_ms: 0,
             kind: LeafKind::App,
             key: Digest::of(b"k"),
+            id: Digest::of(b"id"),
+            until_ms: 1,
             request: Digest::of(b"r"),
             status,
             fields: block.digest(),
@@ -194,7 +196,6 @@ mod tests {
         };
         Answer {
             leaf: Bytes::from(leaf.to_text()),
-            request_fields: Vec::new(),
             fields: Bytes::from(block.to_text()),
             content: Bytes::from(content.to_owned()),
         }

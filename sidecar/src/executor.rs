@@ -34,7 +34,7 @@ use crate::canonical::is_safe;
 use crate::config::{App, StateKind};
 use crate::inputs::Inputs;
 use crate::interposer::Interposer;
-use crate::respond::{AppBody, AppResponse, Place, Responder};
+use crate::respond::{AppBody, AppResponse, Responder};
 use crate::room::RoomWatch;
 use crate::snapshots::Snapshots;
 use crate::submission::{AppHealth, ExecutorPort, History};
@@ -268,18 +268,14 @@ impl Executor {
         let safe = |item: &&ExecutionItem| {
             let request = &item.request;
             let called = ordinal(item).is_some() && is_safe(&request.method);
-            called
-                && self
-                    .responder
-                    .admit(place(execution, item), request)
-                    .is_ok()
+            called && self.responder.admit(execution.place(item), request).is_ok()
         };
         items.iter().take(MAX_CONCURRENT).take_while(safe).count()
     }
 
     /// Runs one item.
     async fn perform(&mut self, execution: &Execution, item: &ExecutionItem) -> Outcome {
-        let place = place(execution, item);
+        let place = execution.place(item);
         let ordinal = match item.verdict {
             Verdict::Call { ordinal } => ordinal,
             Verdict::Reused => {
@@ -321,7 +317,7 @@ impl Executor {
         ordinal: u64,
         result: Result<AppResponse, CallFailure>,
     ) -> Option<Outcome> {
-        let place = place(execution, item);
+        let place = execution.place(item);
         match result {
             Ok(response) => {
                 self.applied(life, ordinal);
@@ -465,13 +461,5 @@ fn ordinal(item: &ExecutionItem) -> Option<u64> {
     match item.verdict {
         Verdict::Call { ordinal } => Some(ordinal),
         Verdict::Reused | Verdict::Limit(_) => None,
-    }
-}
-
-fn place(execution: &Execution, item: &ExecutionItem) -> Place {
-    Place {
-        sequence: execution.sequence,
-        index: item.index,
-        time: execution.time,
     }
 }

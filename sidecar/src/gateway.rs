@@ -10,7 +10,7 @@ mod digests;
 mod framing;
 mod head;
 mod pages;
-mod reply;
+pub mod reply;
 mod screened;
 mod server;
 mod unordered;
@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use byzantine_consensus::Request;
-use byzantine_proof::IdempotencyKey;
+use byzantine_proof::{IdempotencyKey, ReplicaId};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Version, header};
 use http_body_util::combinators::UnsyncBoxBody;
@@ -41,15 +41,17 @@ use crate::limits::client_bytes;
 use crate::places::{Visitor, Work};
 use crate::problem::{Problem, ProblemKind};
 use crate::submission::{Certified, Driver, NotAccepted, SubmitError};
+use crate::telemetry::Telemetry;
 
 use budget::{Budget, Charge};
 use cors::Cors;
 use digests::WantedDigests;
 use framing::Framing;
-use pages::Pages;
+pub use pages::Pages;
 use reply::{Asked, Reply};
 use unordered::Unordered;
 use violation::{REFUSED_METHOD, Violation};
+use well_known::About;
 
 /// What a request takes besides its body: its head may be so long, and so may its answer's.
 const REQUEST_BYTES: usize = 16 * 1024;
@@ -69,9 +71,6 @@ pub fn strict_head(connection: &[u8]) -> Option<usize> {
     (!framing.is_opaque()).then_some(length)
 }
 
-/// Told the status and duration of every response.
-pub type Observer = Box<dyn Fn(u16, Duration) + Send + Sync>;
-
 /// What a gateway is made of.
 pub struct GatewayParts {
     /// Where requests are ordered.
@@ -86,8 +85,10 @@ pub struct GatewayParts {
     pub loopback_ports: Vec<u16>,
     /// Alters responses in tests; honest otherwise.
     pub interposer: Arc<dyn Interposer>,
-    /// For metrics.
-    pub observer: Observer,
+    /// Whose gateway it is.
+    pub replica: ReplicaId,
+    /// Takes metrics, and tells the page what was noticed.
+    pub telemetry: Arc<Telemetry>,
 }
 
 /// A replica's gateway.
@@ -98,7 +99,8 @@ pub struct Gateway {
     cors: Cors,
     pages: Pages,
     interposer: Arc<dyn Interposer>,
-    observer: Observer,
+    telemetry: Arc<Telemetry>,
+    about: Arc<About>,
     unordered: Option<Unordered>,
     memory: Arc<Budget>,
     lookups: Semaphore,
@@ -124,10 +126,15 @@ impl Gateway {
             driver: parts.driver,
             rules: parts.rules,
             transport: parts.transport,
-            pages: Pages::new(parts.cors_allow_origins.clone(), parts.loopback_ports),
-            cors: Cors::new(parts.cors_allow_origins),
+            about: Arc::new(About {
+                replica: parts.replica,
+                ports: parts.loopback_ports.clone(),
+                telemetry: Arc::clone(&parts.telemetry),
+            }),
+            cors: Cors::new(parts.cors_allow_origins.clone()).among(&parts.loopback_ports),
+            pages: Pages::new(parts.cors_allow_origins, parts.loopback_ports),
             interposer: parts.interposer,
-            observer: parts.observer,
+            telemetry: parts.telemetry,
             unordered: None,
             memory: Budget::new(memory),
             lookups: Semaphore::new(LOOKUPS),
@@ -170,7 +177,9 @@ impl Gateway {
         let (head, body) = request.into_parts();
         let charge = self.memory.charge(visitor.address(), REQUEST_BYTES);
         let Some(mut charge) = charge else {
-            (self.observer)(503, started.elapsed());
+            self.telemetry
+                .metrics()
+                .http_request(503, started.elapsed());
             return no_room();
         };
         let response = match self.respond(&head, body, visitor, &mut charge).await {
@@ -188,7 +197,9 @@ impl Gateway {
                 response.map(|body| Either::Right(lasting(body, (work, charge))))
             }
         };
-        (self.observer)(response.status().as_u16(), started.elapsed());
+        self.telemetry
+            .metrics()
+            .http_request(response.status().as_u16(), started.elapsed());
         response
     }
 
@@ -242,8 +253,8 @@ impl Gateway {
         // Nobody closes the semaphore.
         let _turn = self.lookups.acquire().await;
         let (driver, method) = (self.driver.clone(), head.method.clone());
-        let path = head.uri.path().to_owned();
-        let read = move || well_known::respond(&driver, &method, &path);
+        let (about, path) = (Arc::clone(&self.about), head.uri.path().to_owned());
+        let read = move || well_known::respond(&driver, &about, &method, &path);
         tokio::task::spawn_blocking(read)
             .await
             .unwrap_or_else(|error| {

@@ -31,7 +31,7 @@ pub mod interposer;
 pub mod keystore;
 pub mod ledger;
 mod limits;
-mod listeners;
+pub mod listeners;
 pub mod logging;
 mod memory;
 pub mod peers;

@@ -49,7 +49,7 @@ pub(crate) async fn bind(
 }
 
 /// The next connection, and from where it comes.
-pub(crate) async fn accept(listener: &TcpListener, what: &str) -> (TcpStream, IpAddr) {
+pub async fn accept(listener: &TcpListener, what: &str) -> (TcpStream, IpAddr) {
     loop {
         match listener.accept().await {
             Ok((stream, address)) => return (stream, address.ip()),

@@ -50,6 +50,8 @@ pub enum ProblemKind {
     UnusableAnswer,
     /// 502, certified: the replicas' apps answered differently.
     ReplicasDiffer,
+    /// 502, from `byz proxy`: no gateway gave an answer that verifies.
+    Unverified,
     /// 503: this gateway did not accept the request.
     NotAccepted,
     /// 503: there is an answer, and no room to send it.
@@ -77,7 +79,9 @@ impl ProblemKind {
             Self::KeyLimit => StatusCode::TOO_MANY_REQUESTS,
             Self::HeadersTooLarge => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             Self::NotOrderable => StatusCode::NOT_IMPLEMENTED,
-            Self::UnusableAnswer | Self::ReplicasDiffer => StatusCode::BAD_GATEWAY,
+            Self::UnusableAnswer | Self::ReplicasDiffer | Self::Unverified => {
+                StatusCode::BAD_GATEWAY
+            }
             Self::NotAccepted | Self::Unsent => StatusCode::SERVICE_UNAVAILABLE,
             Self::Undecided => StatusCode::GATEWAY_TIMEOUT,
         }
@@ -118,6 +122,7 @@ impl ProblemKind {
                 "The application's response cannot be certified",
             ),
             Self::ReplicasDiffer => ("replicas-differ", "The replicas' answers differ"),
+            Self::Unverified => ("unverified", "No gateway gave a verified answer"),
             Self::NotAccepted => ("not-accepted", "This gateway did not accept the request"),
             Self::Unsent => ("unsent", "There is no room to send the answer"),
             Self::Undecided => ("undecided", "The answer is not decided yet"),
@@ -152,7 +157,7 @@ impl ProblemKind {
             Self::BodyTooLarge => {
                 "Send less at a time, or ask the operator to raise spec.http.maxBodyBytes."
             }
-            Self::ForeignHost => "Call it by the address that `byz run` printed, or by localhost.",
+            Self::ForeignHost => "Call it by the address that `byz` printed, or by localhost.",
             Self::KeyReused => "Use a new Idempotency-Key for every new request.",
             Self::KeyLimit => {
                 "Send it again with the same Idempotency-Key: through another replica, or after \
@@ -174,7 +179,7 @@ impl ProblemKind {
                 "Read the answers that are on their way, then send this request again with the \
                  same Idempotency-Key: it runs once, and you receive its answer."
             }
-            Self::Undecided => {
+            Self::Undecided | Self::Unverified => {
                 "It may still be executed. Send it again with the same Idempotency-Key, never a \
                  new one: it runs once, and you receive its answer."
             }

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use byzantine_consensus::{Answer, Limit, Request};
 use byzantine_proof::{
-    Client, Digest, FieldBlock, IdempotencyKey, LeafKind, Origin, RequestBase, RequestFields,
-    ResponseLeaf, decode_content, key_hash,
+    Digest, FieldBlock, LeafKind, RequestBase, RequestFields, ResponseLeaf, ServiceName,
+    decode_content,
 };
 use http::{HeaderMap, StatusCode, header};
 
@@ -46,7 +46,7 @@ pub enum AppBody {
 /// Builds answers; equal on all replicas of a service.
 #[derive(Debug, Clone)]
 pub struct Responder {
-    origin: Origin,
+    service: ServiceName,
     rules: RequestRules,
     dropped: BTreeSet<String>,
 }
@@ -63,13 +63,13 @@ struct Draft {
 impl Responder {
     /// `dropped`: `spec.http.dropResponseHeaders`.
     pub fn new<'a>(
-        origin: Origin,
+        service: ServiceName,
         rules: RequestRules,
         dropped: impl IntoIterator<Item = &'a str>,
     ) -> Self {
         let dropped = dropped.into_iter().map(str::to_ascii_lowercase).collect();
         Self {
-            origin,
+            service,
             rules,
             dropped,
         }
@@ -94,9 +94,9 @@ impl Responder {
 
     /// The answer that the app's response makes.
     pub fn answer(&self, place: Place, request: &Request, response: AppResponse) -> Answer {
-        let (base, key) = self.base(request);
+        let base = self.base(request);
         match self.draft(request, &base.fields, response) {
-            Ok(draft) => self.seal(place, &base, key, draft),
+            Ok(draft) => self.seal(place, request, &base, draft),
             Err(problem) => self.problem(place, request, LeafKind::App, &problem),
         }
     }
@@ -129,7 +129,7 @@ impl Responder {
     }
 
     fn problem(&self, place: Place, request: &Request, kind: LeafKind, why: &Problem) -> Answer {
-        let (base, key) = self.base(request);
+        let base = self.base(request);
         let seconds = why.retry_after.map(|seconds| seconds.to_string());
         let seconds = seconds.as_ref().map(String::as_bytes);
         let fixed = [
@@ -148,22 +148,17 @@ impl Responder {
             content: if head { Bytes::new() } else { why.to_json() },
             state: None,
         };
-        self.seal(place, &base, key, draft)
+        self.seal(place, request, &base, draft)
     }
 
-    /// The signature base and key hash. A request without a base (only a faulty gateway has one
+    /// The signature base. A request without a base (only a faulty gateway has one
     /// ordered) is named by its bytes instead.
-    fn base(&self, request: &Request) -> (RequestBase, Digest) {
-        let base = self.rules.check(request).unwrap_or_else(|_| RequestBase {
+    fn base(&self, request: &Request) -> RequestBase {
+        self.rules.check(request).unwrap_or_else(|_| RequestBase {
             text: String::new(),
             digest: Digest::of(&request.encode()),
             fields: RequestFields::default(),
-        });
-        let key = IdempotencyKey::new(&request.key).map_or_else(
-            |_| Digest::of(request.key.as_bytes()),
-            |key| key_hash(&Client::Anonymous, &key),
-        );
-        (base, key)
+        })
     }
 
     fn draft(
@@ -196,14 +191,19 @@ impl Responder {
         })
     }
 
-    fn seal(&self, place: Place, base: &RequestBase, key: Digest, draft: Draft) -> Answer {
+    fn seal(&self, place: Place, request: &Request, base: &RequestBase, draft: Draft) -> Answer {
+        let key = request.key_hash();
+        // What did not run is not remembered.
+        let ran = matches!(draft.kind, LeafKind::App | LeafKind::Verdict);
         let leaf = ResponseLeaf {
-            origin: self.origin.clone(),
+            service: self.service.clone(),
             sequence: place.sequence.0,
             index: place.index,
             time_ms: place.time.0,
             kind: draft.kind,
-            key,
+            key: key.unwrap_or_else(|| Digest::of(request.key.as_bytes())),
+            id: request.id().0,
+            until_ms: if ran { place.expires.0 } else { place.time.0 },
             request: base.digest,
             status: draft.status.as_u16(),
             fields: draft.fields.digest(),
@@ -213,7 +213,6 @@ impl Responder {
         };
         Answer {
             leaf: Bytes::from(leaf.to_text()),
-            request_fields: base.fields.names().map(str::to_owned).collect(),
             fields: Bytes::from(draft.fields.to_text()),
             content: draft.content,
         }
@@ -276,12 +275,12 @@ mod tests {
         sequence: Sequence(7),
         index: 1,
         time: UnixMillis(1000),
+        expires: UnixMillis(9000),
     };
 
     fn responder() -> Responder {
-        let covered = RequestFields::new(["x-tenant"]).unwrap();
-        let rules = RequestRules::new([], covered, 1000);
-        Responder::new(Origin::parse("a.b.c/0-00").unwrap(), rules, ["X-Pod"])
+        let rules = RequestRules::new(byzantine_proof::FieldNames::default(), 1000);
+        Responder::new(ServiceName::parse("a.b.c").unwrap(), rules, ["X-Pod"])
     }
 
     fn request(method: &str) -> Request {
@@ -319,7 +318,7 @@ mod tests {
         let block = FieldBlock::parse(std::str::from_utf8(&answer.fields).unwrap()).unwrap();
         assert_eq!(leaf.fields, block.digest());
         assert_eq!(leaf.content, Digest::of(&answer.content));
-        assert_eq!(answer.request_fields, ["content-type"]);
+        assert_eq!((leaf.id, leaf.until_ms), (request(method).id().0, 9000));
         (leaf, block, answer.content)
     }
 
@@ -330,7 +329,7 @@ mod tests {
             ("server", b"x"),
             ("content-length", b"2"),
             ("x-pod", b"pod-1"),
-            ("access-control-allow-origin", b"*"),
+            ("access-control-allow-service", b"*"),
             ("byzantine-proof", b"x"),
             ("traceparent", b"x"),
             ("connection", b"close, x-hop"),
@@ -340,9 +339,9 @@ mod tests {
             ("x-city", b"Z\xc3\xbcrich"),
         ];
         let (leaf, block, content) = answer("GET", response(200, &headers, b"hi"));
-        let expected = "request-fields content-type\nbyzantine-fields/v1\n\
+        let expected = "request-dropped\n\
             cache-control: no-store\nset-cookie: b=1\nset-cookie: a=1\nx-city;bs: WsO8cmljaA==\n";
-        assert_eq!(block.to_text(), expected);
+        assert!(block.to_text().ends_with(expected), "{block:?}");
         assert_eq!(
             (leaf.status, leaf.kind, &content[..]),
             (200, LeafKind::App, &b"hi"[..])
@@ -491,6 +490,7 @@ mod tests {
         let answer = responder().reused(PLACE, &request("POST"));
         let leaf = ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).unwrap()).unwrap();
         assert_eq!((leaf.kind, leaf.status), (LeafKind::Reused, 422));
+        assert_eq!(leaf.until_ms, leaf.time_ms);
         assert_eq!(answer, responder().reused(PLACE, &request("POST")));
         assert!(
             responder()

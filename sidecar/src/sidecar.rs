@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use byzantine_consensus::limits::frame_bytes;
 use byzantine_consensus::{Blobs, Keys, Record};
-use byzantine_proof::{Digest, Membership, ReplicaId, RequestFields};
+use byzantine_proof::{Digest, FieldNames, Membership, ReplicaId};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -133,7 +133,7 @@ struct Foundation {
     membership: Arc<Membership>,
     replica: ReplicaId,
     keys: Keystore,
-    covered: RequestFields,
+    dropped: FieldNames,
     /// Held until the process ends.
     lock: File,
 }
@@ -181,12 +181,12 @@ impl Foundation {
             return Err(SidecarError::PeerAddresses { found, members });
         }
         check_keys(&config, &membership, &keys)?;
-        let covered = covered_fields(&config)?;
+        let dropped = dropped_fields(&config)?;
         Ok(Self {
             membership: Arc::new(membership),
             replica,
             keys,
-            covered,
+            dropped,
             lock,
             config,
         })
@@ -370,16 +370,15 @@ impl Foundation {
 
     fn rules(&self) -> RequestRules {
         let http = &self.config.http;
-        let dropped = http.drop_request_headers.iter().map(String::as_str);
         let state = &self.config.app.state;
-        RequestRules::new(dropped, self.covered.clone(), http.max_body_bytes)
+        RequestRules::new(self.dropped.clone(), http.max_body_bytes)
             .reserving(state.snapshot_path.as_deref())
     }
 
     fn responder(&self) -> Responder {
         let dropped = self.config.http.drop_response_headers.iter();
         let dropped = dropped.map(String::as_str);
-        Responder::new(self.membership.origin().clone(), self.rules(), dropped)
+        Responder::new(self.membership.service().clone(), self.rules(), dropped)
     }
 
     fn executor(
@@ -427,7 +426,8 @@ impl Foundation {
             cors_allow_origins: self.config.http.cors_allow_origins.clone(),
             loopback_ports: self.config.http.loopback_ports.clone(),
             interposer,
-            observer: Box::new(move |code, took| telemetry.metrics().http_request(code, took)),
+            replica: self.replica,
+            telemetry,
         });
         gateway.passing(
             paths.collect(),
@@ -539,13 +539,13 @@ fn check_keys(
     })
 }
 
-fn covered_fields(config: &Config) -> Result<RequestFields, SidecarError> {
-    let names = &config.http.covered_request_headers;
-    let fields = RequestFields::new(names.iter().map(String::as_str));
+fn dropped_fields(config: &Config) -> Result<FieldNames, SidecarError> {
+    let names = &config.http.drop_request_headers;
+    let fields = FieldNames::new(names.iter().map(String::as_str));
     let refused = |_| ConfigError::Field {
-        field: "http.coveredRequestHeaders",
+        field: "http.dropRequestHeaders",
         found: names.join(", "),
-        rule: "a few header names, without those that are always covered",
+        rule: "header names",
     };
     Ok(fields.map_err(refused)?)
 }

@@ -281,7 +281,7 @@ fn believe(
     let text = std::str::from_utf8(&proven.answer.leaf).map_err(|_| Disbelief::Foreign)?;
     let leaf = ResponseLeaf::parse(text).map_err(|_| Disbelief::Foreign)?;
     let about = leaf.request == call.id.0 && Some(leaf.key) == call.request.key_hash();
-    if !about || !proven.answer.is_consistent() || leaf.origin != *membership.origin() {
+    if !about || !proven.answer.is_consistent() || leaf.service != *membership.service() {
         return Err(Disbelief::Foreign);
     }
     let certificate = &proven.certificate;

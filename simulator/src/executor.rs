@@ -231,11 +231,7 @@ impl Executor {
         content: String,
     ) -> Outcome {
         let (sequence, index, time) = (execution.sequence, item.index, execution.time);
-        let place = Place {
-            sequence,
-            index,
-            time,
-        };
+        let place = execution.place(item);
         let id = item.request_id;
         let mut answers = self.answers.0.borrow_mut();
         let known = answers.entry((id, sequence, index, time, kind, content));
@@ -342,17 +338,19 @@ fn sealed(
     kind: LeafKind,
     content: &str,
 ) -> Answer {
-    let none = RequestFields::new([]).expect("no fields are valid fields");
+    let none = RequestFields::default();
     let block = FieldBlock::build(none, [("content-type", &b"text/plain"[..])]);
     let block = block.expect("one plain field makes a block");
     let request_digest = request.id().0;
     let key = request.key_hash().unwrap_or(request_digest);
     let leaf = ResponseLeaf {
-        origin: membership.origin().clone(),
+        service: membership.service().clone(),
         sequence: place.sequence.0,
         index: place.index,
         time_ms: place.time.0,
         key,
+        id: request_digest,
+        until_ms: place.expires.0,
         request: request_digest,
         status: match kind {
             LeafKind::App => 200,
@@ -367,7 +365,6 @@ fn sealed(
     };
     Answer {
         leaf: Bytes::from(leaf.to_text()),
-        request_fields: Vec::new(),
         fields: Bytes::from(block.to_text()),
         content: Bytes::copy_from_slice(content.as_bytes()),
     }

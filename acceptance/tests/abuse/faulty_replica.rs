@@ -225,7 +225,6 @@ impl Longest<'_> {
         let batches = many(FETCH_NAMES, |number| self.text(number, part(FETCH_NAMES)));
         let answer = Answer {
             leaf: self.text(0, FRAME / 4),
-            request_fields: vec![],
             fields: self.text(1, FRAME / 4),
             content: self.text(2, FRAME / 4),
         };

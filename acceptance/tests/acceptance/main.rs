@@ -9,6 +9,7 @@ mod faults;
 mod flips;
 mod nondeterminism;
 mod parsing;
+mod proxy;
 mod randomness;
 mod sidecars;
 mod state;

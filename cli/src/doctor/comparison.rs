@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use byzantine_consensus::{Answer, KeySource, Request, Sequence, UnixMillis};
-use byzantine_proof::{Origin, RequestFields};
+use byzantine_proof::{FieldNames, ServiceName};
 use byzantine_sidecar::canonical::RequestRules;
 use byzantine_sidecar::difference::differences;
 use byzantine_sidecar::respond::{AppBody, AppResponse, Place, Responder};
@@ -19,10 +19,10 @@ pub(super) struct Comparison(Responder);
 
 impl Comparison {
     pub(super) fn new(dropped: &[String]) -> Self {
-        let origin = Origin::parse("app.default.local/0").expect("it is printable ASCII");
-        let rules = RequestRules::new([], RequestFields::default(), 8 << 20);
+        let service = ServiceName::parse("app.default.local").expect("these are three labels");
+        let rules = RequestRules::new(FieldNames::default(), 8 << 20);
         Self(Responder::new(
-            origin,
+            service,
             rules,
             dropped.iter().map(String::as_str),
         ))
@@ -68,6 +68,7 @@ impl Comparison {
             sequence: Sequence(1),
             index: 0,
             time: UnixMillis(0),
+            expires: UnixMillis(0),
         };
         let request = Request {
             method: exchange.method.clone(),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use byzantine_proof::Digest;
 use http::{Request, header};
 
-use crate::call::fresh_key;
+use crate::client::fresh_key;
 use crate::error::CliError;
 use crate::http_client::parse_url;
 

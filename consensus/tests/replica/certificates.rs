@@ -158,12 +158,13 @@ fn a_commit_certificate_needs_a_quorum() {
 /// A tree of one leaf, which ends sequence 2, cosigned by three.
 fn checkpoint(world: &World) -> CheckpointCertificate {
     let leaf = BatchLeaf {
-        origin: world.membership.origin().clone(),
+        service: world.membership.service().clone(),
         sequence: 2,
         time_ms: 1,
         batch: Digest::of(b"batch"),
         leaves: 0,
         duplicates: 0,
+        calls: 0,
         resolved: vec![],
         middleware: None,
     };

@@ -200,7 +200,6 @@ fn prepared() -> PreparedCertificate {
 fn answer() -> Answer {
     Answer {
         leaf: Bytes::from_static(b"leaf"),
-        request_fields: vec!["accept".into()],
         fields: Bytes::from_static(b"fields"),
         content: Bytes::from_static(b"content"),
     }

@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-b0945fac22.yaml: |
+  sidecar-8a189e4694.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: true
@@ -29,8 +29,6 @@ data:
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
-      coveredRequestHeaders:
-      - x-tenant
       dropRequestHeaders:
       - user-agent
       dropResponseHeaders:
@@ -89,8 +87,6 @@ data:
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
-      coveredRequestHeaders:
-      - x-tenant
       dropRequestHeaders:
       - user-agent
       dropResponseHeaders:
@@ -126,7 +122,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: '6359621114'
+    byzantine.dev/applied: 8ab631ae08
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -207,8 +203,6 @@ data:
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
-      coveredRequestHeaders:
-      - x-tenant
       dropRequestHeaders:
       - user-agent
       dropResponseHeaders:
@@ -244,8 +238,6 @@ data:
   http:
     cors:
       allowOrigins: []
-    coveredRequestHeaders:
-    - x-tenant
     dropRequestHeaders:
     - user-agent
     dropResponseHeaders:
@@ -418,7 +410,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-b0945fac22.yaml
+          - key: sidecar-8a189e4694.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -452,14 +444,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 0d16c12c8e
+    byzantine.dev/applied: 458bf1dc94
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-243f31da32
+  name: wallet-0-0d0b9675f8
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -519,8 +511,6 @@ data:
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
-      coveredRequestHeaders:
-      - x-tenant
       dropRequestHeaders:
       - user-agent
       dropResponseHeaders:
@@ -556,8 +546,6 @@ data:
   http:
     cors:
       allowOrigins: []
-    coveredRequestHeaders:
-    - x-tenant
     dropRequestHeaders:
     - user-agent
     dropResponseHeaders:
@@ -732,7 +720,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-b0945fac22.yaml
+          - key: sidecar-8a189e4694.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -766,14 +754,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: fb37079267
+    byzantine.dev/applied: 764ffec5f3
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-202d4b453c
+  name: wallet-3-7f39128689
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -984,7 +972,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 423b32f968
+    byzantine.dev/applied: 7df5944b35
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1010,7 +998,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 243f31da32
+        byzantine.dev/revision: 0d0b9675f8
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1171,7 +1159,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-b0945fac22.yaml
+          - key: sidecar-8a189e4694.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1209,7 +1197,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 9fecc5f26e
+    byzantine.dev/applied: f1696ec974
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1235,7 +1223,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 202d4b453c
+        byzantine.dev/revision: 7f39128689
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1398,7 +1386,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-b0945fac22.yaml
+          - key: sidecar-8a189e4694.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-f526c9def5.yaml: |
+  sidecar-27900345bf.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: false
@@ -27,7 +27,6 @@ data:
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
       corsAllowOrigins: []
-      coveredRequestHeaders: []
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
@@ -76,7 +75,6 @@ data:
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
       corsAllowOrigins: []
-      coveredRequestHeaders: []
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
@@ -104,7 +102,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: bac77b4c45
+    byzantine.dev/applied: 958df2f473
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -164,7 +162,6 @@ data:
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
       corsAllowOrigins: []
-      coveredRequestHeaders: []
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
@@ -192,7 +189,6 @@ data:
   http:
     cors:
       allowOrigins: []
-    coveredRequestHeaders: []
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
@@ -339,7 +335,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f526c9def5.yaml
+          - key: sidecar-27900345bf.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -370,14 +366,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 7dbb5cd3fd
+    byzantine.dev/applied: 5d3a7466fb
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-92b42f836d
+  name: wallet-0-b857929f96
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -418,7 +414,6 @@ data:
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
       corsAllowOrigins: []
-      coveredRequestHeaders: []
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
@@ -446,7 +441,6 @@ data:
   http:
     cors:
       allowOrigins: []
-    coveredRequestHeaders: []
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
@@ -593,7 +587,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f526c9def5.yaml
+          - key: sidecar-27900345bf.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -624,14 +618,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: fe4c873253
+    byzantine.dev/applied: cdaf1350ba
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-5521619105
+  name: wallet-3-8e75b5b571
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -819,7 +813,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 9a8427775f
+    byzantine.dev/applied: 5f71993973
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -845,7 +839,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 92b42f836d
+        byzantine.dev/revision: b857929f96
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -983,7 +977,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f526c9def5.yaml
+          - key: sidecar-27900345bf.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1018,7 +1012,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 2e998f2bd0
+    byzantine.dev/applied: a449e25ce8
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1044,7 +1038,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: '5521619105'
+        byzantine.dev/revision: 8e75b5b571
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1182,7 +1176,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f526c9def5.yaml
+          - key: sidecar-27900345bf.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

@@ -30,12 +30,13 @@ fn request(exchange: &Exchange) -> Request {
         url: format!("http://127.0.0.1:15080{}{query}", exchange.path),
         headers: owned(&exchange.request_headers),
         body: exchange.request_body.clone(),
+        partial: false,
         key: Some(KEY.to_owned()),
         client: exchange.client,
     }
 }
 
-fn received(about: &str, log: &Log, exchange: &Exchange, proof: &TlogProof) -> Vector {
+pub(crate) fn received(about: &str, log: &Log, exchange: &Exchange, proof: &TlogProof) -> Vector {
     let mut headers = owned(&exchange.fields);
     let mut add = |name: &str, value: String| headers.push((name.to_owned(), value.into_bytes()));
     add("date", "Mon, 16 Nov 2026 09:46:40 GMT".to_owned());
@@ -60,28 +61,28 @@ pub(crate) fn four() -> Log {
     Log::new(membership(4, 1, 3), 1000)
 }
 
-fn answered(about: &str, exchange: &Exchange) -> Vector {
+pub(crate) fn answered(about: &str, exchange: &Exchange) -> Vector {
     let mut log = four();
     let proof = log.answer(exchange, &[0, 2, 3]);
     received(about, &log, exchange, &proof)
 }
 
 /// The plain transfer, changed by `change`.
-fn altered(about: &str, change: impl FnOnce(&mut Vector)) -> Vector {
+pub(crate) fn altered(about: &str, change: impl FnOnce(&mut Vector)) -> Vector {
     let mut vector = answered(about, &transfer());
     change(&mut vector);
     vector
 }
 
 /// The plain transfer with another proof text.
-fn reproved(about: &str, change: impl FnOnce(&mut TlogProof, &Log)) -> Vector {
+pub(crate) fn reproved(about: &str, change: impl FnOnce(&mut TlogProof, &Log)) -> Vector {
     let (mut log, exchange) = (four(), transfer());
     let mut proof = log.answer(&exchange, &[0, 2, 3]);
     change(&mut proof, &log);
     received(about, &log, &exchange, &proof)
 }
 
-fn header<'a>(vector: &'a mut Vector, name: &str) -> &'a mut Vec<u8> {
+pub(crate) fn header<'a>(vector: &'a mut Vector, name: &str) -> &'a mut Vec<u8> {
     &mut vector
         .headers
         .iter_mut()
@@ -90,13 +91,13 @@ fn header<'a>(vector: &'a mut Vector, name: &str) -> &'a mut Vec<u8> {
         .1
 }
 
-fn gzip(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(bytes).unwrap();
     encoder.finish().unwrap()
 }
 
-fn get() -> Exchange {
+pub(crate) fn get() -> Exchange {
     Exchange {
         method: "GET",
         path: "/accounts/bob",
@@ -366,9 +367,7 @@ fn bad_leaf(vectors: &mut BTreeMap<&'static str, Vector>) {
         reproved("The field block was altered.", block),
     );
     let names = |proof: &mut TlogProof, _: &Log| {
-        proof.fields = proof
-            .fields
-            .replace("request-fields content-type", "request-fields -");
+        proof.fields = proof.fields.replace(" accept\n", "\n");
     };
     vectors.insert(
         "request-fields-altered",
@@ -421,6 +420,51 @@ fn bad_request(vectors: &mut BTreeMap<&'static str, Vector>) {
         own("The gateway dropped a field.", stripped),
     );
     vectors.insert("rewritten-log", seen("The log was rewritten.", true));
+}
+
+/// A request with fields of every sort, to a service that drops one.
+pub(crate) fn tenant() -> Exchange {
+    let sent = [
+        ("X-Tenant", "acme"),
+        ("Cookie", "a=1"),
+        ("Authorization", "Bearer x"),
+        ("Accept", "text/plain"),
+        ("cookie", "b=2"),
+        ("accept", " */* "),
+        ("Connection", "close, X-Hop"),
+        ("X-Hop", "1"),
+        ("X_Debug", "1"),
+        ("X-Forwarded-For", "192.0.2.1"),
+        ("Content-Type", "application/json"),
+    ];
+    Exchange {
+        request_headers: sent.map(|(name, value)| (name, value.into())).into(),
+        dropped: vec!["x-debug"],
+        ..transfer()
+    }
+}
+
+fn second_digest(vectors: &mut BTreeMap<&'static str, Vector>) {
+    let mut own = |name, about, partial, change: fn(&mut crate::vector::Fields)| {
+        let mut vector = answered(about, &tenant());
+        let request = vector.request.as_mut().unwrap();
+        request.partial = partial;
+        change(&mut request.headers);
+        vectors.insert(name, vector);
+    };
+    own("tenant", "Fields are joined or left out.", false, |_| ());
+    own("tenant-altered", "Another tenant's.", false, |sent| {
+        sent[0].1 = b"other".to_vec()
+    });
+    own("tenant-added", "The gateway added one.", false, |sent| {
+        drop(sent.remove(0))
+    });
+    own("role-dropped", "The gateway dropped one.", true, |sent| {
+        sent.push(("X-Role".to_owned(), b"guest".to_vec()))
+    });
+    own("partial", "A browser added one.", true, |sent| {
+        drop(sent.remove(0))
+    });
 }
 
 fn bad_response(vectors: &mut BTreeMap<&'static str, Vector>) {
@@ -476,6 +520,7 @@ pub(crate) fn made() -> BTreeMap<&'static str, Vector> {
     bad_proof(&mut vectors);
     bad_leaf(&mut vectors);
     bad_request(&mut vectors);
+    second_digest(&mut vectors);
     bad_response(&mut vectors);
     vectors
 }

@@ -1,8 +1,8 @@
 //! Random damage: whatever is cut, inserted or replaced, nothing else is ever accepted.
 
 use byzantine_proof::{
-    BatchLeaf, Checkpoint, FieldBlock, IdempotencyKey, Membership, Policy, RequestFields,
-    ResponseLeaf, SignedNote, Tile, TlogProof, decode_header, encode_header,
+    BatchLeaf, Checkpoint, FieldBlock, IdempotencyKey, Membership, Policy, ResponseLeaf,
+    SignedNote, Tile, TlogProof, decode_header, encode_header,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -86,7 +86,7 @@ proptest! {
     fn no_reader_panics(bytes in any::<Vec<u8>>(), text in "[ -~\n—]{0,200}", value in ".{0,60}") {
         for text in [&text, &value] {
             let _ = (BatchLeaf::parse(text), Checkpoint::parse(text), FieldBlock::parse(text));
-            let _ = (Membership::parse(text), Policy::parse(text), RequestFields::parse(text));
+            let _ = (Membership::parse(text), Policy::parse(text));
             let _ = (ResponseLeaf::parse(text), SignedNote::parse(text), TlogProof::parse(text));
             let _ = (IdempotencyKey::parse(text), Tile::parse(text));
         }

@@ -9,7 +9,10 @@
 mod catalogue;
 mod documented;
 mod flips;
+mod generated;
 mod hostile;
+mod mutations;
+mod request_digests;
 mod service;
 mod vector;
 mod vectors;

@@ -2,9 +2,9 @@
 
 use byzantine_proof::tree::{Frontier, inclusion_path, leaf_hash};
 use byzantine_proof::{
-    BatchLeaf, Checkpoint, Client, Cosignature, Digest, FieldBlock, IdempotencyKey, LeafKind,
-    Member, Membership, ReplicaId, RequestBase, RequestFields, RequestParts, ResponseLeaf,
-    SecretKey, ServiceName, SignedCheckpoint, TlogProof, key_hash,
+    BatchLeaf, Checkpoint, Client, Cosignature, Digest, FieldBlock, FieldNames, IdempotencyKey,
+    LeafKind, Member, Membership, ReplicaId, RequestBase, RequestParts, ResponseLeaf, SecretKey,
+    ServiceName, SignedCheckpoint, TlogProof, key_hash,
 };
 use std::collections::BTreeMap;
 
@@ -35,6 +35,7 @@ pub(crate) struct Exchange {
     pub(crate) path: &'static str,
     pub(crate) query: Option<&'static str>,
     pub(crate) request_headers: Vec<(&'static str, Vec<u8>)>,
+    pub(crate) dropped: Vec<&'static str>,
     pub(crate) request_body: Vec<u8>,
     pub(crate) client: Client,
     pub(crate) kind: LeafKind,
@@ -54,6 +55,7 @@ pub(crate) fn transfer() -> Exchange {
             header("Accept", "*/*"),
             header("Content-Type", "application/json"),
         ],
+        dropped: Vec::new(),
         request_body: br#"{"from":"alice","to":"bob","amount":25}"#.to_vec(),
         client: Client::Anonymous,
         kind: LeafKind::App,
@@ -149,12 +151,14 @@ impl Log {
             .map(|(name, value)| (*name, &value[..]));
         let block = FieldBlock::build(request.fields, fields).unwrap();
         let leaf = ResponseLeaf {
-            origin: self.membership.origin().clone(),
+            service: self.membership.service().clone(),
             sequence: 1042,
             index: 0,
             time_ms: TIME_MS,
             kind: exchange.kind,
             key: key_hash(&exchange.client, &key),
+            id: Digest::of(b"the ordered request"),
+            until_ms: TIME_MS + 86_400_000,
             request: request.digest,
             status: exchange.status,
             fields: block.digest(),
@@ -187,17 +191,20 @@ impl Log {
             content: Digest::of(body),
             headers: &headers,
         };
-        parts.base(&RequestFields::default()).unwrap()
+        parts
+            .base(&FieldNames::new(exchange.dropped.iter().copied()).unwrap())
+            .unwrap()
     }
 
     fn batch_leaf(&self) -> BatchLeaf {
         BatchLeaf {
-            origin: self.membership.origin().clone(),
+            service: self.membership.service().clone(),
             sequence: 1042,
             time_ms: TIME_MS,
             batch: Digest::of(b"the ordered batch"),
             leaves: 1,
             duplicates: 0,
+            calls: 17,
             resolved: Vec::new(),
             middleware: None,
         }

@@ -34,6 +34,7 @@ pub(crate) struct Request {
     pub(crate) url: String,
     pub(crate) headers: Fields,
     pub(crate) body: Vec<u8>,
+    pub(crate) partial: bool,
     pub(crate) key: Option<String>,
     pub(crate) client: Client,
 }
@@ -61,7 +62,16 @@ pub(crate) fn files() -> BTreeMap<String, Value> {
 
 impl Vector {
     pub(crate) fn verify(&self) -> Result<Verified, VerifyError> {
-        let policy = Policy::parse(&self.policy).unwrap();
+        self.verify_under(&Policy::parse(&self.policy).unwrap())
+    }
+
+    /// What comes out, or the error's name.
+    pub(crate) fn ending(&self) -> Result<Verified, &'static str> {
+        let policy = Policy::parse(&self.policy).map_err(|_| "E_POLICY")?;
+        self.verify_under(&policy).map_err(|error| error.name())
+    }
+
+    pub(crate) fn verify_under(&self, policy: &Policy) -> Result<Verified, VerifyError> {
         let headers = borrowed(&self.headers);
         let (status, body) = (self.status, self.body.as_slice());
         let received = ReceivedResponse {
@@ -79,6 +89,7 @@ impl Vector {
             method: &own.method,
             url: &own.url,
             headers: &own_headers,
+            partial: own.partial,
             body: &own.body,
             key: key.as_ref(),
             client: own.client,
@@ -96,14 +107,12 @@ impl Vector {
                 .as_ref()
                 .map(|(checkpoint, path)| SeenCheckpoint { checkpoint, path }),
         };
-        verify(&policy, &received, &conditions)
+        verify(policy, &received, &conditions)
     }
 
     pub(crate) fn to_json(&self) -> Value {
-        let certified = self.verify();
-        let expect = certified
-            .as_ref()
-            .map_or_else(VerifyError::name, |_| "verified");
+        let certified = self.ending();
+        let expect = certified.as_ref().err().copied().unwrap_or("verified");
         let seen = self.seen.as_ref().map(|(checkpoint, path)| {
             let path: Vec<String> = path.iter().map(|hash| hash.to_base64()).collect();
             json!({"checkpoint": checkpoint, "path": path})
@@ -193,6 +202,7 @@ fn request_to_json(request: &Request) -> Value {
         "url": request.url,
         "headers": fields_to_json(&request.headers),
         "body": latin1(&request.body),
+        "partial": request.partial,
         "key": request.key,
         "client": client,
     })
@@ -209,6 +219,7 @@ fn request_from_json(value: &Map<String, Value>) -> Request {
         url: text("url"),
         headers: fields_from_json(&value["headers"]),
         body: bytes(&value["body"]),
+        partial: value["partial"].as_bool().unwrap(),
         key: value["key"].as_str().map(str::to_owned),
         client,
     }
@@ -233,5 +244,6 @@ fn verified_to_json(verified: &Verified) -> Value {
         "checkpoint": verified.checkpoint.to_text(),
         "signers": signers,
         "freshness": freshness,
+        "unchecked": verified.unchecked.iter().collect::<Vec<_>>(),
     })
 }

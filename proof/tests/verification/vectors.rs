@@ -18,7 +18,7 @@ fn pretty(value: &Value) -> String {
     serde_json::to_string_pretty(value).unwrap() + "\n"
 }
 
-/// The plain transfer's parts as files of their own, for readers and other programs.
+/// The plain transfer's parts as files of their own, and the generated vectors.
 fn texts() -> BTreeMap<&'static str, String> {
     let (mut log, exchange) = (four(), transfer());
     let proof = log.answer(&exchange, &[0, 2, 3]);
@@ -26,6 +26,7 @@ fn texts() -> BTreeMap<&'static str, String> {
     BTreeMap::from([
         ("transfer.request.txt", Log::request(&exchange).text),
         ("transfer.steps.txt", steps),
+        ("generated.jsonl", crate::generated::text()),
         ("membership.txt", log.membership.to_text()),
         ("policy.txt", Policy::of(&log.membership).to_string()),
         ("transfer.leaf.txt", proof.leaf.clone()),
@@ -47,7 +48,8 @@ fn steps(log: &Log, exchange: &Exchange, proof: &TlogProof) -> String {
     format!(
         "SHA-256(membership)        {}\nlog key seed               {log_seed}\n\
          log public key             {}\nkey hash                   {}\n\
-         SHA-256(request content)   {}\nrequest digest             {}\n\
+         SHA-256(request content)   {}\nfirst digest               {}\n\
+         second digest              {}\n\
          SHA-256(field block)       {}\nSHA-256(response content)  {}\n\
          leaf hash                  {leaf}\nroot                       {}\n\n\
          what r0, r2 and r3 signed:\n\ncosignature/v1\ntime {seconds}\n{checkpoint}",
@@ -56,6 +58,7 @@ fn steps(log: &Log, exchange: &Exchange, proof: &TlogProof) -> String {
         key_hash(&exchange.client, &IdempotencyKey::parse(KEY).unwrap()),
         Digest::of(&exchange.request_body),
         Log::request(exchange).digest,
+        Log::request(exchange).fields.digest,
         digest(&proof.fields),
         Digest::of(&exchange.body),
         checkpoint.root,
@@ -92,8 +95,8 @@ fn the_files_are_what_is_made_of_the_fixed_keys() {
     rewrite_if_asked();
     for (name, text) in contents() {
         let stored = std::fs::read_to_string(directory().join(&name)).unwrap_or_default();
-        assert_eq!(
-            stored, text,
+        assert!(
+            stored == text,
             "{name} differs: rewrite with BYZANTINE_REWRITE=1 if intended"
         );
     }

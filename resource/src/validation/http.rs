@@ -4,7 +4,13 @@ use super::Findings;
 use crate::http::Http;
 
 /// Request headers that every proof names or that name the service.
-const NEVER_DROPPED: [&str; 4] = ["idempotency-key", "content-digest", "content-type", "host"];
+const NEVER_DROPPED: [&str; 5] = [
+    "authorization",
+    "idempotency-key",
+    "content-digest",
+    "content-type",
+    "host",
+];
 
 pub(super) fn check(findings: &mut Findings, http: &Http) {
     for (i, name) in http.drop_request_headers.iter().enumerate() {
@@ -12,9 +18,6 @@ pub(super) fn check(findings: &mut Findings, http: &Http) {
         if NEVER_DROPPED.contains(&name.as_str()) {
             let why = "every request's proof names it";
             findings.add(place, name, why, "remove it from this list");
-        } else if http.covered_request_headers.contains(name) {
-            let why = "it is in coveredRequestHeaders too: what is dropped cannot be proved";
-            findings.add(place, name, why, "keep it in one of the two lists");
         }
     }
 }

@@ -326,7 +326,6 @@ mod tests {
         };
         let answer = Answer {
             leaf: Bytes::new(),
-            request_fields: vec![],
             fields: Bytes::new(),
             content: Bytes::new(),
         };

@@ -98,7 +98,6 @@ mod tests {
     fn outcome(content: &'static [u8]) -> Outcome {
         Outcome::Answer(Answer {
             leaf: Bytes::from_static(b"leaf"),
-            request_fields: Vec::new(),
             fields: Bytes::from_static(b"fields"),
             content: Bytes::from_static(content),
         })

@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::failure::{CallFailure, Setback};
 use super::life::Life;
-use super::{Executor, MAX_ATTEMPTS, ordinal, place};
+use super::{Executor, MAX_ATTEMPTS, ordinal};
 use crate::config::StateKind;
 use crate::ledger::LedgerError;
 use crate::submission::{AppHealth, Diverged};
@@ -367,7 +367,7 @@ impl Executor {
             let Some(ordinal) = ordinal(item).filter(wanted) else {
                 continue;
             };
-            let admitted = self.responder.admit(place(batch, item), &item.request);
+            let admitted = self.responder.admit(batch.place(item), &item.request);
             let request = admitted
                 .ok()
                 .and_then(|()| self.begun(batch, item, ordinal));

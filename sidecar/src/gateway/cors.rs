@@ -8,7 +8,7 @@ use super::reply::{self, Reply};
 
 /// What pages may read besides the safelisted fields.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
-    "Byzantine-Proof, Link, Idempotency-Key, Unencoded-Digest, Repr-Digest",
+    "Byzantine-Proof, Link, Idempotency-Key, Unencoded-Digest, Repr-Digest, Retry-After",
 );
 
 /// How long a browser may remember a preflight, in seconds.
@@ -24,6 +24,13 @@ impl Cors {
     /// `origins`: `spec.http.cors.allowOrigins`; `*` allows all.
     pub(super) fn new(origins: Vec<String>) -> Self {
         Self { origins }
+    }
+
+    /// Also allows the pages of the service's own gateways on these loopback ports.
+    pub(super) fn among(mut self, ports: &[u16]) -> Self {
+        let own = |port| ["127.0.0.1", "localhost"].map(|host| format!("http://{host}:{port}"));
+        self.origins.extend(ports.iter().flat_map(own));
+        self
     }
 
     /// The answer to a preflight, which never reaches the app; `None` for other requests.

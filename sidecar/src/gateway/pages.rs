@@ -11,7 +11,7 @@ use crate::problem::{Problem, ProblemKind};
 
 /// The pages and hosts that a gateway knows.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Pages {
+pub struct Pages {
     /// `spec.http.cors.allowOrigins`; `*` allows all that bring no cookie.
     allowed: Vec<String>,
     /// The ports of all gateways, where they listen on loopback alone.
@@ -20,12 +20,15 @@ pub(super) struct Pages {
 
 impl Pages {
     /// `allowed` are origins; `loopback` is empty where a gateway may be reached by any name.
-    pub(super) fn new(allowed: Vec<String>, loopback: Vec<u16>) -> Self {
+    pub fn new(allowed: Vec<String>, loopback: Vec<u16>) -> Self {
         Self { allowed, loopback }
     }
 
     /// Whether a request may come from where a browser says that it comes from.
-    pub(super) fn check(&self, head: &Parts) -> Result<(), Problem> {
+    ///
+    /// # Errors
+    /// The problem that the browser is told.
+    pub fn check(&self, head: &Parts) -> Result<(), Problem> {
         let host = host(head);
         let local = host.as_ref().is_some_and(|host| is_loopback(host.host()));
         if !self.loopback.is_empty() && !local {

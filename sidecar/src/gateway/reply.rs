@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use byzantine_proof::{
-    Digest, FieldBlock, IdempotencyKey, MAX_INLINE_BYTES, PROOF_HEADER, ResponseLeaf,
-    encode_header, proof_link,
+    Digest, Field, FieldBlock, IdempotencyKey, LeafKind, MAX_INLINE_BYTES, PROOF_HEADER,
+    ResponseLeaf, encode_header, proof_link,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, header};
 
@@ -14,7 +14,7 @@ use crate::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::submission::Certified;
 
 /// A response with its whole body.
-pub(super) type Reply = Response<Bytes>;
+pub type Reply = Response<Bytes>;
 
 /// What a certified reply depends on besides the answer.
 #[derive(Debug, Clone)]
@@ -48,7 +48,7 @@ pub(super) fn document(content: impl Into<Bytes>, media_type: &'static str) -> R
 }
 
 /// A problem document; it is not certified.
-pub(super) fn problem(problem: &Problem) -> Reply {
+pub fn problem(problem: &Problem) -> Reply {
     let mut reply = document(problem.to_json(), PROBLEM_MEDIA_TYPE);
     *reply.status_mut() = problem.kind.status();
     if let Some(seconds) = problem.retry_after {
@@ -60,9 +60,9 @@ pub(super) fn problem(problem: &Problem) -> Reply {
 }
 
 /// Tells the client the key under which its request is known, so that it can send it again.
-pub(super) fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
+pub fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
     if let Ok(value) = HeaderValue::from_str(&key.to_string()) {
-        headers.insert(KEY_HEADER, value);
+        headers.entry(KEY_HEADER).or_insert(value);
     }
 }
 
@@ -75,17 +75,11 @@ pub(super) fn certified(
 ) -> Reply {
     let answer = &certified.answer;
     let parsed = parse(&answer.leaf, &answer.fields);
-    let Some((leaf, block, status)) = parsed else {
+    let Some((leaf, block)) = parsed else {
         return problem(&unreadable());
     };
-    let mut reply = empty(status);
-    let headers = reply.headers_mut();
-    for field in block.fields() {
-        let name = HeaderName::from_bytes(field.name.as_bytes());
-        if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(&field.value)) {
-            headers.append(name, value);
-        }
-    }
+    let mut reply = head(&leaf, block.fields());
+    let (status, headers) = (reply.status(), reply.headers_mut());
     add_missing(headers, asked, status, (leaf.content, &content));
     add_proof(headers, certified, &leaf, transport);
     if asked.method != Method::HEAD {
@@ -94,11 +88,22 @@ pub(super) fn certified(
     reply
 }
 
-fn parse(leaf: &[u8], fields: &[u8]) -> Option<(ResponseLeaf, FieldBlock, StatusCode)> {
+/// The certified status and fields, and nothing else.
+pub fn head(leaf: &ResponseLeaf, fields: &[Field]) -> Reply {
+    let mut reply = empty(StatusCode::from_u16(leaf.status).unwrap_or(StatusCode::BAD_GATEWAY));
+    for field in fields {
+        let name = HeaderName::from_bytes(field.name.as_bytes());
+        if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(&field.value)) {
+            reply.headers_mut().append(name, value);
+        }
+    }
+    reply
+}
+
+fn parse(leaf: &[u8], fields: &[u8]) -> Option<(ResponseLeaf, FieldBlock)> {
     let leaf = ResponseLeaf::parse(std::str::from_utf8(leaf).ok()?).ok()?;
     let block = FieldBlock::parse(std::str::from_utf8(fields).ok()?).ok()?;
-    let status = StatusCode::from_u16(leaf.status).ok()?;
-    Some((leaf, block, status))
+    Some((leaf, block))
 }
 
 /// Fields of the gateway's, where the answer has none of the name: certified ones stay as they are.
@@ -108,9 +113,7 @@ fn add_missing(
     status: StatusCode,
     (known, content): (Digest, &[u8]),
 ) {
-    if !headers.contains_key(KEY_HEADER) {
-        name_key(headers, &asked.key);
-    }
+    name_key(headers, &asked.key);
     let readable = matches!(asked.method, Method::GET | Method::POST);
     if status == StatusCode::OK && readable {
         add_digest(headers, "unencoded-digest", unencoded_digest(known));
@@ -144,7 +147,8 @@ fn add_proof(
         ProofTransport::Inline => true,
         ProofTransport::Link => false,
     };
-    if inline {
+    // A link leads to what is remembered under a key, which a refusal is not.
+    if inline || matches!(leaf.kind, LeafKind::Reused | LeafKind::Limit) {
         if let Ok(mut value) = HeaderValue::from_str(&value) {
             value.set_sensitive(true);
             headers.insert(HeaderName::from_static(PROOF_HEADER), value);

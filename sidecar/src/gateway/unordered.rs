@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{Body, Request};
+use byzantine_proof::is_hop_by_hop;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, header};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -16,7 +17,6 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
-use crate::canonical::is_hop_by_hop;
 use crate::problem::{Problem, ProblemKind};
 
 /// How long the head of a response may take; its body may take for ever.

@@ -1,23 +1,43 @@
-//! What a gateway serves under `/.well-known/byzantine/`: proofs, the tree, and the policy for
-//! comparison. All of it is public and nothing of it is certified by its transport.
+//! What a gateway serves under `/.well-known/byzantine/`: the page, proofs, the tree, and the policy
+//! for comparison. All of it is public and nothing of it is certified by its transport.
 
-use byzantine_proof::{Digest, Policy, Tile};
+use std::sync::Arc;
+
+use byzantine_proof::{Digest, Policy, ReplicaId, Tile};
 use http::{HeaderValue, Method, header};
+use serde_json::json;
 
 use super::reply::{self, Reply};
 use crate::ledger::LedgerError;
 use crate::problem::{Problem, ProblemKind};
 use crate::submission::Driver;
+use crate::telemetry::Telemetry;
 
 /// Where everything here lives.
 pub(super) const PREFIX: &str = "/.well-known/byzantine";
 
 const TEXT: &str = "text/plain; charset=utf-8";
+const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
-const PAGE: &str = include_str!("page.html");
+const MODULE: &str = include_str!("../../../clients/js/byzantine.js");
+const PAGE: &str = include_str!("../../../clients/js/page/index.html");
+const SCRIPT: &str = include_str!("../../../clients/js/page/page.js");
+const STYLE: &str = include_str!("../../../clients/js/page/page.css");
+
+/// What the page may do. It connects anywhere, since its user may name further gateways.
+const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; \
+    connect-src *; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// What the page is told about this replica and the others.
+pub(super) struct About {
+    pub(super) replica: ReplicaId,
+    /// Those of all gateways, where they listen on loopback alone.
+    pub(super) ports: Vec<u16>,
+    pub(super) telemetry: Arc<Telemetry>,
+}
 
 /// The answer for a path below [`PREFIX`]; may read from disk.
-pub(super) fn respond(driver: &Driver, method: &Method, path: &str) -> Reply {
+pub(super) fn respond(driver: &Driver, about: &About, method: &Method, path: &str) -> Reply {
     if !matches!(*method, Method::GET | Method::HEAD) {
         let detail = format!("{method} is not possible below {PREFIX}/.");
         let mut reply = reply::problem(&Problem::new(ProblemKind::MethodNotAllowed, detail));
@@ -29,39 +49,62 @@ pub(super) fn respond(driver: &Driver, method: &Method, path: &str) -> Reply {
     let name = path
         .strip_prefix(PREFIX)
         .and_then(|rest| rest.strip_prefix('/'));
-    find(driver, name.unwrap_or_default()).unwrap_or_else(|problem| reply::problem(&problem))
+    find(driver, about, name.unwrap_or_default()).unwrap_or_else(|problem| reply::problem(&problem))
 }
 
-fn find(driver: &Driver, name: &str) -> Result<Reply, Problem> {
+fn find(driver: &Driver, about: &About, name: &str) -> Result<Reply, Problem> {
     match name {
-        "" => Ok(page(driver)),
+        "" => Ok(page()),
+        "byzantine.js" => Ok(reply::document(MODULE, JAVASCRIPT)),
+        "page.js" => Ok(reply::document(SCRIPT, JAVASCRIPT)),
+        "page.css" => Ok(reply::document(STYLE, "text/css; charset=utf-8")),
+        "service" => Ok(service(driver, about)),
         "policy" => Ok(reply::document(
             Policy::of(driver.membership()).to_string(),
             TEXT,
         )),
         "checkpoint" => checkpoint(driver),
-        _ if name.starts_with("tile/") => tile(driver, name),
-        _ => match name.strip_prefix("proof/") {
-            Some(key) => proof(driver, key),
-            None => Err(missing("No page has this name.")),
+        _ => match name.split_once('/') {
+            Some(("tile", _)) => tile(driver, name),
+            Some(("proof", hashes)) => proof(driver, hashes),
+            Some(("consistency", sizes)) => consistency(driver, sizes),
+            _ => Err(missing("No page has this name.")),
         },
     }
 }
 
-fn page(driver: &Driver) -> Reply {
-    let membership = driver.membership();
-    let page = PAGE
-        .replace("{service}", &membership.service().to_string())
-        .replace("{origin}", membership.origin().as_str())
-        .replace("{replicas}", &membership.n().to_string())
-        .replace("{faults}", &membership.f().to_string())
-        .replace("{quorum}", &membership.reply_quorum().to_string());
-    let mut reply = reply::document(page, "text/html; charset=utf-8");
-    let policy = HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'");
+fn page() -> Reply {
+    let mut reply = reply::document(PAGE, "text/html; charset=utf-8");
+    let policy = HeaderValue::from_static(PAGE_POLICY);
     reply
         .headers_mut()
         .insert(header::CONTENT_SECURITY_POLICY, policy);
     reply
+}
+
+/// Observations go without their details, which may quote answers.
+fn service(driver: &Driver, about: &About) -> Reply {
+    let noticed = about.telemetry.observations().into_iter();
+    let noticed = noticed
+        .filter_map(|it| Some(json!({"kind": it.kind, "replica": it.replica?, "count": it.count})));
+    let document = json!({
+        "replica": about.replica.0,
+        "faults": driver.membership().f(),
+        "ports": about.ports,
+        "noticed": noticed.collect::<Vec<_>>(),
+    });
+    reply::document(document.to_string(), "application/json")
+}
+
+fn consistency(driver: &Driver, sizes: &str) -> Result<Reply, Problem> {
+    let unknown = || missing("No two certified trees here have these sizes, the smaller first.");
+    let sizes = sizes.split_once('/');
+    let sizes = sizes.and_then(|(first, second)| first.parse().ok().zip(second.parse().ok()));
+    let (first, second) = sizes.ok_or_else(unknown)?;
+    let path = driver.ledger().consistency(first, second);
+    let path = path.map_err(|it| unreadable(&it))?.ok_or_else(unknown)?;
+    let lines: String = path.iter().map(|hash| hash.to_base64() + "\n").collect();
+    Ok(reply::document(lines, TEXT))
 }
 
 fn checkpoint(driver: &Driver) -> Result<Reply, Problem> {

@@ -98,6 +98,7 @@ impl StoredEntry {
                 request_id: settled.request_id,
                 request: Request::decode(requests.get(&settled.request_id)?)?,
                 verdict: settled.verdict,
+                expires: settled.expires,
             });
         }
         Some(Execution {
@@ -122,7 +123,6 @@ pub(super) struct Bodies {
 /// What a leaf names by digest.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) struct Body {
-    request_fields: Vec<String>,
     fields: Bytes,
     content: Bytes,
 }
@@ -130,7 +130,6 @@ pub(super) struct Body {
 impl Bodies {
     pub(super) fn of(settlement: &Settlement) -> Self {
         let answers = settlement.answers.iter().map(|settled| Body {
-            request_fields: settled.answer.request_fields.clone(),
             fields: settled.answer.fields.clone(),
             content: settled.answer.content.clone(),
         });
@@ -155,7 +154,6 @@ pub(super) fn blobs<'a>(
 fn bare(settled: &SettledAnswer) -> SettledAnswer {
     let answer = Answer {
         leaf: settled.answer.leaf.clone(),
-        request_fields: Vec::new(),
         fields: Bytes::new(),
         content: Bytes::new(),
     };
@@ -165,7 +163,6 @@ fn bare(settled: &SettledAnswer) -> SettledAnswer {
 fn fill((settled, body): (&SettledAnswer, &Body)) -> SettledAnswer {
     let answer = Answer {
         leaf: settled.answer.leaf.clone(),
-        request_fields: body.request_fields.clone(),
         fields: body.fields.clone(),
         content: body.content.clone(),
     };

@@ -24,7 +24,7 @@ use super::write::remembered_keys;
 use super::{Ledger, State, Tip};
 use crate::limits::LEDGER_BYTES;
 
-const FORMAT: &str = "byzantine-ledger/5";
+const FORMAT: &str = "byzantine-ledger/6";
 
 impl Ledger {
     /// Opens the ledger of `replica`, or makes an empty one.

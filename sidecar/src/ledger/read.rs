@@ -1,7 +1,7 @@
 //! Questions of clients: answers, their proofs, and tiles of the certified tree.
 
 use byzantine_consensus::{Answer, RequestId, Sequence, SettledAnswer};
-use byzantine_proof::tree::inclusion_path;
+use byzantine_proof::tree::{consistency_path, inclusion_path};
 use byzantine_proof::{Digest, SignedCheckpoint, Tile, TlogProof};
 use redb::{ReadTransaction, ReadableDatabase as _};
 
@@ -123,6 +123,19 @@ impl Ledger {
         self.proof(&read, answer, position)
     }
 
+    /// The proof that the tree of `second` leaves continues that of `first`; `None` unless
+    /// 0 < first ≤ second ≤ the certified size.
+    pub fn consistency(&self, first: u64, second: u64) -> Result<Option<Vec<Digest>>> {
+        let newest = self.latest_checkpoint();
+        let certified = newest.map_or(0, |newest| newest.checkpoint().size);
+        if first == 0 || first > second || second > certified {
+            return Ok(None);
+        }
+        let read = self.database.begin_read()?;
+        let path = self.path(&read, |node| consistency_path(first, second, node));
+        path.map(Some)
+    }
+
     /// The hashes of a tile behind one another; `None` where the certified tree has none.
     pub fn tile(&self, tile: Tile) -> Result<Option<Vec<u8>>> {
         let Some(checkpoint) = self.latest_checkpoint() else {
@@ -204,7 +217,8 @@ impl Ledger {
         let Some(checkpoint) = checkpoint.filter(|checkpoint| covers(checkpoint)) else {
             return Ok(None);
         };
-        let path = self.path(read, position, checkpoint.checkpoint().size)?;
+        let size = checkpoint.checkpoint().size;
+        let path = self.path(read, |node| inclusion_path(position, size, node))?;
         let ascii = |bytes: &[u8]| String::from_utf8(bytes.to_vec());
         let texts = (ascii(&answer.leaf), ascii(&answer.fields));
         let (Ok(leaf), Ok(fields)) = texts else {
@@ -219,16 +233,18 @@ impl Ledger {
         }))
     }
 
-    fn path(&self, read: &ReadTransaction, position: u64, size: u64) -> Result<Vec<Digest>> {
+    fn path(
+        &self,
+        read: &ReadTransaction,
+        walk: impl FnOnce(&mut dyn FnMut(u8, u64) -> Option<Digest>) -> Option<Vec<Digest>>,
+    ) -> Result<Vec<Digest>> {
         let nodes = read.open_table(NODES)?;
         let mut failed = None;
-        let path = inclusion_path(position, size, |level, index| {
-            match nodes.get((level, index)) {
-                Ok(node) => node.map(|hash| Digest::from_bytes(hash.value())),
-                Err(error) => {
-                    failed = Some(error.into());
-                    None
-                }
+        let path = walk(&mut |level, index| match nodes.get((level, index)) {
+            Ok(node) => node.map(|hash| Digest::from_bytes(hash.value())),
+            Err(error) => {
+                failed = Some(error.into());
+                None
             }
         });
         match (path, failed) {

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use byzantine_proof::{Digest, FieldBlock, ProofError, RequestFields};
+use byzantine_proof::{Digest, FieldBlock, ProofError, RequestFields, is_hop_by_hop};
 use http::{HeaderMap, header};
 use sfv::{BareItem, Dictionary, ListEntry, Parser};
 
 use super::unusable;
-use crate::canonical::is_hop_by_hop;
 use crate::problem::Problem;
 
 /// Differ between replicas or describe one connection.

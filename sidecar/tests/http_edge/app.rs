@@ -320,6 +320,7 @@ pub(crate) fn item(index: u32, method: &str, target: &str, verdict: Verdict) -> 
         request_id: request.id(),
         request,
         verdict,
+        expires: UnixMillis(60_000),
     }
 }
 

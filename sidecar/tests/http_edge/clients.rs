@@ -59,6 +59,7 @@ fn own<'a>(
     body: &'a str,
 ) -> OwnRequest<'a> {
     OwnRequest {
+        partial: false,
         method,
         url,
         headers: &[],
@@ -210,7 +211,14 @@ async fn well_known_pages_are_served() {
     let service = start(Setup::default()).await;
     let prefix = "/.well-known/byzantine";
     for (path, status, word) in [
-        ("/", 200, "wallet.bank.cluster.local"),
+        ("/", 200, "page.js"),
+        ("/page.js", 200, "byzantine.js"),
+        ("/page.css", 200, "color"),
+        ("/byzantine.js", 200, "createClient"),
+        ("/service", 200, "\"faults\":1"),
+        ("/consistency/0/0", 404, "No two"),
+        ("/consistency/1/2", 404, "No two"),
+        ("/consistency/1", 404, "No two"),
         ("/policy", 200, "quorum q"),
         ("/checkpoint", 404, "No checkpoint"),
         ("/tile/0/000.p/1", 404, "not grown"),

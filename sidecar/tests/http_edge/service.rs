@@ -8,7 +8,7 @@ use bytes::Bytes;
 use byzantine_consensus::{Body, Request, Sequence, UnixMillis};
 use byzantine_proof::tree::Frontier;
 use byzantine_proof::{
-    Checkpoint, Cosignature, FieldBlock, Member, Membership, Policy, ReplicaId, RequestFields,
+    Checkpoint, Cosignature, FieldBlock, FieldNames, Member, Membership, Policy, ReplicaId,
     ResponseLeaf, SecretKey, ServiceName, SignedCheckpoint, TlogProof,
 };
 use byzantine_sidecar::Honest;
@@ -20,6 +20,7 @@ use byzantine_sidecar::ledger::Ledger;
 use byzantine_sidecar::respond::{AppBody, AppResponse, Place, Responder};
 use byzantine_sidecar::room::RoomWatch;
 use byzantine_sidecar::submission::{Certified, Driver, Submission, SubmitError};
+use byzantine_sidecar::telemetry::Telemetry;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -84,11 +85,11 @@ pub(crate) fn membership() -> Membership {
 }
 
 pub(crate) fn rules() -> RequestRules {
-    RequestRules::new([], RequestFields::default(), MAX_BODY)
+    RequestRules::new(FieldNames::default(), MAX_BODY)
 }
 
 pub(crate) fn responder() -> Responder {
-    Responder::new(membership().origin().clone(), rules(), [])
+    Responder::new(membership().service().clone(), rules(), [])
 }
 
 pub(crate) async fn start(setup: Setup) -> Service {
@@ -109,7 +110,8 @@ pub(crate) async fn start(setup: Setup) -> Service {
         cors_allow_origins: setup.origins,
         loopback_ports: Vec::new(),
         interposer: Arc::new(Honest),
-        observer: Box::new(|_, _| {}),
+        replica: ReplicaId(0),
+        telemetry: Arc::new(Telemetry::new(&members).unwrap()),
     });
     let paths = setup.app.iter().map(|_| "/events".to_owned()).collect();
     let app = setup.app.map_or_else(String::new, |app| app.to_string());
@@ -191,6 +193,7 @@ fn certify(request: &Request) -> Certified {
         sequence: Sequence(1),
         index: 0,
         time: UnixMillis(1_795_000_000_000),
+        expires: UnixMillis(1_795_000_060_000),
     };
     let answer = responder().answer(place, request, respond(request));
     let mut tree = Frontier::new();

@@ -83,12 +83,14 @@ impl Chain {
         let headers = [("content-type", &b"text/plain"[..])];
         let fields = FieldBlock::build(RequestFields::default(), headers).unwrap();
         let leaf = ResponseLeaf {
-            origin: self.members.membership.origin().clone(),
+            service: self.members.membership.service().clone(),
             sequence: self.sequence,
             index: 0,
             time_ms: self.sequence,
             kind: LeafKind::App,
             key: request.key_hash().unwrap(),
+            id: request.id().0,
+            until_ms: self.sequence + 1000,
             request: Digest::of(b"request"),
             status: 200,
             fields: fields.digest(),
@@ -106,7 +108,6 @@ impl Chain {
             expires: UnixMillis(self.sequence + 1000),
             answer: Answer {
                 leaf: Bytes::from(leaf.to_text()),
-                request_fields: Vec::new(),
                 fields: Bytes::from(fields.to_text()),
                 content: Bytes::new(),
             },
@@ -115,12 +116,13 @@ impl Chain {
 
     fn batch_leaf(&self, batch: Digest) -> BatchLeaf {
         BatchLeaf {
-            origin: self.members.membership.origin().clone(),
+            service: self.members.membership.service().clone(),
             sequence: self.sequence,
             time_ms: self.sequence,
             batch,
             leaves: 1,
             duplicates: 0,
+            calls: self.ordinal,
             resolved: Vec::new(),
             middleware: None,
         }

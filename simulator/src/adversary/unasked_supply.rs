@@ -62,7 +62,6 @@ fn supply(scene: &mut Scene<'_>) -> Supply {
             index: u32::try_from(scene.random.below(3)).unwrap_or(0),
             answer: Answer {
                 leaf: garbage.clone(),
-                request_fields: Vec::new(),
                 fields: garbage.clone(),
                 content: garbage,
             },

@@ -14,11 +14,7 @@ pub(super) fn answer(
     membership: &Membership,
 ) -> Answer {
     let item = &execution.items[usize::try_from(index).unwrap()];
-    let place = Place {
-        sequence: execution.sequence,
-        index,
-        time: execution.time,
-    };
+    let place = execution.place(item);
     let (kind, status) = match item.verdict {
         Verdict::Call { .. } => (LeafKind::App, 200),
         Verdict::Reused => (LeafKind::Reused, 422),
@@ -34,18 +30,20 @@ fn seal(
     request: &Request,
     (kind, status, body, long_field): (LeafKind, u16, String, usize),
 ) -> Answer {
-    let names = RequestFields::new([]).unwrap();
+    let names = RequestFields::default();
     let long = "x".repeat(long_field);
     let long = (long_field > 0).then_some(("x-long", long.as_bytes()));
     let fields = std::iter::once(("content-type", &b"text/plain"[..])).chain(long);
     let block = FieldBlock::build(names, fields).unwrap();
     let leaf = ResponseLeaf {
-        origin: membership.origin().clone(),
+        service: membership.service().clone(),
         sequence: place.sequence.0,
         index: place.index,
         time_ms: place.time.0,
         kind,
         key: request.key_hash().unwrap(),
+        id: request.id().0,
+        until_ms: place.expires.0,
         request: Digest::of(&request.encode()),
         status,
         fields: block.digest(),
@@ -55,7 +53,6 @@ fn seal(
     };
     Answer {
         leaf: Bytes::from(leaf.to_text()),
-        request_fields: vec![],
         fields: Bytes::from(block.to_text()),
         content: Bytes::from(body),
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::path::at;
 
 /// Where each holds, the rule, and what is said to whoever breaks it.
-const RULES: [(&str, &str, &str); 26] = [
+const RULES: [(&str, &str, &str); 25] = [
     (
         "",
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$') \
@@ -129,16 +129,9 @@ const RULES: [(&str, &str, &str); 26] = [
     (
         "spec.http",
         "!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, \
-             !(h in ['idempotency-key', 'content-digest', 'content-type', 'host']))",
+         !(h in ['authorization', 'idempotency-key', 'content-digest', 'content-type', 'host']))",
         "http.dropRequestHeaders: every request's proof names idempotency-key, content-digest, \
-         content-type and host; remove them from this list",
-    ),
-    (
-        "spec.http",
-        "!has(self.dropRequestHeaders) || !has(self.coveredRequestHeaders) \
-         || self.dropRequestHeaders.all(h, !(h in self.coveredRequestHeaders))",
-        "http: what is in dropRequestHeaders cannot be proved by coveredRequestHeaders; keep it in \
-         one of the two lists",
+         content-type, authorization and host; remove them from this list",
     ),
     (
         "spec.consensus",

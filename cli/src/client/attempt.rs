@@ -1,0 +1,155 @@
+//! One try at one gateway.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use bytes::Bytes;
+use byzantine_proof::{
+    Conditions, IdempotencyKey, OwnRequest, ReceivedResponse, Verified, VerifyError, verify,
+};
+use http::{Request, Response};
+
+use super::{Client, Gateway};
+use crate::http_client::{document, header};
+use crate::instant::max_age;
+use crate::request::borrowed;
+
+/// What a gateway's own error says at most in a report.
+const LONGEST_DETAIL: usize = 300;
+
+/// Why a try brought no verified answer.
+#[derive(Default)]
+pub(crate) struct Failure {
+    pub(super) why: String,
+    /// An answer came, and it is not what it claims to be.
+    pub(crate) unverified: bool,
+    /// What the gateway asked to wait.
+    pub(super) pause: Duration,
+}
+
+impl Failure {
+    pub(super) fn unanswered(why: impl Display) -> Self {
+        Self {
+            why: why.to_string(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn unverified(why: impl Display) -> Self {
+        Self {
+            unverified: true,
+            ..Self::unanswered(why)
+        }
+    }
+
+    /// One below the other.
+    pub(crate) fn list(failures: &[Self]) -> String {
+        let lines: Vec<&str> = failures.iter().map(|it| it.why.as_str()).collect();
+        lines.join("\n  ")
+    }
+}
+
+impl Client {
+    pub(super) async fn attempt(
+        &self,
+        gateway: &Gateway,
+        request: &Request<Bytes>,
+        key: &IdempotencyKey,
+    ) -> Result<Verified, Failure> {
+        let outgoing = addressed(request.clone(), gateway, key);
+        let incoming = self.http.send(&outgoing, *self.options.timeout).await;
+        let incoming = incoming.map_err(Failure::unanswered)?;
+        let mut result = self.verify(&outgoing, key, &incoming, None);
+        if let Err(VerifyError::NoProof { link: Some(link) }) = &result {
+            let proof = self.fetch(gateway, link).await?;
+            let proof = proof.ok_or_else(|| Failure::unanswered("its linked proof is gone"))?;
+            result = self.verify(&outgoing, key, &incoming, Some(&proof));
+        }
+        let answer = result.map_err(|error| match error {
+            VerifyError::NoProof { link: None } if is_own_error(&incoming) => own_error(&incoming),
+            error => Failure::unverified(error),
+        })?;
+        self.follow(gateway, &answer).await.map(|()| answer)
+    }
+
+    fn verify(
+        &self,
+        outgoing: &Request<Bytes>,
+        key: &IdempotencyKey,
+        incoming: &Response<Bytes>,
+        proof: Option<&str>,
+    ) -> Result<Verified, VerifyError> {
+        let (sent, received) = (borrowed(outgoing.headers()), borrowed(incoming.headers()));
+        let url = outgoing.uri().to_string();
+        let request = OwnRequest {
+            method: outgoing.method().as_str(),
+            url: &url,
+            headers: &sent,
+            partial: false,
+            body: outgoing.body(),
+            key: Some(key),
+            client: byzantine_proof::Client::Anonymous,
+        };
+        let response = ReceivedResponse {
+            status: incoming.status().as_u16(),
+            headers: &received,
+            body: incoming.body(),
+        };
+        let conditions = Conditions {
+            request: Some(request),
+            proof,
+            redirected: false,
+            max_age: self.options.max_age.map(max_age),
+            seen: None,
+        };
+        verify(&self.policy, &response, &conditions)
+    }
+
+    /// A text that a gateway serves; `None` where it says that it has none.
+    pub(super) async fn fetch(
+        &self,
+        gateway: &Gateway,
+        target: &str,
+    ) -> Result<Option<String>, Failure> {
+        let url = gateway.url(target);
+        let incoming = self.http.get(&url, *self.options.timeout).await;
+        let incoming = incoming.map_err(Failure::unanswered)?;
+        match incoming.status().as_u16() {
+            200 => Ok(Some(String::from_utf8_lossy(incoming.body()).into_owned())),
+            404 => Ok(None),
+            _ => Err(own_error(&incoming)),
+        }
+    }
+}
+
+fn addressed(
+    mut request: Request<Bytes>,
+    gateway: &Gateway,
+    key: &IdempotencyKey,
+) -> Request<Bytes> {
+    let target = request.uri().path_and_query();
+    *request.uri_mut() = gateway.url(&target.map_or("/".into(), ToString::to_string));
+    let key = key.to_string().parse().expect("a key is printable ASCII");
+    request.headers_mut().insert("idempotency-key", key);
+    request
+}
+
+/// An error of the gateway itself: it says what happened and has no proof.
+fn is_own_error(incoming: &Response<Bytes>) -> bool {
+    incoming.status().as_u16() >= 400
+        && header(incoming, "content-type") == Some("application/problem+json")
+}
+
+fn own_error(incoming: &Response<Bytes>) -> Failure {
+    let document: serde_json::Value = document(incoming).unwrap_or_default();
+    let [title, detail, next] = ["title", "detail", "nextStep"].map(|name| {
+        let text = document[name].as_str().unwrap_or_default();
+        text.chars().take(LONGEST_DETAIL).collect::<String>()
+    });
+    let seconds = header(incoming, "retry-after").and_then(|value| value.parse().ok());
+    Failure {
+        why: format!("{} {title}: {detail} {next}", incoming.status().as_u16()),
+        unverified: false,
+        pause: Duration::from_secs(seconds.unwrap_or(0)),
+    }
+}

@@ -1,0 +1,72 @@
+//! Forks: every answer's tree must be consistent with the largest one seen (step 16).
+
+use byzantine_proof::{
+    Checkpoint, Digest, SeenCheckpoint, SignedNote, Verified, VerifyError, check_continuity,
+};
+
+use super::{Client, Failure, Gateway};
+
+impl Client {
+    /// No lock is held while gateways are asked, or a slow one would hold up all calls. So the
+    /// largest tree may grow meanwhile, and is compared anew until it is as large as the answer's.
+    pub(super) async fn follow(&self, gateway: &Gateway, answer: &Verified) -> Result<(), Failure> {
+        let (checkpoint, signatures) = (answer.checkpoint.clone(), answer.signatures.clone());
+        let note = SignedNote {
+            checkpoint,
+            signatures,
+        };
+        let mut compared = None;
+        while let Some(seen) = self.largest.advance(compared.as_ref(), &note) {
+            self.compare(gateway, &seen, &note).await?;
+            if seen.size >= note.checkpoint.size {
+                break;
+            }
+            compared = Some(seen);
+        }
+        Ok(())
+    }
+
+    /// One good path is enough, and it takes more denials than there may be liars to call it a fork.
+    async fn compare(
+        &self,
+        first: &Gateway,
+        seen: &Checkpoint,
+        note: &SignedNote,
+    ) -> Result<(), Failure> {
+        let new = &note.checkpoint;
+        if seen.size == new.size {
+            return (seen == new).then_some(()).ok_or_else(|| fork(seen, note));
+        }
+        let (small, large) = (seen.size.min(new.size), seen.size.max(new.size));
+        let target = format!("/.well-known/byzantine/consistency/{small}/{large}");
+        let mut gateways: Vec<&Gateway> = self.gateways.iter().collect();
+        gateways.sort_by_cached_key(|it| (it.is_shunned(), it.address != first.address));
+        let mut denials = 0;
+        for gateway in gateways {
+            match self.fetch(gateway, &target).await {
+                Ok(Some(path)) if connects(&path, seen, new) => return Ok(()),
+                Ok(_) => denials += 1,
+                Err(_) => gateway.shun(),
+            }
+        }
+        if 3 * denials >= self.policy.cosigners().len() || denials == self.gateways.len() {
+            return Err(fork(seen, note));
+        }
+        Err(Failure::unanswered(format!("too few answer at {target}")))
+    }
+}
+
+fn connects(path: &str, checkpoint: &Checkpoint, new: &Checkpoint) -> bool {
+    let path: Result<Vec<Digest>, _> = path.lines().map(Digest::from_base64).collect();
+    let check = |path| check_continuity(new, Some(SeenCheckpoint { checkpoint, path }));
+    path.as_deref().is_ok_and(|path| check(path).is_ok())
+}
+
+/// The report holds the signed note: with the one that is kept, it is the evidence.
+fn fork(seen: &Checkpoint, note: &SignedNote) -> Failure {
+    let (seen, proof) = (seen.size, note.checkpoint.size);
+    let error = VerifyError::Rollback { seen, proof };
+    Failure::unverified(format_args!(
+        "{error}; one is in the --checkpoint file, the other is\n{note}"
+    ))
+}

@@ -1,0 +1,44 @@
+//! The key of a call, which a lying gateway can take by having an altered request ordered under it.
+
+use bytes::Bytes;
+use byzantine_proof::{IdempotencyKey, LeafKind, Verified};
+use http::{Method, Request};
+
+use super::{Client, Failure, Gateway};
+
+const TAKEN: &str = "E_KEY_TAKEN: somebody who saw the request had another one run under its key, \
+    perhaps an altered copy; look at what that changed before you send it under a new key";
+
+pub(crate) struct Key {
+    pub(crate) value: IdempotencyKey,
+    /// It was drawn for this call, so a certified 422 is not the caller's mistake.
+    pub(crate) fresh: bool,
+}
+
+impl Client {
+    /// Where the key was taken, what asks for no change goes again under a new one.
+    pub(super) async fn attempt_under(
+        &self,
+        gateway: &Gateway,
+        request: &Request<Bytes>,
+        key: &mut Key,
+    ) -> Result<Verified, Failure> {
+        let taken = |answer: &Verified| key.fresh && answer.leaf.kind == LeafKind::Reused;
+        let mut answer = self.attempt(gateway, request, &key.value).await?;
+        if taken(&answer) && matches!(*request.method(), Method::GET | Method::HEAD) {
+            key.value = fresh_key();
+            answer = self.attempt(gateway, request, &key.value).await?;
+        }
+        if taken(&answer) {
+            return Err(Failure::unverified(TAKEN));
+        }
+        Ok(answer)
+    }
+}
+
+/// Random, so that the answer cannot be older than the call.
+pub(crate) fn fresh_key() -> IdempotencyKey {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).expect("every supported system has random bytes");
+    IdempotencyKey::new(&hex::encode(bytes)).expect("32 hexadecimal digits are a key")
+}

@@ -1,0 +1,98 @@
+//! The largest checkpoint seen, with its signatures: in a file that processes share under a lock,
+//! and in memory alone where that cannot be written, as beside a mounted policy.
+//!
+//! The file is not synced: a power failure may take it back to an earlier checkpoint.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, Once, PoisonError};
+
+use byzantine_proof::{Checkpoint, SignedNote};
+
+use crate::error::CliError;
+use crate::output;
+
+/// More than a note with sixteen signatures.
+const MAX_NOTE_BYTES: u64 = 16 * 1024;
+
+pub(super) struct Largest {
+    path: Option<PathBuf>,
+    known: Mutex<Option<Checkpoint>>,
+    warning: Once,
+}
+
+impl Largest {
+    /// A file that is there must be readable: to start anew would hide a fork.
+    pub(super) fn open(path: Option<PathBuf>) -> Result<Self, CliError> {
+        let stored = path.clone().filter(|path| path.exists()).map(|path| {
+            let read =
+                File::open(&path).and_then(|file| file.lock_shared().and_then(|()| read(&file)));
+            read.map_err(|source| CliError::Checkpoint { path, source })
+        });
+        let known = Mutex::new(stored.transpose()?.flatten());
+        Ok(Self {
+            path,
+            known,
+            warning: Once::new(),
+        })
+    }
+
+    /// Keeps `note` if the largest is still `compared`, which it extends. Else returns the largest.
+    /// One of another origin counts as none: whoever changed the policy chose another log.
+    pub(super) fn advance(
+        &self,
+        compared: Option<&Checkpoint>,
+        note: &SignedNote,
+    ) -> Option<Checkpoint> {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let (file, stored) = self.warned(locked).unzip();
+        let both = stored.flatten().into_iter().chain(known.take());
+        *known = both
+            .filter(|it| it.origin == note.checkpoint.origin)
+            .max_by_key(|it| it.size);
+        if known.as_ref() != compared {
+            return known.clone();
+        }
+        *known = Some(note.checkpoint.clone());
+        if let Some(file) = file {
+            self.warned(|_| write(&file, &note.to_string()));
+        }
+        None
+    }
+
+    /// Uses the file, if there is one; its first failure is told.
+    fn warned<T>(&self, access: impl FnOnce(&Path) -> io::Result<T>) -> Option<T> {
+        let path = self.path.as_ref()?;
+        let warn = |error| {
+            output::warn(format_args!(
+                "cannot keep {}: {error}, so the next run would not notice a fork\n  next: name a \
+                 file that can be written with --checkpoint",
+                path.display()
+            ));
+        };
+        access(path)
+            .map_err(|error| self.warning.call_once(|| warn(error)))
+            .ok()
+    }
+}
+
+fn locked(path: &Path) -> io::Result<(File, Option<Checkpoint>)> {
+    let mut options = File::options();
+    let file = options.read(true).write(true).create(true).open(path)?;
+    file.lock()?;
+    read(&file).map(|stored| (file, stored))
+}
+
+fn read(file: &File) -> io::Result<Option<Checkpoint>> {
+    let text = io::read_to_string(file.take(MAX_NOTE_BYTES))?;
+    let lines: String = text.split_inclusive('\n').take(3).collect();
+    let stored = (!text.is_empty()).then(|| Checkpoint::parse(&lines));
+    stored.transpose().map_err(io::Error::other)
+}
+
+fn write(file: &File, text: &str) -> io::Result<()> {
+    file.write_all_at(text.as_bytes(), 0)?;
+    file.set_len(text.len() as u64)
+}

@@ -1,0 +1,123 @@
+//! `byz proxy`: a service on this machine's loopback, for programs that check no proofs.
+//!
+//! Of a gateway's response nothing is handed on but what a quorum certified.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_sidecar::listeners::accept;
+use byzantine_sidecar::shutdown::Signals;
+use clap::Args;
+use http::Uri;
+use http_body_util::Full;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+
+use crate::client::{Client, ClientOptions};
+use crate::error::CliError;
+use crate::http_client::{is_readable, parse_url};
+use crate::output;
+use relay::Relay;
+
+mod relay;
+
+/// Connections that are served at a time; further ones wait.
+const CONNECTIONS: usize = 256;
+
+/// How long a connection may go without a whole request head.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+
+/// Arguments of `byz proxy`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Each request goes to one gateway after the other, under one Idempotency-Key, until an answer
+verifies. If none does, the program gets a 502 that says why.
+
+Example:
+  byz proxy --policy policy http://127.0.0.1:15080 http://127.0.0.1:15090 &
+  curl http://127.0.0.1:15000/balances")]
+pub(crate) struct ProxyArguments {
+    /// The gateways: scheme, host and port
+    #[arg(value_name = "GATEWAY", required = true)]
+    gateways: Vec<String>,
+    /// The loopback address to listen on; port 0 takes a free one
+    #[arg(long, default_value = "127.0.0.1:15000", value_name = "ADDRESS")]
+    listen: SocketAddr,
+    #[command(flatten)]
+    client: ClientOptions,
+}
+
+pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliError> {
+    let gateways: Result<Vec<_>, _> = arguments.gateways.iter().map(|it| gateway(it)).collect();
+    let client = Client::new(&arguments.client, &gateways?)?;
+    let (listener, address) = listen(arguments.listen).await?;
+    let relay = Arc::new(Relay::new(client, address.port()));
+    let (signals, open, mut tasks) = (Signals::new()?, GracefulShutdown::new(), JoinSet::new());
+    let mut stop = std::pin::pin!(signals.first());
+    output::print(format_args!("listening on http://{address}"));
+    loop {
+        tokio::select! {
+            () = &mut stop => break,
+            Some(_) = tasks.join_next() => {}
+            (stream, _) = accept(&listener, "a connection"), if tasks.len() < CONNECTIONS => {
+                tasks.spawn(serve(Arc::clone(&relay), stream, open.watcher()));
+            }
+        }
+    }
+    drop(listener);
+    let _ = tokio::time::timeout(IDLE_TIMEOUT, open.shutdown()).await;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn gateway(text: &str) -> Result<Uri, CliError> {
+    let url = parse_url(text)?;
+    if url.path() != "/" || url.query().is_some() {
+        return Err(CliError::GatewayPath {
+            url: text.to_owned(),
+        });
+    }
+    if is_readable(&url) {
+        output::warn(format_args!(
+            "everybody on the way to {url} can read requests: use https://"
+        ));
+    }
+    Ok(url)
+}
+
+async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), CliError> {
+    let refused = |why: String| CliError::Option {
+        option: "--listen",
+        given: address.to_string(),
+        why,
+        next: "name a free port of 127.0.0.1 or [::1]".to_owned(),
+    };
+    if !address.ip().is_loopback() {
+        return Err(refused(
+            "answers leave without proof, so a network could alter them".to_owned(),
+        ));
+    }
+    let bound = TcpListener::bind(address).await;
+    let bound = bound.and_then(|listener| listener.local_addr().map(|at| (listener, at)));
+    bound.map_err(|error| refused(error.to_string()))
+}
+
+/// One connection's whole life; how it ends is the program's affair.
+async fn serve(relay: Arc<Relay>, stream: TcpStream, watcher: Watcher) {
+    let _ = stream.set_nodelay(true);
+    let service = service_fn(|request| async {
+        Ok::<_, Infallible>(relay.answer(request).await.map(Full::new))
+    });
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(IDLE_TIMEOUT)
+        .half_close(true)
+        .serve_connection(TokioIo::new(stream), service);
+    let _ = watcher.watch(connection).await;
+}
