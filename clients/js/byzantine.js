@@ -471,12 +471,12 @@ function requestValue(headers, field) {
 
 async function checkRequestFields({ headers = [], partial }, leaf, { digest, listed, dropped }) {
   const own = forwardedNames(headers, dropped)
+  const lines = own.map((name) => `${name}: ${requestValue(headers, name)}`)
   const lost = own.find((name) => !listed.includes(name))
   demand(!lost, 'E_REQUEST', `the field \`${lost}\` did not reach the app`, { field: lost })
   const added = listed.find((name) => !own.includes(name))
   if (added && partial) return listed
   demand(!added, 'E_REQUEST', `the field \`${added}\` was added on the way`, { field: added })
-  const lines = listed.map((name) => `${name}: ${requestValue(headers, name)}`)
   const text = textOf(['byzantine-request-fields/v1', leaf.request, ...lines])
   const altered = `one of these fields reached the app altered: ${listed.join(', ')}`
   demand((await sha256Base64(text)) === digest, 'E_REQUEST', altered)
@@ -487,7 +487,7 @@ function forwardedNames(headers, dropped) {
   const apart = [...IN_FIRST_DIGEST, ...membersOf(headers, 'connection')]
   const hyphenated = (name) => name.replaceAll('_', '-')
   const isDropped = (name) => NEVER_FORWARDED.test(name) || dropped.map(hyphenated).includes(name)
-  const names = headers.map(([name]) => name.toLowerCase())
+  const names = [...new Set(headers.map(([name]) => name.toLowerCase()))].sort()
   return names.filter((name) => !apart.includes(name) && !isDropped(hyphenated(name)))
 }
 

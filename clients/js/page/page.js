@@ -80,7 +80,7 @@ async function start() {
 
 function showSummary({ service, replicas, quorum }, { faults }) {
   document.title = `${service} · answers with proofs`
-  write('service', service)
+  write('service', ...service.split(/(?=\.)/).flatMap((label) => [label, element('wbr', '')]))
   write(
     'summary',
     `This service runs on ${replicas.length} replicas, of which ${faults} may crash or lie. `,

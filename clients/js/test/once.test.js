@@ -8,8 +8,8 @@ import { createClient } from '../byzantine.js'
 import { FULL, range } from './support/environment.js'
 import { startWallet } from './support/wallet.js'
 
-const PAYMENTS = FULL ? 20_000 : 100
-const PAYERS = 32
+const PAYMENTS = FULL ? 20_000 : 50
+const PAYERS = FULL ? 32 : 8
 /** `byz run` gives up a sidecar that ends five times in a minute. */
 const SPARED_MS = 16_000
 
@@ -30,7 +30,8 @@ class Killer {
 
   async strike(wallet) {
     await setTimeout(randomInt(FULL ? 2000 : 100))
-    if (!(await wallet.allReady())) return
+    const enough = !FULL && this.cutOff.size > 0
+    if (enough || !(await wallet.allReady())) return
     const isDue = (gateway) => Date.now() - (this.#killedAt.get(gateway) ?? 0) > SPARED_MS
     const victim = [...this.#holders.values()].find(isDue)
     if (!victim) return

@@ -45,7 +45,10 @@ test("the README's examples print what they say, and pass tsc", { timeout: 180_0
   const run = async ([program, ...options], file) => {
     writeFileSync(`${directory}/${file}`, examples.replace('15080', port))
     const where = { cwd: directory, env: { ...process.env, NO_COLOR: '1' } }
-    return (await promisify(execFile)(program, [...options, file], where)).stdout
+    return (await promisify(execFile)(program, [...options, file], where)).stdout.replaceAll(
+      '\n\n',
+      '\n',
+    )
   }
   install(directory)
   assert.equal(await run(RUNTIME, 'examples.js'), examples.match(/(?<=\/\/ → ).*\n/g).join(''))

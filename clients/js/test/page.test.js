@@ -37,45 +37,37 @@ async function send(page, path, json) {
   return Promise.all([page.textContent('#verdict'), page.textContent('#body')])
 }
 
-/** Opens as many accounts as there are gateways, so that each has its turn; then adds them up. */
-async function bank(page, afterEach) {
-  for (const [i, owner] of ['ada', 'bob', 'cyd', 'dan'].entries()) {
-    const shown = await send(page, '/accounts', { owner, opening: 100 + i })
-    const body = JSON.stringify({ balance: 100 + i, owner })
-    assert.deepEqual(shown, ['✓ Verified: the app answered 201.', body])
-    await afterEach?.()
-  }
-  const total = await send(page, '/total')
-  assert.deepEqual(total, ['✓ Verified: the app answered 200.', '{"total":406}'])
+/** Opens accounts until the page makes a charge, and at every gateway; then adds them up. */
+async function bankUntil(t, page, charge, whenCharged) {
+  const items = page.locator('#seen li, #reported li')
+  const charged = items.filter({ hasText: charge })
+  let accounts = 0
+  while ((await charged.count()) === 0) await openAccount(page, `guest-${++accounts}`)
+  await whenCharged?.(page)
+  while (accounts < 4) await openAccount(page, `guest-${++accounts}`)
+  assert.deepEqual(await send(page, '/total'), verified(200, { total: 100 * accounts }))
+  const slandered = items.filter({ hasText: /lied|wrong/, hasNotText: charge })
+  assert.deepEqual(await slandered.allTextContents(), [])
+  t.diagnostic(`${accounts + 1} right answers. ${await charged.textContent()}`)
 }
 
-/** Waits for a charge, and demands that nobody else is called a liar. */
-async function named(t, page, charge) {
-  const items = page.locator('#seen li, #reported li')
-  const text = await items.filter({ hasText: charge }).textContent()
-  const others = items.filter({ hasText: /lied|wrong/, hasNotText: charge })
-  assert.deepEqual(await others.allTextContents(), [])
-  t.diagnostic(text)
+async function openAccount(page, owner) {
+  const shown = await send(page, '/accounts', { owner, opening: 100 })
+  assert.deepEqual(shown, verified(201, { balance: 100, owner }))
+}
+
+function verified(status, json) {
+  return [`✓ Verified: the app answered ${status}.`, `${JSON.stringify(json)}\n`]
 }
 
 test('a lying gateway is passed over and named, legibly', PATIENT, async (t) => {
   const { servers } = await startWallet(t, '--fault', '2=lying-gateway')
-  const page = await open(t, servers[0])
-  let looked = false
-  await bank(page, async () => {
-    if (looked || !(await page.textContent('#seen')).includes('lied')) return
-    await checkLooks(page)
-    looked = true
-  })
-  assert.ok(looked)
-  await named(t, page, 'Gateway 2 lied')
+  await bankUntil(t, await open(t, servers[0]), 'Gateway 2 lied', checkLooks)
 })
 
 test('a replica with wrong answers is outvoted and named', PATIENT, async (t) => {
   const { servers } = await startWallet(t, '--fault', '1=wrong-answer')
-  const page = await open(t, servers[0])
-  await bank(page)
-  await named(t, page, 'Replica 1 gave a wrong answer')
+  await bankUntil(t, await open(t, servers[0]), 'Replica 1 gave a wrong answer')
 })
 
 test('a killed gateway is passed over and named', PATIENT, async (t) => {
@@ -83,9 +75,8 @@ test('a killed gateway is passed over and named', PATIENT, async (t) => {
   const page = await open(t, wallet.servers[0])
   await wallet.unsupervised(async () => {
     wallet.kill(3)
-    await bank(page)
+    await bankUntil(t, page, 'Gateway 3 gave no usable answer')
   })
-  await named(t, page, 'Gateway 3 gave no usable answer')
 })
 
 /** Puppets that serve the page as a gateway behind a load balancer does. */
