@@ -1,0 +1,37 @@
+"""Calls to a Byzantine service that trust no single replica.
+
+`Transport` and `AsyncTransport` plug into httpx; `verify` checks a response without any I/O.
+Section and step numbers in this package are those of docs/proof-format.md.
+"""
+
+from ._blocking import Transport
+from ._call import Receipt, receipt
+from ._errors import CallError, Forked, KeyTaken, NoAnswer, VerificationError
+from ._gateways import Lie
+from ._leaf import Leaf
+from ._policy import Policy
+from ._request import OwnRequest
+from ._response import ReceivedResponse
+from ._transport import AsyncTransport
+from ._tree import Checkpoint
+from ._verify import Verified, verify
+
+__all__ = [
+    "AsyncTransport",
+    "CallError",
+    "Checkpoint",
+    "Forked",
+    "KeyTaken",
+    "Leaf",
+    "Lie",
+    "NoAnswer",
+    "OwnRequest",
+    "Policy",
+    "Receipt",
+    "ReceivedResponse",
+    "Transport",
+    "VerificationError",
+    "Verified",
+    "receipt",
+    "verify",
+]

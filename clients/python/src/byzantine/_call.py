@@ -1,0 +1,103 @@
+"""One call, without any I/O: what is sent to every gateway, and what their responses mean."""
+
+import hashlib
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+import httpx
+
+from ._errors import KeyTaken, NoAnswer, VerificationError
+from ._gateways import Lie
+from ._policy import Policy
+from ._race import Refused, Unavailable
+from ._request import OwnRequest, parse_key, quote_key
+from ._response import ReceivedResponse
+from ._verify import Verified, verify
+from ._wire import to_fields, to_headers
+
+EXTENSION = "byzantine"
+
+
+@dataclass(frozen=True)
+class Receipt:
+    """A request, the gateway that answered it, and what a quorum certified."""
+
+    server: str
+    request: OwnRequest
+    verified: Verified
+
+    def digests(self, algorithm: str = "sha256") -> tuple[str, str]:
+        """Of the request's content and the response's, in hexadecimal; `sha1`, if need be."""
+        asked, answered = self.request.body, self.verified.body
+        return hashlib.new(algorithm, asked).hexdigest(), hashlib.new(
+            algorithm, answered
+        ).hexdigest()
+
+
+def receipt(response: httpx.Response) -> Receipt:
+    """The receipt of a response that came through a transport of this package."""
+    found = response.extensions.get(EXTENSION)
+    if not isinstance(found, Receipt):
+        raise ValueError("this response was not verified; give its client a byzantine transport")
+    return found
+
+
+class Call:
+    def __init__(self, policy: Policy, request: httpx.Request) -> None:
+        given = request.headers.get("idempotency-key")
+        key = secrets.token_hex(16) if given is None else parse_key(given)
+        self.key = quote_key(key)
+        self.request = _outgoing(request, key)
+        self.suspects: dict[str, Lie] = {}
+        self._policy = policy
+        self._is_key_fresh = given is None
+
+    def judge(self, server: str, response: ReceivedResponse, proof: str | None) -> Receipt:
+        try:
+            verified = verify(self._policy, response, self.request, proof=proof)
+        except VerificationError as error:
+            if error.code == "E_NO_PROOF" and response.status >= 400:
+                raise _own_error(response) from None
+            self.suspects[server] = Lie(server, error, self.request, response, proof)
+            raise
+        if verified.leaf.kind == "limit":
+            # Not the last word: the quota is one gateway's, which can exhaust it at will.
+            raise Refused("429: this gateway's quota of keys is exhausted")
+        return Receipt(server, self.request, verified)
+
+    def response(self, receipt: Receipt) -> httpx.Response:
+        verified = receipt.verified
+        if verified.leaf.kind == "reused" and self._is_key_fresh:
+            message = (
+                "a gateway or proxy had an altered request ordered under this call's key; "
+                "look at what it did to the service before you send the request again"
+            )
+            raise KeyTaken(message, self.key, {s: lie.error for s, lie in self.suspects.items()})
+        return httpx.Response(
+            verified.leaf.status,
+            headers=to_headers(verified.fields),
+            stream=httpx.ByteStream(verified.body),
+            extensions={EXTENSION: receipt},
+        )
+
+    def unanswered(self, why: str, failures: Mapping[str, Exception]) -> NoAnswer:
+        advice = f"send it again with Idempotency-Key: {self.key}, so that it runs once at most"
+        return NoAnswer(f"{why}; the request may have run: {advice}", self.key, failures)
+
+
+def _outgoing(request: httpx.Request, key: str) -> OwnRequest:
+    headers = request.headers.copy()
+    for made_anew in ("host", "content-length", "transfer-encoding"):
+        headers.pop(made_anew, None)
+    # httpx may offer codings that a verifier does not undo.
+    headers.update({"accept-encoding": "gzip", "idempotency-key": quote_key(key)})
+    target = request.url.raw_path.decode()
+    return OwnRequest(request.method, target, to_fields(headers), request.content, key)
+
+
+def _own_error(response: ReceivedResponse) -> Exception:
+    """What a gateway or proxy says on its own authority: no lie, and no answer either."""
+    said = f"{response.status} without proof: {response.body[:400].decode(errors='replace')!r}"
+    may_pass = response.status >= 500 or response.status in (408, 409, 425, 429)
+    return Unavailable(said) if may_pass else Refused(said)

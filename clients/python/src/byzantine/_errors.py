@@ -1,0 +1,53 @@
+"""Why a response is refused, and why a call fails."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+import httpx
+
+
+class VerificationError(Exception):
+    """A response or policy is refused. `code` names the step of §11, such as `E_BODY`."""
+
+    def __init__(self, code: str, reason: str) -> None:
+        super().__init__(code, reason)
+        self.code = code
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.reason}"
+
+
+class CallError(httpx.TransportError):
+    """A call has no answer that can be trusted. The request may have run all the same."""
+
+    def __init__(
+        self, message: str, key: str = "", failures: Mapping[str, Exception] | None = None
+    ) -> None:
+        self.key = key
+        """The value of `Idempotency-Key` under which the request was sent."""
+        self.failures = dict(failures or {})
+        """What last went wrong at each server."""
+        lines = (f"\n  {server}: {failure}" for server, failure in self.failures.items())
+        super().__init__(message + "".join(lines))
+
+
+class NoAnswer(CallError):
+    """No gateway gave a verified answer in time."""
+
+
+class KeyTaken(CallError):
+    """Another request was ordered under a key that only this call's gateways knew."""
+
+
+class Forked(CallError):
+    """A quorum signed a log that does not continue the one seen before (`E_ROLLBACK`)."""
+
+
+@contextmanager
+def failing_as(code: str) -> Iterator[None]:
+    """Names the step in which a `ValueError` occurs, so that parsers need not know of steps."""
+    try:
+        yield
+    except ValueError as error:
+        raise VerificationError(code, str(error)) from None

@@ -1,0 +1,80 @@
+"""Step 16 over many calls: every checkpoint accepted is a beginning of the largest one."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+import httpx
+
+from ._call import Call
+from ._errors import Forked
+from ._policy import Policy
+from ._race import Race, Refused, Unavailable
+from ._text import digest, lines, require
+from ._tree import Checkpoint
+from ._wire import page
+
+MAX_PATH_BYTES = 4096
+
+# Seconds until the next gateway is asked, too. Short: a path needs no agreement.
+PATIENCE = 0.25
+
+
+class Behind(Unavailable):
+    """A gateway's log is shorter than a checkpoint: it lags, or it was rolled back."""
+
+
+class History:
+    def __init__(
+        self, policy: Policy, wire: httpx.AsyncBaseTransport, seen: Checkpoint | None
+    ) -> None:
+        require(seen is None or seen.origin == policy.origin, "`seen` is not of the policy's log")
+        self.largest = seen
+        self._wire = wire
+        self._most_liars = len(policy.cosigners) - policy.quorum
+
+    async def admit(
+        self, call: Call, new: Checkpoint, servers: Sequence[str], deadline: float
+    ) -> None:
+        # Repeats if another call moved on meanwhile: two extensions of one log may be a fork.
+        while (seen := self.largest) is not None and seen != new:
+            await self._connect(call, seen, new, servers, deadline)
+            if new.size < seen.size:
+                return
+            if self.largest == seen:
+                break
+        self.largest = new
+
+    async def _connect(
+        self, call: Call, seen: Checkpoint, new: Checkpoint, servers: Sequence[str], deadline: float
+    ) -> None:
+        if seen.size == new.size:
+            raise Forked(_fork(seen, new), call.key)
+        race = Race(lambda server: self._path(server, seen, new))
+        if await race.run(servers, PATIENCE, deadline):
+            return
+        denials = sum(isinstance(failure, Behind | Refused) for failure in race.failures.values())
+        if denials > self._most_liars:
+            raise Forked(_fork(seen, new), call.key, race.failures)
+        raise call.unanswered("no gateway showed that the log continues", race.failures)
+
+    async def _path(self, server: str, seen: Checkpoint, new: Checkpoint) -> list[bytes]:
+        first, second = sorted((seen.size, new.size))
+        target = f"/.well-known/byzantine/consistency/{first}/{second}"
+        response = await page(self._wire, server, target, MAX_PATH_BYTES)
+        if response.status == 404:
+            raise Behind(f"its log has fewer than {second} entries")
+        if response.status != 200:
+            raise Unavailable(f"{response.status} for {target}")
+        with suppress(ValueError):
+            path = [digest(line) for line in lines(response.body.decode())]
+            if seen.is_consistent_with(new, path):
+                return path
+        raise Refused(f"its path does not lead from {first} entries to {second}")
+
+
+def _fork(seen: Checkpoint, new: Checkpoint) -> str:
+    return (
+        f"E_ROLLBACK: a quorum signed both {str(seen)!r} and {str(new)!r}, which are not shown to "
+        "be one log; the service was restored from a backup, or too many replicas lie: "
+        "tell its operator"
+    )

@@ -1,0 +1,67 @@
+"""The response leaf (§7)."""
+
+from dataclasses import dataclass, field
+from typing import Self
+
+from ._text import decimal, digest, match, require
+
+MAX_LEAF_BYTES = 1024
+
+FORM = """\
+byzantine-response/v1
+service (?P<service>[!-~]+)
+seq (?P<sequence>[0-9]+) (?P<index>[0-9]+)
+time (?P<time>.+)
+kind (?P<kind>app|verdict|reused|late|limit)
+key (?P<key>.+)
+id (?P<id>.+)
+until (?P<until>.+)
+request (?P<request>.+)
+status (?P<status>[2-9][0-9][0-9])
+fields (?P<fields>.+)
+content (?P<length>[0-9]+) (?P<content>.+)
+state (?P<state>.+)
+"""
+
+
+@dataclass(frozen=True)
+class Leaf:
+    """What the replicas put into their log. Times count from 1970; all bytes are SHA-256."""
+
+    text: str = field(repr=False)
+    service: str
+    sequence: int
+    index: int
+    time_ms: int
+    kind: str
+    key: bytes
+    id: bytes
+    until_ms: int
+    request: bytes
+    status: int
+    fields: bytes
+    content_length: int
+    content: bytes
+    state: bytes | None
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        require(len(text) <= MAX_LEAF_BYTES, f"the leaf exceeds {MAX_LEAF_BYTES} bytes")
+        item = match(FORM, text, "a response leaf")
+        return cls(
+            text=text,
+            service=item["service"],
+            sequence=decimal(item["sequence"]),
+            index=decimal(item["index"], largest=2**32 - 1),
+            time_ms=decimal(item["time"]),
+            kind=item["kind"],
+            key=digest(item["key"]),
+            id=digest(item["id"]),
+            until_ms=decimal(item["until"]),
+            request=digest(item["request"]),
+            status=int(item["status"]),
+            fields=digest(item["fields"]),
+            content_length=decimal(item["length"]),
+            content=digest(item["content"]),
+            state=None if item["state"] == "-" else digest(item["state"]),
+        )

@@ -1,0 +1,81 @@
+"""The policy (§4): whose signatures count."""
+
+import re
+from dataclasses import dataclass
+from os import PathLike
+from pathlib import Path
+from typing import Self
+
+from ._errors import failing_as
+from ._keys import VerifierKey
+from ._text import decimal, match, require
+from ._tree import ORIGIN
+
+MAX_POLICY_BYTES = 64 * 1024
+MAX_REPLICAS = 32
+MAX_QUORUM = 15
+
+
+@dataclass(frozen=True)
+class Policy:
+    """Where all trust starts: take it from whoever operates the service, not from a gateway."""
+
+    log: VerifierKey
+    cosigners: tuple[VerifierKey, ...]
+    quorum: int
+
+    @classmethod
+    def read(cls, path: str | PathLike[str]) -> Self:
+        """Reads a file, as `parse` reads a text."""
+        with failing_as("E_POLICY"):
+            return cls.parse(Path(path).read_bytes().decode())
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Reads a tlog-policy, or raises a `VerificationError` with the code `E_POLICY`."""
+        with failing_as("E_POLICY"):
+            first, *witnesses, group, last = _statements(text)
+            log = _log(first)
+            keys = tuple(_witness(log.name, i, line) for i, line in enumerate(witnesses))
+            require(len({key.public for key in keys}) == len(keys), "two witnesses have one key")
+            match("quorum q", last, "`quorum q`")
+            return cls(log, keys, _threshold(group, len(keys)))
+
+    @property
+    def origin(self) -> str:
+        return self.log.name
+
+    @property
+    def service(self) -> str:
+        return self.origin.partition("/")[0]
+
+
+def _statements(text: str) -> list[str]:
+    require(
+        len(text.encode()) <= MAX_POLICY_BYTES, f"a policy has {MAX_POLICY_BYTES} bytes at most"
+    )
+    tidy = (re.sub("[ \t]+", " ", line).strip(" ") for line in text.split("\n"))
+    statements = [line for line in tidy if line and not line.startswith("#")]
+    expected = f"expected a log, 1 to {MAX_REPLICAS} witnesses, a group and a quorum"
+    require(1 <= len(statements) - 3 <= MAX_REPLICAS, expected)
+    return statements
+
+
+def _log(line: str) -> VerifierKey:
+    text, origin = match(rf"log (({ORIGIN})\+[^ ]+)(?: [^ ]+)?", line, "`log <key>`").groups()
+    key = VerifierKey.of_log(origin)
+    require(str(key) == text, "the log's key is not the one derived from its origin")
+    return key
+
+
+def _witness(origin: str, replica: int, line: str) -> VerifierKey:
+    found = match(f"witness r{replica} ([^ ]+)(?: [^ ]+)?", line, f"`witness r{replica} <key>`")
+    return VerifierKey.of_cosigner(f"{origin}/r{replica}", found[1])
+
+
+def _threshold(line: str, replicas: int) -> int:
+    names = " ".join(f"r{replica}" for replica in range(replicas))
+    word = match(f"group q ([^ ]+) {names}", line, f"`group q <k> {names}`")[1]
+    quorum = {"any": 1, "all": replicas}.get(word) or decimal(word)
+    require(1 <= quorum <= min(MAX_QUORUM, replicas), f"{quorum} of {replicas} is no quorum")
+    return quorum

@@ -1,0 +1,68 @@
+"""The proof and how it travels (§10; steps 1 and 2)."""
+
+import re
+from dataclasses import dataclass
+from typing import Self
+from urllib.parse import quote, unquote
+
+from ._errors import VerificationError
+from ._fields import Fields, values
+from ._leaf import Leaf
+from ._note import Note
+from ._text import decimal, digest, from_base64, lines, match, require, sha256
+
+MAX_PROOF_BYTES = 20 * 1024
+MAX_HEADER_BYTES = 32 * 1024
+
+FORM = r"c2sp\.org/tlog-proof@v1\nextra (.*)\nindex (.*)\n((?:.+\n){0,63})\n((?s:.*))"
+PAGES = "/.well-known/byzantine/proof/"
+RELATION = 'rel="https://byzantine.dev/rel/proof"'
+LINK = f"<({re.escape(PAGES)}[0-9a-f]{{64}}/[0-9a-f]{{64}})>; {re.escape(RELATION)}"
+UNESCAPED = bytes(byte for byte in range(0x20, 0x7F) if byte not in b'%"')
+
+
+@dataclass(frozen=True)
+class Proof:
+    leaf: str
+    block: str
+    index: int
+    path: tuple[bytes, ...]
+    note: Note
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        require(len(text.encode()) <= MAX_PROOF_BYTES, f"the proof exceeds {MAX_PROOF_BYTES} bytes")
+        extra, index, hashes, note = match(FORM, text, "a tlog-proof").groups()
+        leaf, parted, block = from_base64(extra).decode().partition("\n\n")
+        require(parted, "`extra` is not a leaf, an empty line and a field block")
+        path = tuple(map(digest, lines(hashes)))
+        return cls(leaf + "\n", block, decimal(index), path, Note.parse(note))
+
+
+def from_header(headers: Fields) -> str:
+    found = values(headers, "byzantine-proof")
+    if not found:
+        link = linked_path(headers)
+        reason = f"fetch the proof from {link}" if link else "the response has no proof"
+        raise VerificationError("E_NO_PROOF", reason)
+    require(len(found) == 1, "Byzantine-Proof is repeated")
+    require(len(found[0]) <= MAX_HEADER_BYTES, f"Byzantine-Proof exceeds {MAX_HEADER_BYTES} bytes")
+    text = unquote(found[0][2:-1])
+    require(to_header(text) == found[0], "Byzantine-Proof is no canonical Display String")
+    return text
+
+
+def to_header(text: str) -> str:
+    escaped = re.sub("%..", lambda escape: escape[0].lower(), quote(text, safe=UNESCAPED))
+    return f'%"{escaped}"'
+
+
+def linked_path(headers: Fields) -> str | None:
+    """Where the proof is to be fetched. The last link counts: the app's come before it."""
+    links = (re.fullmatch(LINK, value) for value in reversed(values(headers, "link")))
+    path = next((link[1] for link in links if link), None)
+    return None if values(headers, "byzantine-proof") else path
+
+
+def link_to(leaf: Leaf) -> str:
+    return f"<{PAGES}{leaf.key.hex()}/{sha256(leaf.text).hex()}>; {RELATION}"

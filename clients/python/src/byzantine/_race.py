@@ -1,0 +1,73 @@
+"""Failover: one server after the other, then all at once, until one has what is wanted.
+
+As in RFC 8305, a slow server is not given up when the next is asked. Each has a task of its own,
+so nothing that one does, or leaves undone, holds up another for longer than `patience`.
+"""
+
+import random
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Generic, TypeVar
+
+import anyio
+
+from ._errors import VerificationError
+
+T = TypeVar("T")
+
+# More than one, since an address may be a load balancer with honest gateways behind it.
+MAX_REFUSALS = 3
+
+# Seconds between two tries at one server; they double.
+FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
+
+
+class Unavailable(Exception):
+    """A server cannot answer now. It is asked again until the deadline."""
+
+
+class Refused(Exception):
+    """A server answered, but not what is wanted, and is unlikely to do better."""
+
+
+class Race(Generic[T]):
+    def __init__(self, ask: Callable[[str], Awaitable[T]]) -> None:
+        self.failures: dict[str, Exception] = {}
+        self._ask = ask
+        self._result: T | None = None
+        self._all_asked = anyio.Event()
+        self._scope = anyio.CancelScope()
+
+    async def run(self, servers: Sequence[str], patience: float, deadline: float) -> T | None:
+        """The first result; without one, `failures` says why."""
+        self._scope.deadline = deadline
+        with self._scope:
+            async with anyio.create_task_group() as tasks:
+                for server in servers:
+                    failed = anyio.Event()
+                    tasks.start_soon(self._persist, server, failed)
+                    with anyio.move_on_after(patience):
+                        await failed.wait()
+                self._all_asked.set()
+        return self._result
+
+    async def _persist(self, server: str, failed: anyio.Event) -> None:
+        self.failures[server] = Unavailable("no answer in time")
+        refusals, pause = 0, FIRST_PAUSE
+        while not await self._try(server):
+            failed.set()
+            refusals += not isinstance(self.failures[server], Unavailable)
+            if refusals == MAX_REFUSALS:
+                return
+            await self._all_asked.wait()
+            await anyio.sleep(random.SystemRandom().uniform(pause / 2, pause))
+            pause = min(2 * pause, LONGEST_PAUSE)
+        self._scope.cancel()
+
+    async def _try(self, server: str) -> bool:
+        try:
+            self._result = await self._ask(server)
+        except (Unavailable, Refused, VerificationError) as failure:
+            self.failures[server] = failure
+            return False
+        del self.failures[server]
+        return True

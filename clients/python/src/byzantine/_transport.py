@@ -1,0 +1,117 @@
+"""The transport for `httpx.AsyncClient`."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+
+import anyio
+import httpx
+
+from ._call import Call, Receipt
+from ._errors import KeyTaken
+from ._gateways import Gateways, Lie
+from ._history import History
+from ._policy import Policy
+from ._proof import MAX_PROOF_BYTES, linked_path
+from ._race import Race, Unavailable
+from ._tree import Checkpoint
+from ._wire import exchange, page
+
+# Seconds. Half of the shortest time for which a service may remember a key.
+DEADLINE = 30.0
+
+SAFE_METHODS = ("GET", "HEAD")
+
+# No limit on connections: a silent gateway could hold them all.
+LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
+
+
+class AsyncTransport(httpx.AsyncBaseTransport):
+    """Sends each request to gateway after gateway, under one key, until an answer verifies.
+
+    Args:
+        servers: The gateways, each as `http(s)://host[:port]`. A URL of any stands for all.
+        policy: Whose signatures count.
+        deadline: Seconds for a whole call. The client's `timeout` is when the next is asked.
+        seen: The `checkpoint` of an earlier transport, which the log must continue.
+        wire: What carries the requests: the place for certificates, a proxy or HTTP/2.
+    """
+
+    def __init__(
+        self,
+        servers: Iterable[str],
+        policy: Policy,
+        *,
+        deadline: float = DEADLINE,
+        seen: Checkpoint | None = None,
+        wire: httpx.AsyncBaseTransport | None = None,
+    ) -> None:
+        self._gateways = Gateways(servers)
+        self._policy = policy
+        self._deadline = deadline
+        self._wire = wire or httpx.AsyncHTTPTransport(limits=LIMITS)
+        self._history = History(policy, self._wire, seen)
+
+    @property
+    def lies(self) -> list[Lie]:
+        """The latest lie of each server that told one."""
+        return list(self._gateways.lies.values())
+
+    @property
+    def checkpoint(self) -> Checkpoint | None:
+        """The largest checkpoint seen."""
+        return self._history.largest
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        if request.url not in self._gateways:
+            where = request.url.netloc.decode()
+            raise httpx.UnsupportedProtocol(f"{where!r} is none of `servers`; make one `base_url`")
+        await request.aread()
+        now = anyio.current_time()
+        servers, deadline = self._gateways.next_order(now), now + self._deadline
+        # A safe request may run twice: if its key is taken, it begins elsewhere under a new one.
+        for _ in range(len(servers) - 1 if request.method in SAFE_METHODS else 0):
+            with suppress(KeyTaken):
+                return await self._call(request, servers, deadline)
+            servers.append(servers.pop(0))
+        return await self._call(request, servers, deadline)
+
+    async def aclose(self) -> None:
+        await self._wire.aclose()
+
+    async def _call(
+        self, request: httpx.Request, servers: list[str], deadline: float
+    ) -> httpx.Response:
+        call = Call(self._policy, request)
+        receipt = await self._answer(call, servers, self._patience(request, len(servers)), deadline)
+        winner_first = sorted(servers, key=lambda server: server != receipt.server)
+        await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
+        return call.response(receipt)
+
+    def _patience(self, request: httpx.Request, servers: int) -> float:
+        """The client's timeout, cut so that every server has its turn before the deadline."""
+        share = self._deadline / (servers + 1)
+        timeout: float | None = request.extensions.get("timeout", {}).get("read")
+        return share if timeout is None else min(timeout, share)
+
+    async def _answer(
+        self, call: Call, servers: list[str], patience: float, deadline: float
+    ) -> Receipt:
+        race = Race(lambda server: self._ask(call, server))
+        receipt = await race.run(servers, patience, deadline)
+        if receipt is None:
+            raise call.unanswered("no gateway gave a verified answer", race.failures)
+        # Blame waits for a verified answer: under a wrong policy the honest fail, too.
+        self._gateways.lies.update(call.suspects)
+        self._gateways.rest(race.failures, anyio.current_time())
+        return receipt
+
+    async def _ask(self, call: Call, server: str) -> Receipt:
+        response = await exchange(self._wire, server, call.request)
+        path = linked_path(response.headers)
+        return call.judge(server, response, await self._proof(server, path) if path else None)
+
+    async def _proof(self, server: str, path: str) -> str:
+        response = await page(self._wire, server, path, MAX_PROOF_BYTES)
+        if response.status != 200:
+            raise Unavailable(f"{response.status} for the proof that it linked to")
+        return response.body.decode(errors="replace")

@@ -1,0 +1,104 @@
+"""A service in memory that holds the vectors' keys, to sign what real replicas never would."""
+
+import httpx
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from byzantine import Checkpoint, Leaf, OwnRequest, Policy
+from byzantine._proof import link_to, to_header
+from byzantine._request import first_digest, forwarded_names, parse_key, second_digest
+from byzantine._text import sha256, to_base64
+from processes import REPOSITORY
+
+POLICY = Policy.read(REPOSITORY / "proof/vectors/policy.txt")
+CONTENT = b"the truth " * 10
+
+
+class Log:
+    def __init__(self, hashes=(), linked=False):
+        self.hashes, self.linked, self.proofs = list(hashes), linked, {}
+
+    async def serve(self, request, kind="app", status=200):
+        """What an honest gateway of this log answers."""
+        match request.url.path.split("/")[3:]:
+            case ["consistency", first, second] if int(second) <= len(self.hashes):
+                path = consistency(int(first), self.hashes[: int(second)])
+                return httpx.Response(200, text=listed(path))
+            case ["consistency", _, _]:
+                return httpx.Response(404)
+            case ["proof", _, name]:
+                return httpx.Response(200, text=self.proofs[name])
+        leaf, block = leaf_and_block(request, kind, status)
+        proof = self.proofs[sha256(leaf).hex()] = self._append(leaf, block)
+        link, inline = ("link", link_to(Leaf.parse(leaf))), ("byzantine-proof", to_header(proof))
+        headers = [("x-certified", "yes"), link if self.linked else inline]
+        return httpx.Response(status, headers=headers, content=CONTENT)
+
+    def _append(self, leaf, block):
+        self.hashes.append(sha256("\0" + leaf))
+        extra, size = to_base64(f"{leaf}\n{block}".encode()), len(self.hashes)
+        note = signed(Checkpoint(POLICY.origin, size, root(self.hashes)))
+        path = listed(inclusion_of_last(self.hashes))
+        return f"c2sp.org/tlog-proof@v1\nextra {extra}\nindex {size - 1}\n{path}\n{note}"
+
+
+def leaf_and_block(request, kind, status):
+    key, headers = parse_key(request.headers["idempotency-key"]), request.headers.multi_items()
+    first = first_digest(
+        OwnRequest(request.method, str(request.url), headers, request.content), key
+    )
+    names = forwarded_names(headers, ())
+    covered = " ".join([to_base64(second_digest(first, headers, names)), *sorted(names)])
+    block = f"byzantine-fields/v1\nrequest-fields {covered}\nrequest-dropped\nx-certified: yes\n"
+    key_hash = to_base64(sha256(f"byzantine-key/v1\n-\n{key}\n"))
+    leaf = (
+        f"byzantine-response/v1\nservice {POLICY.service}\nseq 1 0\ntime 0\nkind {kind}\n"
+        f"key {key_hash}\nid {key_hash}\nuntil 0\nrequest {to_base64(first)}\nstatus {status}\n"
+        f"fields {to_base64(sha256(block))}\n"
+        f"content {len(CONTENT)} {to_base64(sha256(CONTENT))}\nstate -\n"
+    )
+    return leaf, block
+
+
+def signed(checkpoint):
+    lines = [signature(POLICY.log, f"byzantine-log/v1\n{POLICY.origin}\n", b"", str(checkpoint))]
+    for replica, key in enumerate(POLICY.cosigners[: POLICY.quorum]):
+        seed = f"byzantine test vector, cosigner key of r{replica}"
+        lines.append(signature(key, seed, bytes(8), f"cosignature/v1\ntime 0\n{checkpoint}"))
+    return f"{checkpoint}\n{''.join(lines)}"
+
+
+def signature(key, seed, time, message):
+    made = Ed25519PrivateKey.from_private_bytes(sha256(seed)).sign(message.encode())
+    return f"— {key.name} {to_base64(key.id + time + made)}\n"
+
+
+def listed(path):
+    return "".join(to_base64(node) + "\n" for node in path)
+
+
+# The definitions of RFC 6962 §2.1.
+
+
+def halves(hashes):
+    split = 1 << (len(hashes) - 1).bit_length() - 1
+    return hashes[:split], hashes[split:]
+
+
+def root(hashes):
+    return hashes[0] if len(hashes) == 1 else sha256(b"\1" + b"".join(map(root, halves(hashes))))
+
+
+def inclusion_of_last(hashes):
+    if len(hashes) == 1:
+        return []
+    left, right = halves(hashes)
+    return [*inclusion_of_last(right), root(left)]
+
+
+def consistency(first, hashes, whole=True):
+    if first == len(hashes):
+        return [] if whole else [root(hashes)]
+    left, right = halves(hashes)
+    if first <= len(left):
+        return [*consistency(first, left, whole), root(right)]
+    return [*consistency(first - len(left), right, whole=False), root(left)]

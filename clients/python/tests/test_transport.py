@@ -1,0 +1,259 @@
+"""Gateways that do their worst, in memory, on a clock that jumps whenever all wait."""
+
+import asyncio
+import gzip
+import selectors
+from contextlib import suppress
+
+import anyio
+import httpx
+import pytest
+
+import byzantine
+from counterfeit import CONTENT, POLICY, Log
+
+pytestmark = pytest.mark.anyio
+
+SERVERS = [f"http://r{replica}" for replica in range(4)]
+
+
+class JumpingSelector(selectors.DefaultSelector):
+    now = 0.0
+
+    def select(self, timeout=None):
+        assert timeout is not None, "this would hang for ever"
+        self.now += timeout
+        return super().select(0)
+
+
+def jumping_loop():
+    selector = JumpingSelector()
+    loop = asyncio.SelectorEventLoop(selector)
+    loop.time = lambda: selector.now
+    return loop
+
+
+@pytest.fixture
+def anyio_backend():
+    return "asyncio", {"loop_factory": jumping_loop}
+
+
+class Stage:
+    """Four gateways of one log. Those in `faults` answer as that function does."""
+
+    def __init__(self, *faults, linked=False):
+        self.log, self.faults, self.asked = Log(linked=linked), dict(enumerate(faults)), []
+        self.transport = byzantine.AsyncTransport(
+            SERVERS, POLICY, wire=httpx.MockTransport(self.serve)
+        )
+        self.client = httpx.AsyncClient(transport=self.transport, base_url=SERVERS[0])
+
+    async def serve(self, request):
+        if not is_page(request):
+            self.asked.append(request)
+        return await self.faults.get(int(request.url.host[1]), Log.serve)(self.log, request)
+
+    async def call(self, times=1):
+        for _ in range(times):
+            response = await self.client.post("/pay?now", content=b"1", headers={"x-tenant": "a"})
+            assert (response.status_code, response.content) == (200, CONTENT)
+            assert dict(response.headers) == {"x-certified": "yes"}
+
+    def hosts(self):
+        return [request.url.host for request in self.asked]
+
+
+def is_page(request):
+    return request.url.path.startswith("/.well-known/")
+
+
+def says(status, **parts):
+    async def fault(log, request):
+        return httpx.Response(status, **parts)
+
+    return fault
+
+
+def certifies(kind, status):
+    return lambda log, request: log.serve(request, kind, status)
+
+
+def on_pages(fault):
+    return lambda log, request: (fault if is_page(request) else Log.serve)(log, request)
+
+
+def delivers(body, coding):
+    async def fault(log, request):
+        headers = dict((await log.serve(request)).headers) | {"content-encoding": coding}
+        return httpx.Response(200, headers=headers, stream=httpx.ByteStream(body))
+
+    return fault
+
+
+def endless(chunk, pause):
+    async def chunks():
+        while True:
+            yield chunk
+            await anyio.sleep(pause)
+
+    return lambda log, request: says(200, content=chunks())(log, request)
+
+
+async def down(log, request):
+    raise httpx.ConnectError("refused")
+
+
+async def silent(log, request):
+    await anyio.sleep_forever()
+
+
+async def drops_the_tenant(log, request):
+    request.headers.pop("x-tenant", None)
+    return await log.serve(request)
+
+
+async def replays(log, request):
+    request.headers["idempotency-key"] = "earlier"
+    return await log.serve(request)
+
+
+FAULTS = {
+    "down": (down, None),
+    "silent": (silent, None),
+    "drips": (endless(b"x", 1), None),
+    "floods": (endless(bytes(1 << 20), 0), None),
+    "puts off": (says(503, headers={"retry-after": "86400"}), None),
+    "blames the request": (says(400), None),
+    "exhausts its quota": (certifies("limit", 429), None),
+    "withholds pages": (on_pages(silent), None),
+    "denies pages": (on_pages(says(404)), None),
+    "invents": (says(200, text="trust me"), "E_NO_PROOF"),
+    "redirects": (says(307, headers={"location": "http://elsewhere"}), "E_NO_PROOF"),
+    "garbles": (says(200, headers={b"byzantine-proof": b"\xff"}), "E_PROOF_FORMAT"),
+    "replays": (replays, "E_KEY"),
+    "drops a field": (drops_the_tenant, "E_REQUEST"),
+}
+
+
+@pytest.mark.parametrize("linked", [False, True])
+@pytest.mark.parametrize("name", FAULTS)
+async def test_one_gateway_can_neither_fail_a_call_nor_get_another_blamed(name, linked):
+    fault, code = FAULTS[name]
+    stage = Stage(fault, linked=linked)
+    with anyio.fail_after(6):
+        await stage.call(times=8)
+    lies = [(lie.server, lie.error.code) for lie in stage.transport.lies]
+    assert "r0" in stage.hosts()
+    assert lies == ([("http://r0", code)] if code else [])
+
+
+async def test_calls_start_anywhere_and_rotate():
+    stages = [Stage() for _ in range(16)]
+    for stage in stages:
+        await stage.call(times=4)
+        assert sorted(stage.hosts()) == ["r0", "r1", "r2", "r3"]
+    assert len({stage.hosts()[0] for stage in stages}) > 1
+
+
+async def test_an_outage_is_forgotten_and_a_lie_is_not():
+    stage = Stage(down, replays)
+    await stage.call(times=8)
+    await anyio.sleep(60)
+    await stage.call(times=8)
+    assert (stage.hosts().count("r0"), stage.hosts().count("r1")) == (2, 1)
+
+
+async def test_a_slow_answer_counts_though_others_were_asked_since():
+    async def slow(log, request):
+        await anyio.sleep(12)
+        return await log.serve(request)
+
+    await Stage(silent, silent, silent, slow).call()
+
+
+async def test_all_are_asked_again_under_one_key_until_the_deadline():
+    stage = Stage(down, down, says(503), silent)
+    with pytest.raises(byzantine.NoAnswer) as raised:
+        await stage.call()
+    assert anyio.current_time() == pytest.approx(30)
+    assert {request.headers["idempotency-key"] for request in stage.asked} == {raised.value.key}
+    assert sorted(raised.value.failures) == SERVERS
+    assert 10 < stage.hosts().count("r0") < 40
+
+
+async def test_no_timeout_is_no_way_to_hang():
+    stage = Stage(silent)
+    stage.client.timeout = None
+    await stage.call(times=4)
+
+
+@pytest.mark.parametrize(
+    ("fault", "reason"),
+    [
+        (says(413, text="too long\x1b"), r"413 without proof: 'too long\\x1b'"),
+        (drops_the_tenant, "`x-tenant` was sent, but did not reach the app"),
+        (delivers(gzip.compress(bytes(1 << 20)), "gzip"), "longer than certified"),
+        (delivers(b"no gzip", "gzip"), "not in gzip"),
+    ],
+)
+async def test_when_all_refuse_the_call_ends_soon_and_blames_nobody(fault, reason):
+    stage = Stage(*[fault] * 4)
+    with anyio.fail_after(1), pytest.raises(byzantine.NoAnswer, match=reason):
+        await stage.call()
+    assert not stage.transport.lies
+
+
+async def test_a_taken_key_is_an_error_unless_the_caller_chose_it():
+    stage = Stage(*[certifies("reused", 422)] * 4)
+    with pytest.raises(byzantine.KeyTaken):
+        await stage.call()
+    response = await stage.client.get("/", headers={"idempotency-key": r'"my \"own\""'})
+    assert (response.status_code, byzantine.receipt(response).request.key) == (422, 'my "own"')
+
+
+async def test_a_safe_request_whose_key_was_taken_gets_a_new_one():
+    stage = Stage(certifies("reused", 422))
+    for _ in range(4):
+        assert (await stage.client.get("/")).status_code == 200
+    assert len({request.headers["idempotency-key"] for request in stage.asked}) == 5
+
+
+async def test_another_host_is_not_answered_for():
+    with pytest.raises(httpx.UnsupportedProtocol):
+        await Stage().client.get("http://elsewhere/")
+
+
+async def test_one_bad_path_is_no_fork():
+    stage = Stage(on_pages(says(200, content=b"\xff\n")))
+    await stage.call(times=20)
+    stage.faults |= dict.fromkeys([1, 2, 3], on_pages(down))
+    with pytest.raises(byzantine.NoAnswer):
+        await stage.call()
+
+
+@pytest.mark.parametrize("size", [0, 2, 9], ids=["shorter", "as long", "longer"])
+async def test_another_log_is_a_fork(size):
+    stage = Stage()
+    await stage.call(times=3)
+    seen, stage.log = stage.transport.checkpoint, Log([bytes(32)] * size)
+    with pytest.raises(byzantine.Forked, match="E_ROLLBACK"):
+        await stage.call()
+    assert stage.transport.checkpoint == seen
+
+
+async def test_of_two_continuations_at_once_only_one_is_accepted():
+    stage = Stage()
+    await stage.call()
+    two, three = Log(stage.log.hashes), Log([*stage.log.hashes, bytes(32)])
+
+    async def two_faced(log, request):
+        await anyio.sleep(0.1)
+        return await (two if request.url.path.endswith("/2") else three).serve(request)
+
+    async def is_accepted(path):
+        with suppress(byzantine.Forked):
+            return (await stage.client.get(path)).is_success
+        return False
+
+    stage.faults = dict.fromkeys(range(4), two_faced)
+    assert sum(await asyncio.gather(is_accepted("/2"), is_accepted("/3"))) == 1
