@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,7 +46,7 @@ struct State {
     /// needs.
     needed: BTreeMap<Digest, u64>,
     checkpoints: u64,
-    /// What peers sent, unasked or asked, and nothing has looked for since.
+    /// What peers sent, unasked or asked, but for what the ledger named at a checkpoint.
     arrived: BTreeMap<(ReplicaId, bool), VecDeque<Blob>>,
     /// What was looked for in vain.
     missing: BTreeSet<Blob>,
@@ -125,8 +125,10 @@ impl BlobStore {
 
     /// The bytes behind a name, for those who compare them with it themselves.
     pub fn read_unchecked(&self, blob: &Blob) -> io::Result<Bytes> {
-        let path = self.path(&lock(&self.state), &blob.digest);
-        fs::read(path).map(Bytes::from)
+        // Opened under the lock, since a sync renames it.
+        let mut file = File::open(self.path(&lock(&self.state), &blob.digest))?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).map(|_| bytes.into())
     }
 
     /// The bytes behind a name; `InvalidData` where they are not what they were.
@@ -179,6 +181,10 @@ impl BlobStore {
         state.checkpoints += 1;
         for blob in agreement {
             state.need(blob.digest);
+        }
+        // What the ledger names has left its sender's share: later arrivals must not evict it.
+        for arrived in state.arrived.values_mut() {
+            arrived.retain(|blob| !in_ledger(&blob.digest));
         }
         let now = state.checkpoints;
         let old = state.needed.iter();
@@ -356,6 +362,26 @@ mod tests {
         }
         assert_eq!(files(&store), 3, "two that nothing looked for");
         assert!(store.has(&Blob::of(&claimed)));
+    }
+
+    #[test]
+    fn a_peer_evicts_nothing_that_the_ledger_names() {
+        let home = tempfile::tempdir().unwrap();
+        let store = store(&home);
+        let arrives = |seed| {
+            let bytes = body(seed, BLOB_BYTES);
+            let blob = Blob::of(&bytes);
+            store.arrived((FROM, false), &blob, &bytes).unwrap();
+            blob
+        };
+        let certified = arrives(0);
+        assert!(store.has(&certified));
+        for _ in 0..=CHECKPOINTS {
+            store.checkpoint(&BTreeSet::new(), |_| true).unwrap();
+        }
+        arrives(1);
+        arrives(2);
+        assert!(store.read(&certified).is_ok());
     }
 
     #[test]
