@@ -25,6 +25,8 @@ const STEPS: &str = "
     programs: cargo build --locked --workspace --bins --examples
     tests: cargo test --locked --workspace --no-fail-fast
     demo: {programs}demo
+    JavaScript client and page: sh clients/js/check
+    Python client and others' software: bash clients/python/check
     acceptance: cargo xtask acceptance
     abuse: cargo xtask abuse
     stories on a cluster: cargo xtask e2e";

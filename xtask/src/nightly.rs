@@ -11,9 +11,12 @@ const SEARCHES: &str = "
     built-in bugs: {sim} sabotage --times 5 --from {seed}
     looks of the operator: env BYZANTINE_LOOKS=100000 cargo test --workspace --test scripted
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
-    a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse crowd
-    a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse faulty
+    byz as it is shipped: cargo build --locked --release --package byz
+    a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
+    a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
     unmodified programs: cargo xtask programs
+    JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
+    Python client: env BYZANTINE_FULL=1 bash clients/python/check -s
     mutants: cargo mutants --shard 0/20
     fuzzing: cargo xtask fuzz 5
     soak: cargo xtask soak";

@@ -1,6 +1,7 @@
 //! One client does at once whatever costs a gateway something, and another one is served as ever.
 //!
-//! The full measure: `BYZANTINE_SECONDS=180 cargo xtask abuse crowd`.
+//! The full measure needs an optimised `byz`:
+//! `BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd`.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
