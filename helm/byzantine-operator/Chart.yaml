@@ -3,7 +3,7 @@ name: byzantine-operator
 description: Deterministic HTTP services that keep giving correct answers while replicas crash or lie
 type: application
 version: 0.1.0
-# The tag of the images; `cargo xtask images` builds these.
+# The tag of the images; `cargo xtask images --release` builds these.
 appVersion: dev
 # Native sidecars are on by default since 1.29.
 kubeVersion: ">= 1.29.0-0"
