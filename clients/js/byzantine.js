@@ -711,9 +711,12 @@ class Gateways {
   }
 
   failed(gateway) {
-    const record = this.#records.get(gateway)
-    record.failures++
-    record.failedAtMs = Date.now()
+    this.#records.get(gateway).failures++
+    this.shun(gateway)
+  }
+
+  shun(gateway) {
+    this.#records.get(gateway).failedAtMs = Date.now()
   }
 
   lied(error) {
@@ -730,27 +733,39 @@ class Gateways {
 // ---- One log, never two (step 16) ----
 
 const MAX_PATH_BYTES = 64 * 45
-const HEAD_START_MS = 250
+const HEAD_START_MS = 1000
 
 class Log {
   #settings
+  #gateways
   #linking = new Map()
+  #queue = Promise.resolve()
+  /** What `largest` will be if all in the queue are admitted. */
+  #expected
 
-  constructor(settings) {
+  constructor(settings, gateways) {
     this.#settings = settings
+    this.#gateways = gateways
     this.largest = settings.checkpoint ? parseCheckpoint(settings.checkpoint) : undefined
   }
 
-  /** Demands consistency with the largest checkpoint; anew if another call has moved that on. */
-  async admit(checkpoint, gateway, faults) {
+  /**
+   * Demands consistency with the largest checkpoint. Calls take turns, or two of them could each
+   * accept a branch; but each asks for its path at once, so that none waits for a row of questions.
+   */
+  admit(checkpoint, gateway, faults) {
     this.largest ??= checkpoint
-    for (;;) {
-      const known = this.largest
-      await this.#linkOnce(bySize(known, checkpoint), gateway, faults)
-      if (checkpoint.size <= known.size) return
-      if (known === this.largest) break
-    }
-    this.largest = checkpoint
+    const linkTo = (known) => this.#linkOnce(bySize(known, checkpoint), gateway, faults)
+    const expected = this.#expected ?? this.largest
+    const early = linkTo(expected)
+    early.catch(() => (this.#expected = undefined))
+    this.#expected = bySize(expected, checkpoint)[1]
+    const turn = this.#queue.then(async () => {
+      await (this.largest.text === expected.text ? early : linkTo(this.largest))
+      this.largest = bySize(this.largest, checkpoint)[1]
+    })
+    this.#queue = turn.catch(() => undefined)
+    return turn
   }
 
   /** The answers of one batch share their checkpoint, and so one question. */
@@ -775,7 +790,10 @@ class Log {
         Promise.any(gateways.map((one) => this.#askPath(one, trees, deniers, signal))),
       )
     try {
-      await askAll([gateway], HEAD_START_MS).catch(() => askAll(servers, timeoutMs))
+      await askAll([gateway], HEAD_START_MS).catch(() => {
+        this.#gateways.shun(gateway)
+        return askAll(servers, timeoutMs)
+      })
     } catch {
       const denied = deniers.size > faults || deniers.size === servers.length
       demand(denied, 'E_BUSY', 'no gateway has shown yet that the log continues the one seen')
@@ -1053,7 +1071,8 @@ function settingsOf(options) {
 
 export function createClient(options) {
   const settings = settingsOf(options)
-  const [gateways, log] = [new Gateways(settings.servers), new Log(settings)]
+  const gateways = new Gateways(settings.servers)
+  const log = new Log(settings, gateways)
   let parsing
   return {
     async fetch(input, init) {

@@ -219,8 +219,13 @@ describe('all gateways', () => {
 
 describe('the log', () => {
   scene('is followed through calls that overtake each other', async (service) => {
-    const client = service.client()
+    const [client, questions] = [service.client(), new Set()]
+    service.act = (request) => {
+      if (isAboutLog(request)) questions.add(request.url)
+      return service.honest(request)
+    }
     await Promise.all(range(20).map(() => client.fetch('/')))
+    assert.equal(questions.size, 19)
     assert.deepEqual([client.checkpoint().split('\n')[1], client.noticed()], ['20', []])
   })
 
@@ -253,14 +258,12 @@ describe('the log', () => {
     await client.fetch('/')
     const [trunk] = service.log
     const branches = { 2: [trunk], 3: [trunk, trunk] }
-    const held = new Map()
+    const held = []
     service.act = async (request) => {
       const size = request.url.at(-1)
-      // Each branch is shown to continue the trunk only when both have been asked about.
-      if (isAboutLog(request) && held.size < 2) {
-        await new Promise((release) => {
-          if (held.set(size, release).size === 2) held.forEach((waiting) => waiting())
-        })
+      // No path is shown until both calls have asked for one.
+      if (isAboutLog(request) && held.length < 2) {
+        await new Promise((release) => held.push(release) === 2 && held.forEach((go) => go()))
       }
       service.log = branches[size]
       return service.honest(request)

@@ -9,7 +9,7 @@ import { FULL, range } from './support/environment.js'
 import { startWallet } from './support/wallet.js'
 
 const PAYMENTS = FULL ? 20_000 : 50
-const PAYERS = FULL ? 32 : 8
+const PAYERS = FULL ? 128 : 8
 /** `byz run` gives up a sidecar that ends five times in a minute. */
 const SPARED_MS = 16_000
 
@@ -29,7 +29,7 @@ class Killer {
   }
 
   async strike(wallet) {
-    await setTimeout(randomInt(FULL ? 2000 : 100))
+    await setTimeout(randomInt(FULL ? 20_000 : 100))
     const enough = !FULL && this.cutOff.size > 0
     if (enough || !(await wallet.allReady())) return
     const isDue = (gateway) => Date.now() - (this.#killedAt.get(gateway) ?? 0) > SPARED_MS
@@ -48,7 +48,13 @@ test(
   async (t) => {
     const [wallet, killer] = [await startWallet(t), new Killer()]
     const { servers, policy } = wallet
-    const client = createClient({ servers, policy, deadlineMs: 120_000, onEvent: killer.onEvent })
+    const client = createClient({
+      servers,
+      policy,
+      timeoutMs: 20_000,
+      deadlineMs: 120_000,
+      onEvent: killer.onEvent,
+    })
     const call = async (path, json) => {
       const response = await client.fetch(
         path,
