@@ -454,16 +454,16 @@ fn second_digest(vectors: &mut BTreeMap<&'static str, Vector>) {
     };
     own("tenant", "Fields are joined or left out.", false, |_| ());
     own("tenant-altered", "Another tenant's.", false, |sent| {
-        sent[0].1 = b"other".to_vec()
+        sent[0].1 = b"other".to_vec();
     });
     own("tenant-added", "The gateway added one.", false, |sent| {
-        drop(sent.remove(0))
+        drop(sent.remove(0));
     });
     own("role-dropped", "The gateway dropped one.", true, |sent| {
-        sent.push(("X-Role".to_owned(), b"guest".to_vec()))
+        sent.push(("X-Role".to_owned(), b"guest".to_vec()));
     });
     own("partial", "A browser added one.", true, |sent| {
-        drop(sent.remove(0))
+        drop(sent.remove(0));
     });
 }
 

@@ -122,7 +122,7 @@ fn signatures(lines: &mut Lines) {
     for line in 0..2 {
         let mut bytes = |how, expect, change: fn(&mut Vec<u8>)| {
             add(&format!("Signature {line}: {how}"), expect, &|proof| {
-                change(&mut proof.note.signatures[line].bytes)
+                change(&mut proof.note.signatures[line].bytes);
             });
         };
         bytes("S + L", "E_SIGNATURE", |bytes| add_order(bytes));
@@ -154,7 +154,7 @@ fn signatures(lines: &mut Lines) {
     }
     add("R is of small order", "E_SIGNATURE", &sign_without_nonce);
     add("Another key id", "E_QUORUM", &|proof| {
-        proof.note.signatures[1].id.0[0] ^= 1
+        proof.note.signatures[1].id.0[0] ^= 1;
     });
 }
 
@@ -217,7 +217,7 @@ fn proofs(lines: &mut Lines) {
         (64, "E_PROOF_FORMAT"),
     ] {
         let vector = proved(&transfer(), |proof, _| {
-            proof.path.resize(count, Digest::of(b""))
+            proof.path.resize(count, Digest::of(b""));
         });
         lines.add(&format!("A path of {count} hashes"), expect, vector);
     }
