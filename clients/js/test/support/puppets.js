@@ -71,6 +71,8 @@ export class Puppets {
     const gateway = `http://127.0.0.1:${port}`
     const server = createServer(async (incoming, outgoing) => {
       const { method, url, headers } = incoming
+      // Other tests on this machine may still ask for whoever had this port before.
+      if (!headers['idempotency-key'] && !url.startsWith('/.well-known/')) return outgoing.destroy()
       const body = await buffer(incoming).catch(() => undefined)
       const answer = body && (await this.act({ gateway, method, url, headers, body }, outgoing))
       if (answer) this.#write(answer, outgoing)
