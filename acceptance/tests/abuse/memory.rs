@@ -50,9 +50,11 @@ async fn a_replica_that_was_away_gets_large_answers_one_by_one() {
     let others = (0..3).map(|replica| service.gateway(replica)).collect();
     let client = Arc::new(Client::new(others, service.policy()));
     download(&client, "b", 250, 250).await;
+    // One by one, so that the others pass a checkpoint and have the large ones in the ledger only.
     let small = (0..300).map(|number| Call::get("/", format!("small-{number}")));
-    Load::start(&client, small.collect(), 4).finish().await;
-    service.resume(3);
+    Load::start(&client, small.collect(), 1).finish().await;
+    // Resumed, it would find all votes in its sockets, and need nobody's ledger.
+    service.kill(3, Part::Sidecar);
     caught_up(&mut service, 3).await;
     for (_, kind, replica) in service.observed(None).await {
         assert_ne!(kind, ObservationKind::InvalidMessage, "of {replica:?}");
