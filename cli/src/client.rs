@@ -132,13 +132,13 @@ impl Client {
         gateways
     }
 
-    fn noted(&self, gateway: &Gateway, failure: Failure) -> Failure {
+    fn noted(&self, gateway: &Gateway, mut failure: Failure) -> Failure {
         gateway.shun();
-        let why = format!("{}: {}", gateway.address, failure.why);
+        failure.why = format!("{}: {}", gateway.address, failure.why);
         if !self.options.quiet {
-            output::note(format_args!("byz:  {why}"));
+            output::note(format_args!("byz:  {}", failure.why));
         }
-        Failure { why, ..failure }
+        failure
     }
 }
 

@@ -79,12 +79,12 @@ fn header_set(proxy: &Proxy, random: &mut Rng) -> impl Future<Output = ()> + use
         .iter()
         .map(|value| (NAMES[random.usize(..NAMES.len())], value.as_str()))
         .collect();
-    let changes = [
+    let edits = [
         ("drop", fields[0].0),
         ("set", fields[0].0),
         ("set", "x-added"),
     ];
-    let (how, name) = changes[random.usize(..changes.len())];
+    let (how, name) = edits[random.usize(..edits.len())];
     let (intact, changed) = (
         proxy.post("/", &fields),
         proxy.post(&format!("/?{how}={name}"), &fields),
