@@ -27,12 +27,16 @@ async fn answers_alike(name: &str, call: fn(String) -> Call) {
     let service = Service::named(namespace.cluster(), name, name);
     service.full_strength();
     ask(&service, call, 0..20).await;
-    let (cluster, pod) = (namespace.cluster(), service.pod(1));
-    cluster.kubectl(&["delete", "pod", &pod, "--namespace", name]);
+    // As the first process of a container, neither program ends at SIGTERM.
+    let delete = |replica| {
+        let (cluster, pod) = (namespace.cluster(), service.pod(replica));
+        cluster.kubectl(&["delete", "pod", &pod, "--now", "--namespace", name]);
+    };
+    delete(1);
     ask(&service, call, 20..40).await;
     service.full_strength();
-    // Without replica 2, each answer needs the replica that came back.
-    service.delete_pod(2);
+    // Until replica 2 is back, each answer needs the replica that came back.
+    delete(2);
     ask(&service, call, 40..60).await;
     service.becomes("RepliesAgree", "True");
 }
