@@ -1,6 +1,6 @@
 //! One client does at once whatever costs a gateway something, and another one is served as ever.
 //!
-//! The full measure needs an optimised `byz`:
+//! The full measure needs an optimised `byz`, and 50 GB of disk:
 //! `BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd`.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
