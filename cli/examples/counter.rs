@@ -37,13 +37,14 @@ fn serve(stream: &TcpStream) -> io::Result<()> {
             &mut io::sink(),
         )?;
         let (status, body) = answer(&line);
-        let mut writer = stream;
-        write!(
-            writer,
+        let response = format!(
             "HTTP/1.1 {status}\r\nContent-Type: application/json\r\n\
             Content-Length: {}\r\n\r\n{body}",
             body.len()
-        )?;
+        );
+        // In one piece: a second one would wait until the first is acknowledged.
+        let mut writer = stream;
+        writer.write_all(response.as_bytes())?;
     }
     Ok(())
 }
