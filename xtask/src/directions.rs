@@ -18,6 +18,7 @@ const MAY_LINK: &str = "
     byz: adversary resource sidecar consensus determinism journal proof
     byzantine-acceptance: adversary sidecar consensus determinism journal proof
     byzantine-chart:
+    byzantine-models:
     byzantine-operator: determinism resource proof
     byzantine-simulator: consensus journal proof
     byzantine-e2e: acceptance adversary sidecar consensus determinism journal proof
