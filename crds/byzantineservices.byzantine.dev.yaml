@@ -342,14 +342,11 @@ spec:
                   checkpointInterval: 128
                   clockBound: 1s
                   requestTimeout: 2s
-                  viewChangeTimeout: 4s
                 description: How the replicas agree.
                 properties:
                   checkpointInterval:
                     default: 128
-                    description: |-
-                      Sequences between stable checkpoints, at which the log is cut: too often is slow, too seldom
-                      fills the disk.
+                    description: 'Sequences between two renewals of the journal: too often is slow, too seldom fills the disk.'
                     maximum: 4096.0
                     minimum: 8.0
                     type: integer
@@ -368,15 +365,7 @@ spec:
                     type: integer
                   requestTimeout:
                     default: 2s
-                    description: How long a request may wait for its place before the primary is suspected.
-                    maxLength: 32
-                    type: string
-                    x-kubernetes-validations:
-                    - message: write a duration from 10ms to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
-                      rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('10ms') && duration(self.replace(' ', '')) <= duration('8784h')
-                  viewChangeTimeout:
-                    default: 4s
-                    description: How long a view change may take before the next one.
+                    description: How long a request or a view change may wait before the primary is suspected.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -386,7 +375,7 @@ spec:
                 x-kubernetes-validations:
                 - message: consensus.replyQuorum is fixed when the service is made, for clients check proofs by it; make a new service
                   rule: has(self.replyQuorum) == has(oldSelf.replyQuorum) && (!has(self.replyQuorum) || self.replyQuorum == oldSelf.replyQuorum)
-                - message: consensus.checkpointInterval is fixed when the service is made, for all replicas must cut their logs alike; make a new service
+                - message: consensus.checkpointInterval is fixed when the service is made, for all replicas must take their snapshots alike; make a new service
                   rule: self.checkpointInterval == oldSelf.checkpointInterval
               faultTolerance:
                 default: 1
@@ -397,7 +386,6 @@ spec:
               http:
                 default:
                   keyRetention: 1h
-                  keysPerGateway: 50000
                   maxBodyBytes: 1048576
                 description: What the gateways take in and pass on.
                 properties:
@@ -441,20 +429,12 @@ spec:
                     x-kubernetes-list-type: set
                   keyRetention:
                     default: 1h
-                    description: How long a client's `Idempotency-Key` is remembered.
+                    description: How long a client's `Idempotency-Key` is remembered, and how far ahead it may name its end.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
                     - message: write a duration from 1m to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('1m') && duration(self.replace(' ', '')) <= duration('8784h')
-                  keysPerGateway:
-                    default: 50000
-                    description: |-
-                      How many keys that requests through one replica brought are remembered at once, in the
-                      sidecars' memory.
-                    maximum: 262144.0
-                    minimum: 1.0
-                    type: integer
                   maxBodyBytes:
                     default: 1048576
                     description: 'The longest request or response body, in bytes: it must fit into one message between replicas.'

@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// For one request at all gateways together.
 const DEADLINE: Duration = Duration::from_mins(4);
 
-/// Between two tries, unless a gateway asks for another time.
+/// After all gateways were tried in vain.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A request under a key.
@@ -42,6 +42,8 @@ pub struct Acknowledged {
     pub gateway: usize,
     /// At how many gateways it was tried.
     pub tries: usize,
+    /// From the first try until the answer was verified.
+    pub waited: Duration,
 }
 
 /// Why a try was not believed.
@@ -141,6 +143,7 @@ impl Client {
                         verified,
                         gateway,
                         tries,
+                        waited: started.elapsed(),
                     };
                 }
                 Err(refusal) => self.note(gateway, refusal),
@@ -150,7 +153,9 @@ impl Client {
                 in_time,
                 "{call:?}: no answer; the last of {tries} tries: {refusal:?}"
             );
-            tokio::time::sleep(PAUSE).await;
+            if tries.is_multiple_of(self.gateways.len()) {
+                tokio::time::sleep(PAUSE).await;
+            }
         }
         unreachable!("the loop ends with an answer or the deadline")
     }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_consensus::{Authority as _, Envelope, Frame, Keys, message_digest};
-use byzantine_proof::{Digest, ReplicaId};
+use byzantine_consensus::{Keys, Members, Signed, Statement};
+use byzantine_proof::{Cosignature, Digest, ReplicaId};
 use byzantine_sidecar::interposer::Isolation;
 use byzantine_sidecar::keystore::Keystore;
 use byzantine_sidecar::peers::{Neighbourhood, Peers};
@@ -23,8 +23,7 @@ pub struct Liar {
     id: ReplicaId,
     others: Vec<ReplicaId>,
     peers: Peers,
-    keys: Keys,
-    origin: Digest,
+    members: Members,
     _heard: JoinSet<()>,
 }
 
@@ -60,36 +59,26 @@ impl Liar {
             let linked = async || peers.is_connected(*other).then_some(());
             eventually("the others let it in", linked).await;
         }
+        let keys = Keys::new(membership.clone(), keys.vote, keys.cosigner);
         Self {
             id,
             others,
             peers,
-            origin: Digest::of(membership.origin().as_str().as_bytes()),
-            keys: Keys::new(membership, keys.vote, keys.cosigner),
+            members: Members::new(membership, Arc::new(keys)),
             _heard: heard,
         }
     }
 
-    /// Signed messages, as they are encoded.
-    pub fn says(&self, messages: Vec<Bytes>) -> Frame {
-        let digests = messages.iter().map(message_digest);
-        let digests: Vec<u8> = digests.flat_map(|digest| *digest.as_bytes()).collect();
-        let parts: [&[u8]; 3] = [self.origin.as_bytes(), &[self.id.0], &digests];
-        let signature = self
-            .keys
-            .sign(&Digest::tagged("byzantine-envelope/v1", &parts));
-        let (sender, batches) = (self.id, Vec::new());
-        let envelope = Envelope {
-            sender,
-            messages,
-            signature,
-        };
-        Frame::Envelope { envelope, batches }
+    pub fn sign<T: Statement>(&self, body: T) -> Signed<T> {
+        self.members.sign(self.id, body)
+    }
+
+    pub fn cosign(&self, size: u64, root: &Digest) -> Cosignature {
+        self.members.cosign(size, root, 1)
     }
 
     /// Sends a frame to every other replica, as fast as each reads.
-    pub async fn send(&self, frame: &Frame) -> usize {
-        let bytes = frame.encode();
+    pub async fn send(&self, bytes: &Bytes) -> usize {
         for other in &self.others {
             while self.peers.is_connected(*other) && !self.peers.offer(*other, bytes.clone()) {
                 tokio::time::sleep(PAUSE).await;

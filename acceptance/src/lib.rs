@@ -23,6 +23,7 @@ pub mod installed;
 pub mod liar;
 pub mod load;
 pub mod metrics;
+pub mod network;
 pub mod ports;
 pub mod programs;
 pub mod raw;

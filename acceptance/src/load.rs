@@ -48,6 +48,12 @@ impl Load {
         );
     }
 
+    /// Waits for so many more acknowledgements.
+    pub async fn more(&mut self, count: usize) {
+        let so_far = *self.progress.borrow();
+        self.reached(so_far + count).await;
+    }
+
     /// Waits until all are acknowledged, and returns them in the order of the calls.
     pub async fn finish(self) -> Vec<(Call, Acknowledged)> {
         self.finished

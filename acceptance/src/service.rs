@@ -40,6 +40,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// What is to be run, and how.
 #[derive(Debug, Clone)]
 pub struct Launch {
+    byz: PathBuf,
     options: Vec<String>,
     command: Vec<String>,
     /// A manifest of the story's own.
@@ -73,6 +74,7 @@ impl Launch {
     pub fn wallet() -> Self {
         let options = vec!["-f".to_owned(), wallet_manifest().display().to_string()];
         Self {
+            byz: program("byz"),
             options,
             command: Vec::new(),
             manifest: None,
@@ -105,6 +107,13 @@ impl Launch {
     pub fn in_directory(self, place: &Path) -> Self {
         let place = Some(place.to_owned());
         Self { place, ..self }
+    }
+
+    /// With another `byz` than the one beside the tests.
+    #[must_use]
+    pub fn run_by(self, byz: &Path) -> Self {
+        let byz = byz.to_owned();
+        Self { byz, ..self }
     }
 
     /// Any command, as behind `byz run --`.
@@ -179,12 +188,12 @@ impl Service {
 
     /// `byz` under a guard that ends it when this test is killed, by whatever signal.
     fn guarded(&self) -> Command {
-        let mut command = Command::new(program("byz"));
+        let mut command = Command::new(&self.launch.byz);
         command
             .args(["guard", "--pid-file"])
             .arg(self.run_file())
             .arg("--")
-            .arg(program("byz"));
+            .arg(&self.launch.byz);
         command.stdin(Stdio::piped());
         command
     }
@@ -319,6 +328,13 @@ impl Service {
         Arc::new(Client::new(gateways, self.policy()))
     }
 
+    /// A client of all gateways but one.
+    pub fn client_without(&self, missing: u8) -> Arc<Client> {
+        let others = self.replicas().filter(|replica| *replica != missing);
+        let gateways = others.map(|replica| self.gateway(replica)).collect();
+        Arc::new(Client::new(gateways, self.policy()))
+    }
+
     pub fn gateway_address(&self, replica: u8) -> SocketAddr {
         SocketAddr::from((
             Ipv4Addr::LOCALHOST,
@@ -332,8 +348,11 @@ impl Service {
 
     /// `host:port` where a replica listens to its peers.
     pub fn peer_address(&self, replica: u8) -> String {
-        let port = self.gateway_address(replica).port() + PEERS;
-        format!("127.0.0.1:{port}")
+        format!("127.0.0.1:{}", self.peer_port(replica))
+    }
+
+    pub fn peer_port(&self, replica: u8) -> u16 {
+        self.gateway_address(replica).port() + PEERS
     }
 
     /// The first gateway's port.

@@ -13,10 +13,13 @@ const PAYMENTS: usize = 400;
 const IN_FLIGHT: usize = 1_000;
 
 pub fn payments() -> usize {
-    match std::env::var(PAYMENTS_VARIABLE) {
-        Ok(text) => text.parse().expect("BYZANTINE_PAYMENTS is a number"),
-        Err(_) => PAYMENTS,
-    }
+    given(PAYMENTS_VARIABLE).unwrap_or(PAYMENTS)
+}
+
+/// The number in a variable of the environment, if that is set.
+pub fn given(variable: &str) -> Option<usize> {
+    let number = std::env::var(variable).ok()?.parse();
+    Some(number.unwrap_or_else(|_| panic!("{variable} must be a number")))
 }
 
 /// How many of them are in flight at a time: all four gateways' fill, or half of what there is.

@@ -62,14 +62,17 @@ impl Wallet {
 
     /// Goes on paying, with a pause before each payment, until it is told to stop.
     pub fn keep_paying(&self, pause: Duration, stopped: watch::Receiver<bool>) -> Load {
-        let calls = (0..).map(|number| payment("steady", number));
+        let calls = (self.payments.len()..).map(|number| payment("steady", number));
         let calls = calls.take_while(move |_| !*stopped.borrow());
         Load::steady(&self.client, calls, self.in_flight, pause)
     }
 
-    /// Waits until all of them are acknowledged, and takes note.
-    pub async fn finish(&mut self, load: Load) {
-        self.payments.extend(load.finish().await);
+    /// Waits until all of them are acknowledged, takes note, and returns the longest wait.
+    pub async fn finish(&mut self, load: Load) -> Duration {
+        let paid = load.finish().await;
+        let longest = paid.iter().map(|(_, answer)| answer.waited).max();
+        self.payments.extend(paid);
+        longest.unwrap_or_default()
     }
 
     pub async fn pay(&mut self, name: &str, count: usize) {

@@ -1,16 +1,16 @@
-//! A replica that dies at work: no farewell, no flush, at a moment that does not depend on time.
+//! A replica that dies at work: no shutdown, no flush, at a moment that does not depend on time.
 
 use std::process;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use byzantine_consensus::Message;
+use byzantine_consensus::Frame;
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Parcel};
+use byzantine_sidecar::interposer::{Outbound, Outgoing};
 
 /// COMMITs before the end.
 const COMMITS: usize = 100;
 
-/// Aborts the process in the tick after the one that sent the last COMMIT, so that this is out.
+/// Aborts the process at the first frame after the last COMMIT.
 pub(crate) struct Crash {
     commits: AtomicUsize,
     die: fn(),
@@ -26,10 +26,9 @@ impl Default for Crash {
 }
 
 impl Interposer for Crash {
-    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Parcel> {
-        let messages = outbound.messages.iter().flatten();
-        let commits = messages.filter(|message| matches!(message, Message::Commit(_)));
-        if self.commits.fetch_add(commits.count(), Ordering::Relaxed) >= COMMITS {
+    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Outgoing> {
+        let commits = usize::from(matches!(outbound.frame, Frame::Commit(_)));
+        if self.commits.fetch_add(commits, Ordering::Relaxed) >= COMMITS {
             (self.die)();
         }
         outbound.honest()
@@ -51,12 +50,12 @@ mod tests {
                 DEATHS.fetch_add(1, Ordering::Relaxed);
             },
         };
-        let commit = [Message::Commit(scene::vote(&scene::batch(1)))];
+        let commit = Frame::Commit(scene::vote().body);
         for _ in 0..COMMITS {
-            assert_eq!(scene::sent(&crash, &commit, &[], &[]).len(), 3);
+            assert_eq!(scene::sent(&crash, &commit).len(), 3);
         }
         assert_eq!(DEATHS.load(Ordering::Relaxed), 0);
-        scene::sent(&crash, &[], &[], &[]);
+        scene::sent(&crash, &commit);
         assert_eq!(DEATHS.load(Ordering::Relaxed), 1);
     }
 }

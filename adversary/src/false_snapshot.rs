@@ -4,9 +4,9 @@
 use bytes::Bytes;
 use byzantine_consensus::{Digest, Frame, Sequence};
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::courier::StateParcel;
-use byzantine_sidecar::interposer::{Outbound, Parcel};
+use byzantine_sidecar::interposer::{Outbound, Outgoing};
 use byzantine_sidecar::snapshots::Manifest;
+use byzantine_sidecar::transfer::Message;
 
 /// A state of the wallet in which one account owns everything.
 const STATE: &[u8] = b"{\"ordinal\":999999999,\"answer\":{\"status\":200,\"body\":\"\"},\
@@ -16,17 +16,9 @@ const STATE: &[u8] = b"{\"ordinal\":999999999,\"answer\":{\"status\":200,\"body\
 pub(crate) struct FalseSnapshot;
 
 impl Interposer for FalseSnapshot {
-    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Parcel> {
-        let direct: Vec<_> = outbound
-            .direct
-            .iter()
-            .map(|(peer, frame)| (*peer, falsified(frame)))
-            .collect();
-        let lie = Outbound {
-            direct: &direct,
-            ..*outbound
-        };
-        lie.honest()
+    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Outgoing> {
+        let frame = &falsified(outbound.frame);
+        Outbound { frame, ..*outbound }.honest()
     }
 }
 
@@ -34,18 +26,18 @@ fn falsified(frame: &Frame) -> Frame {
     let Frame::State(bytes) = frame else {
         return frame.clone();
     };
-    let parcel = match StateParcel::decode(bytes) {
-        Some(StateParcel::Snapshots(mut offered)) => {
+    let message = match Message::decode(bytes) {
+        Some(Message::Snapshots(mut offered)) => {
             offered.insert(0, invented(offered.first()));
-            StateParcel::Snapshots(offered)
+            Message::Snapshots(offered)
         }
-        Some(StateParcel::Chunk {
+        Some(Message::Chunk {
             snapshot,
             index,
             bytes,
         }) => {
             let bytes = damaged(&bytes);
-            StateParcel::Chunk {
+            Message::Chunk {
                 snapshot,
                 index,
                 bytes,
@@ -53,7 +45,7 @@ fn falsified(frame: &Frame) -> Frame {
         }
         _ => return frame.clone(),
     };
-    Frame::State(parcel.encode())
+    Frame::State(message.encode())
 }
 
 /// Of a sequence to come.
@@ -81,11 +73,11 @@ mod tests {
 
     #[test]
     fn it_offers_what_nobody_has_and_damages_what_it_has() {
-        let offers = StateParcel::Snapshots(Vec::new());
+        let offers = Message::Snapshots(Vec::new());
         let Frame::State(bytes) = falsified(&Frame::State(offers.encode())) else {
-            panic!("a parcel stays one");
+            panic!("a message stays one");
         };
-        let Some(StateParcel::Snapshots(offered)) = StateParcel::decode(&bytes) else {
+        let Some(Message::Snapshots(offered)) = Message::decode(&bytes) else {
             panic!("offers stay offers");
         };
         assert!(offered[0].is_valid() && offered[0].is_chunk(0, STATE));

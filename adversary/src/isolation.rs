@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Isolation, Outbound, Parcel};
+use byzantine_sidecar::interposer::{Isolation, Outbound, Outgoing};
 use http::{HeaderMap, StatusCode};
 use tokio::sync::watch;
 
@@ -36,7 +36,7 @@ impl Isolated {
 }
 
 impl Interposer for Isolated {
-    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Parcel> {
+    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Outgoing> {
         self.inner.outbound(outbound)
     }
 

@@ -30,10 +30,10 @@ pub fn interposer(fault: Fault, seed: Seed) -> Box<dyn Interposer> {
         Fault::Crash => Box::new(crash::Crash::default()),
         Fault::Mute => Box::new(mute::Mute),
         Fault::Slow => Box::new(slow::Slow),
-        Fault::Equivocate => Box::new(equivocate::Equivocate::new(seed)),
+        Fault::Equivocate => Box::new(equivocate::Equivocate(seed)),
         Fault::WrongAnswer => Box::new(wrong_answer::WrongAnswer),
         Fault::LyingGateway => Box::new(lying_gateway::LyingGateway::new(seed)),
-        Fault::CorruptVotes => Box::new(corrupt_votes::CorruptVotes::new(seed)),
+        Fault::CorruptVotes => Box::new(corrupt_votes::CorruptVotes(seed)),
         Fault::FalseSnapshot => Box::new(false_snapshot::FalseSnapshot),
     }
 }

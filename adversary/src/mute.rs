@@ -2,27 +2,27 @@
 //! still accepts clients.
 
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Parcel};
+use byzantine_sidecar::interposer::{Outbound, Outgoing};
 
 /// Sends no frames.
 pub(crate) struct Mute;
 
 impl Interposer for Mute {
-    fn outbound(&self, _: &Outbound<'_>) -> Vec<Parcel> {
+    fn outbound(&self, _: &Outbound<'_>) -> Vec<Outgoing> {
         Vec::new()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::Message;
+    use byzantine_consensus::Frame;
 
     use super::*;
     use crate::rewrite::scene;
 
     #[test]
     fn nothing_leaves() {
-        let messages = [Message::Prepare(scene::vote(&scene::batch(1)))];
-        assert_eq!(scene::sent(&Mute, &messages, &[], &[]), []);
+        let frame = Frame::Prepare(scene::vote());
+        assert_eq!(scene::sent(&Mute, &frame), []);
     }
 }

@@ -1,129 +1,83 @@
 //! What all liars of the wire share: frames of which each peer gets its own.
 
-use bytes::Bytes;
-use byzantine_consensus::{Envelope, Frame, Message, batches_beside};
-use byzantine_sidecar::interposer::{Outbound, Parcel, envelope_frame};
+use byzantine_consensus::{Digest, Frame, Vote};
+use byzantine_sidecar::interposer::{Outbound, Outgoing};
 
-/// One envelope that a peer is to get, before it is altered.
-pub(crate) struct Addressed<'a> {
-    /// The peer's place among the peers.
-    pub(crate) place: usize,
-    /// The messages in it.
-    pub(crate) messages: &'a [Message],
-    /// The envelope that a correct replica would send.
-    pub(crate) envelope: &'a Envelope,
-    /// The batches beside it.
-    pub(crate) batches: &'a [Bytes],
-}
-
-/// Frames for each peer in turn: what `rewrite` makes of every envelope, then the direct frames
-/// as `redirect` leaves them.
+/// Sends each recipient what `rewrite` makes for its place among the other members.
 pub(crate) fn for_each_peer(
     outbound: &Outbound<'_>,
-    rewrite: impl Fn(&Addressed<'_>) -> Vec<Bytes>,
-    redirect: impl Fn(usize, &Frame) -> Bytes,
-) -> Vec<Parcel> {
-    let mut parcels = Vec::new();
-    for (place, peer) in outbound.peers.iter().enumerate() {
-        for (number, envelope) in outbound.envelopes.iter().enumerate() {
-            let addressed = Addressed {
-                place,
-                messages: outbound.messages.get(number).map_or(&[], Vec::as_slice),
-                envelope,
-                batches: batches_beside(outbound.batches, number),
-            };
-            let frames = rewrite(&addressed).into_iter();
-            parcels.extend(frames.map(|frame| Parcel::now(*peer, frame)));
-        }
-        let direct = outbound.direct.iter().filter(|(to, _)| to == peer);
-        parcels.extend(direct.map(|(_, frame)| Parcel::now(*peer, redirect(place, frame))));
-    }
-    parcels
+    rewrite: impl Fn(u64) -> Vec<Frame>,
+) -> Vec<Outgoing> {
+    let told = outbound.peers.iter().flat_map(|peer| {
+        let place = u64::from(peer.0) - u64::from(*peer > outbound.own);
+        let frames = rewrite(place).into_iter();
+        frames.map(|frame| Outgoing::now(*peer, frame.encode()))
+    });
+    told.collect()
 }
 
-impl Addressed<'_> {
-    /// What a correct replica would send.
-    pub(crate) fn honest(&self) -> Bytes {
-        envelope_frame(self.envelope.clone(), self.batches.to_vec())
-    }
+/// A vote for a batch that nobody proposed.
+pub(crate) fn another(vote: Vote) -> Vote {
+    let digest = Digest::of(vote.digest.as_bytes());
+    Vote { digest, ..vote }
 }
 
-/// A place or counter as a number to choose by.
-pub(crate) fn number(place: usize) -> u64 {
-    // No platform has places beyond 64 bits; if one had, the choice would merely be constant.
-    u64::try_from(place).unwrap_or_default()
-}
-
-/// The replicas, messages and signatures of the tests.
+/// The replicas, messages and keys of the tests. Replica 0 is the liar.
 #[cfg(test)]
 pub(crate) mod scene {
-    use byzantine_consensus::{Admission, Batch, RequestId, Sequence, UnixMillis, View, Vote};
-    use byzantine_proof::{Digest, ReplicaId, Signature};
+    use std::sync::Arc;
+
+    use byzantine_consensus::{
+        Batch, Content, Keys, Members, RequestId, Sequence, Signed, UnixMillis, View,
+    };
+    use byzantine_proof::{Membership, ReplicaId, SecretKey};
+    use byzantine_sidecar::Interposer;
 
     use super::*;
 
-    /// Everybody but replica 0.
-    pub(crate) const PEERS: [ReplicaId; 3] = [ReplicaId(1), ReplicaId(2), ReplicaId(3)];
-
-    /// Seals without a key: the signature tells nothing, the messages all.
-    pub(crate) fn seal(messages: &[Message]) -> Envelope {
-        Envelope {
-            sender: ReplicaId(0),
-            messages: messages.iter().map(Message::encode).collect(),
-            signature: Signature::from_bytes([7; 64]),
-        }
+    /// Those of the proof format's vectors.
+    pub(crate) fn members() -> Members {
+        let membership = Membership::parse(include_str!("../../proof/vectors/membership.txt"));
+        let membership = membership.unwrap();
+        let seed = Digest::of(b"byzantine test vector, vote key of r0");
+        let key = || SecretKey::from_seed(seed.as_bytes());
+        let keys = Keys::new(membership.clone(), key(), key());
+        Members::new(membership, Arc::new(keys))
     }
 
-    /// A batch of two requests.
-    pub(crate) fn batch(sequence: u64) -> Batch {
-        let request = |name: &[u8]| RequestId(Digest::of(name));
-        let admission = Admission {
-            gateway: ReplicaId(0),
-            as_of: Sequence(0),
+    pub(crate) fn batch() -> Batch {
+        let ids = [b"one", b"two"].map(|name| RequestId(Digest::of(name)));
+        let (sequence, time) = (Sequence(1), UnixMillis(1_000));
+        let content = Content::Requests {
+            time,
+            ids: ids.into(),
         };
-        Batch {
-            sequence: Sequence(sequence),
-            time: Some(UnixMillis(1_000)),
-            requests: vec![request(b"first"), request(b"second")],
-            admissions: vec![admission; 2],
-            resolutions: vec![],
-        }
+        Batch { sequence, content }
     }
 
-    /// The vote for a batch.
-    pub(crate) fn vote(batch: &Batch) -> Vote {
-        Vote {
+    /// The liar's vote for that batch.
+    pub(crate) fn vote() -> Signed<Vote> {
+        let vote = Vote {
             view: View(0),
-            sequence: batch.sequence,
-            digest: batch.digest(),
-        }
+            sequence: batch().sequence,
+            digest: batch().digest(),
+        };
+        members().sign(ReplicaId(0), vote)
     }
 
-    /// What a liar makes of one tick.
-    pub(crate) fn sent(
-        liar: &impl byzantine_sidecar::Interposer,
-        messages: &[Message],
-        batches: &[Bytes],
-        direct: &[(ReplicaId, Frame)],
-    ) -> Vec<Parcel> {
-        let groups = [messages.to_vec()];
-        let envelopes = [seal(messages)];
+    /// What a liar makes of a frame for all.
+    pub(crate) fn sent(liar: &impl Interposer, frame: &Frame) -> Vec<Outgoing> {
         liar.outbound(&Outbound {
-            peers: &PEERS,
-            messages: &groups,
-            envelopes: &envelopes,
-            batches,
-            direct,
-            seal: &seal,
+            own: ReplicaId(0),
+            peers: &[1, 2, 3].map(ReplicaId),
+            frame,
+            members: &members(),
         })
     }
 
-    /// The messages and batches in a frame.
-    pub(crate) fn read(frame: &[u8]) -> (Vec<Message>, Vec<Bytes>) {
-        let Some(Frame::Envelope { envelope, batches }) = Frame::decode(frame) else {
-            panic!("a frame with an envelope");
-        };
-        let decode = |bytes: &Bytes| borsh::from_slice(bytes).expect("a message");
-        (envelope.messages.iter().map(decode).collect(), batches)
+    /// The same, decoded.
+    pub(crate) fn heard(liar: &impl Interposer, frame: &Frame) -> Vec<Frame> {
+        let sent = sent(liar, frame).into_iter();
+        sent.map(|it| Frame::decode(&it.frame).unwrap()).collect()
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Parcel};
+use byzantine_sidecar::interposer::{Outbound, Outgoing};
 
 /// How late.
 const DELAY: Duration = Duration::from_millis(300);
@@ -12,11 +12,11 @@ const DELAY: Duration = Duration::from_millis(300);
 pub(crate) struct Slow;
 
 impl Interposer for Slow {
-    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Parcel> {
-        let parcels = outbound.honest().into_iter();
-        let delayed = parcels.map(|parcel| Parcel {
+    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Outgoing> {
+        let sent = outbound.honest().into_iter();
+        let delayed = sent.map(|outgoing| Outgoing {
             delay: DELAY,
-            ..parcel
+            ..outgoing
         });
         delayed.collect()
     }
@@ -24,17 +24,17 @@ impl Interposer for Slow {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::Message;
+    use byzantine_consensus::Frame;
 
     use super::*;
     use crate::rewrite::scene;
 
     #[test]
     fn every_peer_gets_the_honest_frame_late() {
-        let messages = [Message::Prepare(scene::vote(&scene::batch(1)))];
-        let parcels = scene::sent(&Slow, &messages, &[], &[]);
-        assert_eq!(parcels.len(), scene::PEERS.len());
-        assert!(parcels.iter().all(|parcel| parcel.delay == DELAY));
-        assert_eq!(scene::read(&parcels[2].frame).0, messages);
+        let frame = Frame::Prepare(scene::vote());
+        let sent = scene::sent(&Slow, &frame);
+        assert_eq!(sent.len(), 3);
+        assert!(sent.iter().all(|outgoing| outgoing.delay == DELAY));
+        assert_eq!(sent[2].frame, frame.encode());
     }
 }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_proof::{LeafKind, Policy, Verified};
+use byzantine_proof::{Policy, Verified};
 use clap::Args;
 use http::{Request, Uri};
 
@@ -92,8 +92,7 @@ impl Client {
         })
     }
 
-    /// The certified answer, or how each gateway failed in the last round. A certified 429 is about
-    /// one gateway's quota, so it is the answer only when all give it.
+    /// The certified answer, or how each gateway failed in the last round.
     pub(crate) async fn call(
         &self,
         request: &Request<Bytes>,
@@ -105,20 +104,11 @@ impl Client {
             if let Some(pause) = failures.drain(..).map(|failure| failure.pause).max() {
                 tokio::time::sleep(pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE)).await;
             }
-            let mut limited = Vec::new();
             for gateway in &gateways {
-                let failure = match self.attempt_under(gateway, request, key).await {
-                    Ok(answer) if answer.leaf.kind == LeafKind::Limit => {
-                        limited.push(answer);
-                        Failure::unanswered("a certified 429: it has no room for another key")
-                    }
+                match self.attempt_under(gateway, request, key).await {
                     Ok(answer) => return Ok(answer),
-                    Err(failure) => failure,
-                };
-                failures.push(self.noted(gateway, failure));
-            }
-            if limited.len() == gateways.len() {
-                return Ok(limited.remove(0));
+                    Err(failure) => failures.push(self.noted(gateway, failure)),
+                }
             }
         }
         Err(failures)

@@ -91,7 +91,6 @@ fn decided(kind: LeafKind, status: u16) -> String {
             format!("the key belongs to another request, so this one did not run: {status}")
         }
         LeafKind::Late => format!("the request came too late, so it did not run: {status}"),
-        LeafKind::Limit => format!("a limit was reached, so the request did not run: {status}"),
     }
 }
 

@@ -122,8 +122,8 @@ export interface Certified {
   status: number
   fields: Fields
   body: Uint8Array
-  /** `app`, or why the replicas answered in its place (502, 422, 408, 429). */
-  kind: 'app' | 'verdict' | 'reused' | 'late' | 'limit'
+  /** `app`, or why the replicas answered in its place (502, 422, 408). */
+  kind: 'app' | 'verdict' | 'reused' | 'late'
   /** The request's place in the agreed order: its batch, and its `index` in that. */
   sequence: number
   index: number
@@ -166,13 +166,7 @@ export type VerificationCode =
 
 /** Explained in README.md. */
 export type ClientCode =
-  | 'E_NO_CRYPTO'
-  | 'E_TIMEOUT'
-  | 'E_KEY_TAKEN'
-  | 'E_TOO_LARGE'
-  | 'E_UNREACHABLE'
-  | 'E_BUSY'
-  | 'E_LIMIT'
+  'E_NO_CRYPTO' | 'E_TIMEOUT' | 'E_KEY_TAKEN' | 'E_TOO_LARGE' | 'E_UNREACHABLE' | 'E_BUSY'
 
 export class ByzantineError extends Error {
   private constructor()

@@ -355,7 +355,7 @@ const LEAF = grammar(
   'service (?<service>[a-z0-9.-]{1,253})',
   `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
   `time (?<time>${DECIMAL})`,
-  'kind (?<kind>app|verdict|reused|late|limit)',
+  'kind (?<kind>app|verdict|reused|late)',
   `key (?<key>${DIGEST})`,
   `id ${DIGEST}`,
   `until (?<until>${DECIMAL})`,
@@ -848,7 +848,6 @@ class Call {
       return answer
     } catch (error) {
       outer.throwIfAborted()
-      if (error.code === 'E_LIMIT') return error.answer
       throw error instanceof ByzantineError ? this.#failure(error) : error
     }
   }
@@ -893,7 +892,6 @@ class Call {
       const received = await within(timeoutMs, signal, (inner) => this.#send(gateway, inner))
       const answer = await this.#verify(gateway, received)
       await log.admit(parseCheckpoint(answer.checkpoint), gateway, faultsOf(policy))
-      demand(answer.kind !== 'limit', 'E_LIMIT', 'its quota of keys is used up', { answer })
       return answer
     } catch (cause) {
       signal.throwIfAborted()

@@ -2,13 +2,9 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use byzantine_proof::{Cosignature, Digest, LeafKind, MAX_MEMBERS, ReplicaId, ResponseLeaf, tree};
+use byzantine_proof::{LeafKind, ResponseLeaf, tree};
 
-use crate::blob::Blob;
-use crate::counted::at_most;
-use crate::request::Request;
-use crate::types::{RequestId, Sequence, UnixMillis};
-use crate::verdict::Place;
+use crate::{Blob, Digest, Place, Request, RequestId, Sequence, UnixMillis};
 
 /// One committed batch, to be run on the app strictly in the order of sequences.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,7 +15,7 @@ pub struct Execution {
     pub time: UnixMillis,
     /// The batch's digest, from which seeds are derived.
     pub batch: Digest,
-    /// What makes a leaf, in order. Requests answered before are not among them.
+    /// What makes a leaf, in order. Of a sequence that is certified already, the calls alone.
     pub items: Vec<ExecutionItem>,
     /// The outcomes, where the log has them from before a restart: only an app whose state
     /// lacks these requests needs them again, and nothing is to be reported.
@@ -33,7 +29,7 @@ impl Execution {
             sequence: self.sequence,
             index: item.index,
             time: self.time,
-            expires: item.expires,
+            until: item.until,
         }
     }
 }
@@ -48,34 +44,28 @@ pub struct ExecutionItem {
     /// The request.
     pub request: Request,
     /// What exactly-once says about it.
-    pub verdict: Verdict,
-    /// When its key may be forgotten.
-    pub expires: UnixMillis,
+    pub judgement: Judgement,
+    /// The last agreed time at which it is remembered.
+    pub until: UnixMillis,
 }
 
 /// Whether a request runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum Verdict {
+pub enum Judgement {
     /// Call the app.
     Call {
         /// The global number of the request: `Byzantine-Ordinal`, from 1.
         ordinal: u64,
     },
-    /// The key was used with another request: a certified 422 without an app call.
-    Reused,
-    /// No key of this gateway's can be remembered now: a certified 429 without an app call.
-    Limit(Limit),
-}
-
-/// Why a request was refused for want of room.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct Limit {
-    /// The replica whose gateway let the request in.
-    pub gateway: ReplicaId,
-    /// How many keys of this gateway are remembered: all that may be.
-    pub keys: u32,
-    /// In how many seconds of agreed time the first of them is forgotten; at least 1.
-    pub seconds: u64,
+    /// The key was used with another request: a certified 422, which is never lost.
+    Reused {
+        /// The sequence of the key's first use.
+        sequence: Sequence,
+        /// Its place there.
+        index: u32,
+    },
+    /// The key's end has passed: a certified 408, which is never lost.
+    Late,
 }
 
 /// What became of one item.
@@ -90,8 +80,7 @@ pub enum Outcome {
 impl Outcome {
     /// The canonical bytes.
     pub fn encode(&self) -> Bytes {
-        // Writing to memory cannot fail, and lengths are far below 2^32.
-        Bytes::from(borsh::to_vec(self).expect("an outcome fits into memory"))
+        crate::wire::encode(self)
     }
 
     /// Reads canonical bytes.
@@ -99,11 +88,11 @@ impl Outcome {
         borsh::from_slice(bytes).ok()
     }
 
-    /// What it takes of memory.
-    pub(crate) fn size(&self) -> usize {
+    /// The answer, unless it is lost.
+    pub const fn answer(&self) -> Option<&Answer> {
         match self {
-            Self::Answer(answer) => answer.size(),
-            Self::Lost => 0,
+            Self::Answer(answer) => Some(answer),
+            Self::Lost => None,
         }
     }
 
@@ -141,6 +130,9 @@ impl Answer {
 
     /// The name of its content, where that is long.
     pub fn blob(&self) -> Option<Blob> {
+        if !self.content.is_empty() {
+            return None;
+        }
         blob_of(&self.parsed_leaf()?)
     }
 
@@ -166,7 +158,7 @@ impl Answer {
         self.leaf.len() + self.fields.len() + self.content.len()
     }
 
-    fn parsed_leaf(&self) -> Option<ResponseLeaf> {
+    pub(crate) fn parsed_leaf(&self) -> Option<ResponseLeaf> {
         ResponseLeaf::parse(std::str::from_utf8(&self.leaf).ok()?).ok()
     }
 }
@@ -180,65 +172,4 @@ const fn named_content(leaf: &ResponseLeaf) -> Blob {
         digest: leaf.content,
         length: leaf.content_length,
     }
-}
-
-/// A sequence whose leaves are settled and appended to the tree. Equal on all correct replicas,
-/// but for the commit certificate.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settlement {
-    /// Its place in the order.
-    pub sequence: Sequence,
-    /// The agreed time at which it ran.
-    pub time: UnixMillis,
-    /// The batch's canonical bytes.
-    pub batch: Bytes,
-    /// The canonical bytes of its requests, in the batch's order, duplicates included.
-    pub requests: Vec<Bytes>,
-    /// q COMMITs, encoded.
-    pub commit_certificate: Bytes,
-    /// The settled answers, in leaf order.
-    pub answers: Vec<SettledAnswer>,
-    /// The text of the batch leaf that ends the sequence.
-    pub batch_leaf: Bytes,
-    /// Leaves in the tree before this sequence.
-    pub size_before: u64,
-    /// Leaves in the tree after it.
-    pub size: u64,
-    /// The root over them.
-    pub root: Digest,
-    /// App calls so far, this sequence included.
-    pub ordinal: u64,
-    /// The last sequence of which a key was forgotten by then.
-    pub forgotten: Sequence,
-}
-
-/// One settled answer.
-#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct SettledAnswer {
-    /// Whose answer it is.
-    pub request_id: RequestId,
-    /// What its key is remembered under.
-    pub key_hash: Digest,
-    /// Whether the app was called for it.
-    pub verdict: Verdict,
-    /// The replica whose gateway let the request in.
-    pub gateway: ReplicaId,
-    /// When the key may be forgotten.
-    pub expires: UnixMillis,
-    /// The answer.
-    pub answer: Answer,
-}
-
-/// Enough cosignatures over the tree as of the end of a sequence.
-#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct Certificate {
-    /// The last sequence covered.
-    pub sequence: Sequence,
-    /// Leaves covered.
-    pub size: u64,
-    /// The root over them.
-    pub root: Digest,
-    /// At least max(q, k) cosignatures of distinct replicas, by replica.
-    #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
-    pub cosignatures: Vec<(ReplicaId, Cosignature)>,
 }

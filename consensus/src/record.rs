@@ -1,84 +1,65 @@
-//! Records of the write-ahead log: enough to be, after a crash, who one was before.
+//! Records of the journal: what a replica must still know after a crash.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 
-use crate::abstention::Abstention;
-use crate::certificate::{CheckpointCertificate, CommitCertificate, PreparedCertificate};
-use crate::execution::Outcome;
-use crate::signed::{Envelope, SignedMessage};
-use crate::types::Sequence;
+use crate::{
+    Abstention, Attestation, Batch, BatchId, CheckpointCertificate, Entry, Outcome, Prepared,
+    Promise, Results, Sequence, Signed, Suspicions,
+};
 
 /// One thing to remember.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum Record {
-    /// Requests, as canonical bytes, with the replica whose gateway admitted them.
-    Requests(u8, Vec<Bytes>),
-    /// A batch, encoded.
-    Batch(Bytes),
-    /// Own messages, as sent.
-    Own(Envelope),
-    /// A message that binds this replica: PRE-PREPARE accepted, NEW-VIEW entered, and after a
-    /// compaction each of its own votes.
-    Accepted(SignedMessage),
-    /// A batch prepared here; COMMIT rests on it.
-    Prepared(PreparedCertificate),
-    /// A batch committed.
-    Committed(CommitCertificate),
-    /// What the app answered; RESULT rests on it.
-    Executed(Sequence, Vec<Outcome>),
-    /// A stable checkpoint.
-    Stable(Box<CheckpointCertificate>),
-    /// Votes before this record are lost, so the replica abstains; the latest such record holds.
-    Abstaining(Abstention),
+    /// The ledger was durable up to here, at a start or when the journal began anew. With a shorter
+    /// ledger the journal is of no use.
+    Base(Sequence),
+    /// The replica is in the view after the one that these ended; without any, in view 0.
+    View(Option<Suspicions>),
+    /// An encoded batch and its encoded requests.
+    Batch(Bytes, Vec<Bytes>),
+    /// What a COMMIT rests on.
+    Prepared(Prepared),
+    /// A batch that is committed.
+    Committed(BatchId),
+    /// What a RESULT rests on: the app's answers.
+    Ran(Sequence, Vec<Outcome>),
+    /// What an ATTEST rests on: the RESULTs that agree.
+    Results(Sequence, Results),
+    /// The own PROMISE.
+    Promised(Signed<Promise>),
+    /// The own ATTEST.
+    Attested(Attestation),
+    /// A certified sequence, which the ledger may still lose.
+    Entry(Sequence, Entry),
+    /// The certificate of the entries before it.
+    Certified(CheckpointCertificate),
+    /// Earlier votes are lost, so the replica abstains; `None` once that is over.
+    Abstaining(Option<Abstention>),
 }
 
 impl Record {
+    /// The sequence whose certificate makes this record needless.
+    pub(crate) fn sequence(&self) -> Option<Sequence> {
+        Some(match self {
+            Self::View(_) | Self::Abstaining(_) => return None,
+            Self::Base(at) | Self::Ran(at, _) | Self::Results(at, _) | Self::Entry(at, _) => *at,
+            Self::Batch(batch, _) => Batch::decode(batch)?.sequence,
+            Self::Prepared(proof) => proof.vote.sequence,
+            Self::Committed(id) => id.sequence,
+            Self::Promised(own) => own.body.sequence,
+            Self::Attested(own) => own.sequence,
+            Self::Certified(checkpoint) => checkpoint.sequence(),
+        })
+    }
+
     /// The canonical bytes.
     pub fn encode(&self) -> Bytes {
-        let mut buffer = Vec::new();
-        self.encode_into(&mut buffer);
-        Bytes::from(buffer)
-    }
-
-    /// The canonical bytes, in memory that served before.
-    pub(crate) fn encode_into<'a>(&self, buffer: &'a mut Vec<u8>) -> &'a [u8] {
-        buffer.clear();
-        // Writing to memory cannot fail, and lengths are far below 2^32.
-        borsh::to_writer(&mut *buffer, self).expect("a record fits into memory");
-        buffer
-    }
-
-    /// Whether something that leaves in the same tick rests on this record. A commit certificate
-    /// is kept to spare fetching it again: what it says was prepared durably at a quorum, so a
-    /// batch may run before its certificate is on this disk.
-    pub const fn is_relied_on(&self) -> bool {
-        !matches!(self, Self::Committed(_))
+        crate::wire::encode(self)
     }
 
     /// Reads canonical bytes; `None` when this version does not know them.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         borsh::from_slice(bytes).ok()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use byzantine_proof::Digest;
-
-    use super::*;
-    use crate::message::Vote;
-    use crate::types::{Sequence, View};
-
-    #[test]
-    fn nothing_waits_for_a_commit_certificate_to_be_on_disk() {
-        let vote = Vote {
-            view: View(0),
-            sequence: Sequence(1),
-            digest: Digest::of(b"batch"),
-        };
-        let commits = Vec::new();
-        assert!(!Record::Committed(CommitCertificate { vote, commits }).is_relied_on());
-        assert!(Record::Batch(Bytes::new()).is_relied_on());
     }
 }

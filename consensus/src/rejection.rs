@@ -14,7 +14,7 @@ pub enum Rejection {
     /// More items than the limit.
     #[error("more items than the limit allows")]
     TooMany,
-    /// The sequence is outside the window, or long settled.
+    /// The sequence is beyond the window.
     #[error("a sequence outside the window")]
     OutsideWindow,
     /// The view is not the current one.
@@ -35,16 +35,13 @@ pub enum Rejection {
     /// A cosignature does not verify.
     #[error("a cosignature that does not verify")]
     Cosignature,
-    /// The root differs from what was settled here.
-    #[error("a root that differs from the settled one")]
-    WrongRoot,
     /// The proposed time is too far from this replica's clock.
     #[error("a proposed time outside the clock bound")]
     Clock,
     /// A request is malformed.
     #[error("a request that is not valid")]
     Request,
-    /// The gateway has too many unexecuted requests abroad.
+    /// The gateway has too many unexecuted requests in flight.
     #[error("more unexecuted requests than a gateway may have")]
     Quota,
     /// Supplied data is not what was asked for.
@@ -54,7 +51,7 @@ pub enum Rejection {
 
 impl Rejection {
     /// Every kind, for metrics that must exist before the first count.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 14] = [
         Self::Signature,
         Self::Malformed,
         Self::TooMany,
@@ -65,7 +62,6 @@ impl Rejection {
         Self::NotReproposed,
         Self::Certificate,
         Self::Cosignature,
-        Self::WrongRoot,
         Self::Clock,
         Self::Request,
         Self::Quota,
@@ -85,7 +81,6 @@ impl Rejection {
             Self::NotReproposed => "not_reproposed",
             Self::Certificate => "certificate",
             Self::Cosignature => "cosignature",
-            Self::WrongRoot => "wrong_root",
             Self::Clock => "clock",
             Self::Request => "request",
             Self::Quota => "quota",

@@ -69,9 +69,10 @@ impl Sequence {
         Self(self.0.saturating_add(1))
     }
 
-    /// Whether a stable checkpoint may sit here: at positive multiples of `interval`.
-    pub const fn is_multiple_of(self, interval: u64) -> bool {
-        self.0 > 0 && self.0.is_multiple_of(interval)
+    /// The sequence before this one.
+    #[must_use]
+    pub const fn previous(self) -> Self {
+        Self(self.0.saturating_sub(1))
     }
 }
 
@@ -143,12 +144,5 @@ mod tests {
     fn the_primary_goes_round() {
         let primaries: Vec<u8> = (0..6).map(|view| View(view).primary(4).0).collect();
         assert_eq!(primaries, [0, 1, 2, 3, 0, 1]);
-    }
-
-    #[test]
-    fn sequence_zero_is_no_checkpoint() {
-        assert!(!Sequence(0).is_multiple_of(128));
-        assert!(Sequence(256).is_multiple_of(128));
-        assert!(!Sequence(257).is_multiple_of(128));
     }
 }

@@ -9,8 +9,8 @@ use byzantine_proof::{Digest, FieldBlock, ResponseLeaf};
 
 use crate::execution::Answer;
 use crate::limits::NAMED_FIELDS;
-use crate::request::Request;
 use crate::types::{Sequence, UnixMillis};
+use crate::wire::Request;
 
 /// Writes the verdict leaf and what it names. Must be deterministic and equal on all replicas.
 pub trait VerdictWriter: Send + Sync + std::fmt::Debug {
@@ -28,7 +28,7 @@ pub struct Place {
     /// The agreed time.
     pub time: UnixMillis,
     /// When the request's key may be forgotten.
-    pub expires: UnixMillis,
+    pub until: UnixMillis,
 }
 
 /// In what the promised answers to one request differ, as far as the promises show it.

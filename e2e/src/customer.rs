@@ -151,6 +151,7 @@ pub async fn persist(
                     verified,
                     gateway: 0,
                     tries,
+                    waited: started.elapsed(),
                 });
             }
             Err(refusal) => refusal,

@@ -24,8 +24,8 @@ tests:
       - {series: 'byzantine_divergences_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", replica="3"}', values: 0x240}
       - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 0+10x240}
       - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 0+10x240}
-      - {series: 'byzantine_stable_checkpoint_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 0+10x240}
-      - {series: 'byzantine_stable_checkpoint_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 0+10x240}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 0+10x240}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 0+10x240}
       - {series: 'byzantine_http_request_duration_seconds_count{namespace="n", byzantine_dev_service="w", pod="w-1-0", code="200"}', values: 0+100x240}
     alert_rule_test: &silence
       - {eval_time: 45m, alertname: ByzantineQuorumLost, exp_alerts: []}
@@ -120,8 +120,7 @@ tests:
             exp_annotations:
               summary: n/w has no primary
               description: >-
-                No replica says that it is primary: a view change does not finish, or the primary is gone and
-                no request came that would make the others replace it.
+                No replica says that it is primary: a view change does not finish, or too few are left to begin one.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinenoprimary
 
   - name: a liar is outvoted, then contradicts itself, and sends signatures of nobody
@@ -164,7 +163,7 @@ tests:
               description: 2 in ten minutes. The pod's /status names the sender.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineinvalidmessages
 
-  - name: a primary slower than its backups' patience is replaced again and again
+  - name: a primary that is too slow is replaced again and again
     interval: 1m
     input_series:
       - {series: 'byzantine_view_changes_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", reason="request"}', values: 0+1x30}
@@ -181,17 +180,27 @@ tests:
               description: 15 views were left in 15 minutes; each costs a pause.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineviewchangesfrequent
 
-  - name: one replica lags, and no checkpoint becomes stable
+  - name: rollouts under load end views, and certificates follow a little behind
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_view_changes_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", reason="restart"}', values: 0+1x30}
+      - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 2+100x30}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 0+100x30}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: ByzantineViewChangesFrequent, exp_alerts: []}
+      - {eval_time: 20m, alertname: ByzantineCheckpointsStalled, exp_alerts: []}
+
+  - name: one replica lags, and nothing is certified
     interval: 1m
     input_series:
       - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 1000x30}
       - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 1000x30}
       - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-2-0"}', values: 1000x30}
       - {series: 'byzantine_executed_sequence{namespace="n", byzantine_dev_service="w", pod="w-3-0"}', values: 800x30}
-      - {series: 'byzantine_stable_checkpoint_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 128x30}
-      - {series: 'byzantine_stable_checkpoint_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 128x30}
-      - {series: 'byzantine_stable_checkpoint_sequence{namespace="n", byzantine_dev_service="w", pod="w-2-0"}', values: 128x30}
-      - {series: 'byzantine_stable_checkpoint_sequence{namespace="n", byzantine_dev_service="w", pod="w-3-0"}', values: 128x30}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 970x30}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-1-0"}', values: 970x30}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-2-0"}', values: 970x30}
+      - {series: 'byzantine_certified_sequence{namespace="n", byzantine_dev_service="w", pod="w-3-0"}', values: 800x30}
     alert_rule_test:
       - eval_time: 10m
         alertname: ByzantineReplicaLagging
@@ -206,8 +215,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w makes no stable checkpoints
-              description: 872 sequences were executed since the last one. Journals cannot be trimmed.
+              summary: n/w certifies nothing
+              description: 30 executed sequences wait for a certificate, and their clients with them.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinecheckpointsstalled
 
   - name: a disk that syncs in a second makes agreement slow, and clients are refused
@@ -229,7 +238,7 @@ tests:
             exp_annotations:
               summary: the disk of w-0-0 is slow
               description: >-
-                The slowest hundredth of syncs takes 995ms. Nothing is sent before it is durable,
+                The slowest hundredth of syncs takes 995ms. Each answer waits for three in a row,
                 so the replica answers no faster than that.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinejournalslow
       - eval_time: 20m
@@ -240,7 +249,7 @@ tests:
               summary: n/w agrees slowly
               description: >-
                 The slowest hundredth of batches takes 1.99s from proposal to certificate,
-                a quarter of the default viewChangeTimeout or more.
+                half of the default requestTimeout or more.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlatencyhigh
       - eval_time: 20m
         alertname: ByzantineRequestsRefused

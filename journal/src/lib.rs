@@ -16,7 +16,6 @@ mod limits;
 mod mark;
 mod real_disk;
 mod recovery;
-pub mod sabotage;
 mod scan;
 mod segment;
 mod segment_header;

@@ -9,7 +9,6 @@ use crate::error::{JournalError, disk_error};
 use crate::group::Group;
 use crate::limits::Limits;
 use crate::mark::{MARK_BYTES, Mark, Salt};
-use crate::sabotage::{Bug, is_on};
 use crate::segment_header::{Origin, RECORDS_START, SegmentHeader, SegmentNumber};
 
 /// How far a segment is filled with zeros ahead of its records, in bytes.
@@ -138,9 +137,6 @@ impl<F: DiskFile> Segment<F> {
     }
 
     fn sync(&mut self) -> Result<(), JournalError> {
-        if is_on(Bug::SyncSkipped) {
-            return Ok(());
-        }
         let number = self.number;
         self.file
             .sync_data()

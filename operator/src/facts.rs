@@ -39,7 +39,7 @@ impl<'a> Facts<'a> {
         self.others_say(ordinal, |_, peer| peer.connected)
     }
 
-    /// Whether f+1 others have a link to the replica and saw it at most one checkpoint behind.
+    /// Whether f+1 others have a link to the replica and saw it one checkpoint interval behind at most.
     pub fn is_caught_up(&self, ordinal: u32) -> bool {
         let near = |report: &Report, peer: &PeerReport| {
             peer.connected

@@ -28,8 +28,6 @@ pub struct BatchLeaf {
     pub calls: u64,
     /// Sequences whose results were settled by this one, ascending.
     pub resolved: Vec<u64>,
-    /// Digest of the middleware's state, at checkpoint intervals only.
-    pub middleware: Option<Digest>,
 }
 
 impl BatchLeaf {
@@ -47,7 +45,6 @@ impl BatchLeaf {
         let (leaves, duplicates) = lines.parsed("count", counts)?;
         let calls = lines.parsed("calls", decimal)?;
         let resolved = lines.parsed("resolved", sequences)?;
-        let middleware = lines.digest_or_none("middleware")?;
         lines.end()?;
         Ok(Self {
             service,
@@ -58,7 +55,6 @@ impl BatchLeaf {
             duplicates,
             calls,
             resolved,
-            middleware,
         })
     }
 
@@ -70,12 +66,9 @@ impl BatchLeaf {
         } else {
             resolved.join(" ")
         };
-        let middleware = self
-            .middleware
-            .map_or_else(|| "-".to_owned(), Digest::to_base64);
         format!(
             "byzantine-batch/v1\nservice {}\nseq {}\ntime {}\nbatch {}\ncount {} {}\n\
-             calls {}\nresolved {resolved}\nmiddleware {middleware}\n",
+             calls {}\nresolved {resolved}\n",
             self.service,
             self.sequence,
             self.time_ms,
@@ -124,7 +117,6 @@ mod tests {
             duplicates: 1,
             calls: 8,
             resolved: vec![3, 5],
-            middleware: Some(Digest::of(b"state")),
         }
     }
 
@@ -132,7 +124,6 @@ mod tests {
     fn the_text_returns() {
         let empty = BatchLeaf {
             resolved: Vec::new(),
-            middleware: None,
             ..leaf()
         };
         for leaf in [leaf(), empty] {

@@ -27,8 +27,6 @@ pub enum LeafKind {
     Reused,
     /// The request was ordered too late to run: a certified 408.
     Late,
-    /// A replicated quota is exhausted: a certified 429.
-    Limit,
 }
 
 impl LeafKind {
@@ -39,18 +37,11 @@ impl LeafKind {
             Self::Verdict => "verdict",
             Self::Reused => "reused",
             Self::Late => "late",
-            Self::Limit => "limit",
         }
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let kinds = [
-            Self::App,
-            Self::Verdict,
-            Self::Reused,
-            Self::Late,
-            Self::Limit,
-        ];
+        let kinds = [Self::App, Self::Verdict, Self::Reused, Self::Late];
         kinds.into_iter().find(|kind| kind.as_str() == text)
     }
 }

@@ -12,14 +12,10 @@ pub struct Consensus {
     /// k: how many replicas sign a reply's proof; absent means the ordering quorum.
     #[schemars(range(min = 3, max = 15))]
     pub reply_quorum: Option<u32>,
-    /// How long a request may wait for its place before the primary is suspected.
+    /// How long a request or a view change may wait before the primary is suspected.
     #[schemars(extend("format" = "duration from 10ms"))]
     pub request_timeout: DurationText,
-    /// How long a view change may take before the next one.
-    #[schemars(extend("format" = "duration from 10ms"))]
-    pub view_change_timeout: DurationText,
-    /// Sequences between stable checkpoints, at which the log is cut: too often is slow, too seldom
-    /// fills the disk.
+    /// Sequences between two renewals of the journal: too often is slow, too seldom fills the disk.
     #[schemars(range(min = 8, max = 4096))]
     pub checkpoint_interval: u64,
     /// How far the replicas' clocks may be apart.
@@ -32,7 +28,6 @@ impl Default for Consensus {
         Self {
             reply_quorum: None,
             request_timeout: DurationText::new("2s"),
-            view_change_timeout: DurationText::new("4s"),
             checkpoint_interval: 128,
             clock_bound: DurationText::new("1s"),
         }

@@ -13,13 +13,9 @@ pub struct Http {
     /// The longest request or response body, in bytes: it must fit into one message between replicas.
     #[schemars(range(min = 1, max = 8 << 20))]
     pub max_body_bytes: u64,
-    /// How long a client's `Idempotency-Key` is remembered.
+    /// How long a client's `Idempotency-Key` is remembered, and how far ahead it may name its end.
     #[schemars(extend("format" = "duration from 1m"))]
     pub key_retention: DurationText,
-    /// How many keys that requests through one replica brought are remembered at once, in the
-    /// sidecars' memory.
-    #[schemars(range(min = 1, max = 1 << 18))]
-    pub keys_per_gateway: u32,
     /// Paths that go to the one replica they reach, unordered and without proof.
     #[schemars(schema_with = "format::paths")]
     pub unordered_paths: Vec<String>,
@@ -38,7 +34,6 @@ impl Default for Http {
         Self {
             max_body_bytes: 1 << 20,
             key_retention: DurationText::new("1h"),
-            keys_per_gateway: 50_000,
             unordered_paths: Vec::new(),
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),

@@ -25,7 +25,6 @@ impl Spec {
             "http": {
                 "maxBodyBytes": http.max_body_bytes,
                 "keyRetention": http.key_retention,
-                "keysPerGateway": http.keys_per_gateway,
                 "dropRequestHeaders": http.drop_request_headers,
                 "dropResponseHeaders": http.drop_response_headers,
                 "unorderedPaths": http.unordered_paths,
@@ -33,7 +32,6 @@ impl Spec {
             },
             "consensus": {
                 "requestTimeout": consensus.request_timeout,
-                "viewChangeTimeout": consensus.view_change_timeout,
                 "checkpointInterval": consensus.checkpoint_interval,
                 "clockBound": consensus.clock_bound,
             },

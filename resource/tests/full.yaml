@@ -30,7 +30,6 @@ spec:
   http:
     maxBodyBytes: 65536
     keyRetention: 24h
-    keysPerGateway: 100000
     unorderedPaths: [/events]
     dropRequestHeaders: [user-agent]
     dropResponseHeaders: [x-trace]
@@ -38,7 +37,6 @@ spec:
   consensus:
     replyQuorum: 5
     requestTimeout: 2s
-    viewChangeTimeout: 4s
     checkpointInterval: 128
     clockBound: 1s
   proofs: {domain: bank.example, transport: Link, publicEntries: true}

@@ -90,7 +90,7 @@ impl Admin {
         json(&status)
     }
 
-    /// Only observes: whoever takes the pod down asks here when nobody waits any more.
+    /// Only observes: what takes the pod down asks here when nobody waits any more.
     async fn drained(&self) -> Page {
         let mut snapshot = self.snapshot.clone();
         let drained = snapshot.wait_for(|snapshot| snapshot.awaited == 0);

@@ -1,8 +1,8 @@
 //! Long bodies on disk: each is a file named by its digest, so equal ones are there once.
 //!
 //! What a record of the journal or an entry of the ledger names is durable before it is:
-//! [`BlobStore::sync`] comes before the journal's. The ledger says what it needs no more; what else
-//! was needed goes two stable checkpoints later, when no batch in the window can name it.
+//! [`BlobStore::sync`] comes before the journal's. The ledger says what it needs no more. All else
+//! goes only when the journal has just been renewed, and so names nothing that the core does not.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use byzantine_consensus::limits::{BATCH_REQUESTS, BLOB_BYTES};
-use byzantine_consensus::{Blob, Blobs};
+use byzantine_consensus::{Blob, Sequence};
 use byzantine_proof::{Digest, ReplicaId};
 
 use crate::tasks::lock;
@@ -23,9 +23,6 @@ const UNASKED_BYTES: u64 = 2 * BLOB_BYTES as u64;
 
 /// The same of what was asked for: the contents of one batch, which are needed together.
 const ASKED_BYTES: u64 = (BATCH_REQUESTS * BLOB_BYTES) as u64;
-
-/// Stable checkpoints after which what nothing looked for is needed no more: a window has two.
-const CHECKPOINTS: u64 = 2;
 
 /// How the name of a file ends that is not synced yet.
 const DRAFT: &str = "new";
@@ -42,14 +39,21 @@ pub struct BlobStore {
 struct State {
     /// Those that are not synced yet.
     drafts: BTreeSet<Digest>,
-    /// After how many stable checkpoints each was looked for last, but for what the ledger alone
-    /// needs.
-    needed: BTreeMap<Digest, u64>,
-    checkpoints: u64,
-    /// What peers sent, unasked or asked, but for what the ledger named at a checkpoint.
+    /// Those that something besides the ledger may name.
+    needed: BTreeMap<Digest, Need>,
+    /// What each peer sent since the last sweep, unasked or asked.
     arrived: BTreeMap<(ReplicaId, bool), VecDeque<Blob>>,
-    /// What was looked for in vain.
-    missing: BTreeSet<Blob>,
+}
+
+/// Why a body outlives a sweep.
+#[derive(Debug, Default)]
+struct Need {
+    /// It came or was named since the last one.
+    seen: bool,
+    /// This replica made it since the last one.
+    made: bool,
+    /// It may be an answer that the executor has not reported, until this sequence is certified.
+    until: Sequence,
 }
 
 impl BlobStore {
@@ -74,7 +78,7 @@ impl BlobStore {
                 state.drafts.insert(digest);
             }
             if !in_ledger(&digest) {
-                state.needed.insert(digest, 0);
+                state.need(digest).made = true;
             }
         }
         Ok(Self {
@@ -86,13 +90,17 @@ impl BlobStore {
 
     /// Keeps bytes under their name.
     pub fn keep(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
-        let mut state = lock(&self.state);
-        state.need(blob.digest);
-        if self.is_here(&state, blob) {
+        if self.keep_again(blob) {
             return Ok(());
         }
-        drop(state);
         self.write(blob, bytes)
+    }
+
+    /// Keeps a body as if it had just been made; `false` where it is not here.
+    pub fn keep_again(&self, blob: &Blob) -> bool {
+        let mut state = lock(&self.state);
+        state.need(blob.digest).made = true;
+        self.is_here(&state, blob)
     }
 
     /// Takes what a peer sent. It stays if something looks for it soon.
@@ -165,38 +173,41 @@ impl BlobStore {
         File::open(&self.directory)?.sync_all()
     }
 
-    /// What was looked for in vain since the last time.
-    pub fn take_missing(&self) -> Vec<Blob> {
-        let missing = std::mem::take(&mut lock(&self.state).missing);
-        missing.into_iter().collect()
+    /// Whether a body is here. If so, it outlives the next sweep.
+    pub fn has(&self, blob: &Blob) -> bool {
+        let mut state = lock(&self.state);
+        let here = self.is_here(&state, blob);
+        if here {
+            state.need(blob.digest);
+        }
+        here
     }
 
-    /// A checkpoint is stable: drops what neither the agreement needs nor the ledger.
-    pub fn checkpoint(
+    /// Whether a sweep would find nothing to do.
+    pub fn is_swept(&self) -> bool {
+        let state = lock(&self.state);
+        state.needed.is_empty() && state.arrived.is_empty()
+    }
+
+    /// Frees the peers' shares, and drops what nothing has named since the sweep before. `named` is
+    /// what core, journal and waiting clients name now.
+    pub fn sweep(
         &self,
-        agreement: &BTreeSet<Blob>,
+        named: &BTreeSet<Blob>,
+        (certified, committed): (Sequence, Sequence),
         in_ledger: impl Fn(&Digest) -> bool,
     ) -> io::Result<()> {
         let mut state = lock(&self.state);
-        state.checkpoints += 1;
-        for blob in agreement {
+        let arrived = std::mem::take(&mut state.arrived);
+        for blob in arrived.values().flatten().chain(named) {
             state.need(blob.digest);
         }
-        // What the ledger names has left its sender's share: later arrivals must not evict it.
-        for arrived in state.arrived.values_mut() {
-            arrived.retain(|blob| !in_ledger(&blob.digest));
-        }
-        let now = state.checkpoints;
-        let old = state.needed.iter();
-        let old = old.filter(|(_, last)| **last + CHECKPOINTS < now);
-        let old: Vec<Digest> = old.map(|(digest, _)| *digest).collect();
-        for digest in old {
-            state.needed.remove(&digest);
-            if !in_ledger(&digest) {
-                self.remove_unneeded(&mut state, &digest)?;
-            }
-        }
-        Ok(())
+        let over = state
+            .needed
+            .extract_if(.., |_, need| !need.lasts(certified, committed));
+        let over: Vec<Digest> = over.map(|(digest, _)| digest).collect();
+        let mut unnamed = over.iter().filter(|digest| !in_ledger(digest));
+        unnamed.try_for_each(|digest| self.remove_unneeded(&mut state, digest))
     }
 
     /// The ledger names these no more, durably.
@@ -265,22 +276,21 @@ impl BlobStore {
     }
 }
 
-impl Blobs for BlobStore {
-    fn has(&self, blob: &Blob) -> bool {
-        let mut state = lock(&self.state);
-        let here = self.is_here(&state, blob);
-        if here {
-            state.need(blob.digest);
-        } else {
-            state.missing.insert(*blob);
-        }
-        here
+impl State {
+    fn need(&mut self, digest: Digest) -> &mut Need {
+        let need = self.needed.entry(digest).or_default();
+        need.seen = true;
+        need
     }
 }
 
-impl State {
-    fn need(&mut self, digest: Digest) {
-        self.needed.insert(digest, self.checkpoints);
+impl Need {
+    /// Ages by one sweep.
+    fn lasts(&mut self, certified: Sequence, committed: Sequence) -> bool {
+        if std::mem::take(&mut self.made) {
+            self.until = committed;
+        }
+        std::mem::take(&mut self.seen) || self.until > certified
     }
 }
 
@@ -289,6 +299,7 @@ mod tests {
     use super::*;
 
     const FROM: ReplicaId = ReplicaId(3);
+    const IDLE: (Sequence, Sequence) = (Sequence(9), Sequence(9));
 
     fn store(home: &tempfile::TempDir) -> BlobStore {
         BlobStore::open(home.path().join("blobs"), |_| false).unwrap()
@@ -337,7 +348,6 @@ mod tests {
         fs::write(store_before.draft(&torn.digest), body(0, 100_000)).unwrap();
         let store = store(&home);
         assert!(!store.has(&torn));
-        assert_eq!(store.take_missing(), [torn]);
         let rots = keep(&store, &body(2, 100_000));
         store.sync().unwrap();
         fs::write(store.place(&rots.digest), body(0, 100_000)).unwrap();
@@ -376,12 +386,30 @@ mod tests {
         };
         let certified = arrives(0);
         assert!(store.has(&certified));
-        for _ in 0..=CHECKPOINTS {
-            store.checkpoint(&BTreeSet::new(), |_| true).unwrap();
+        for _ in 0..2 {
+            store.sweep(&BTreeSet::new(), IDLE, |_| true).unwrap();
         }
         arrives(1);
         arrives(2);
         assert!(store.read(&certified).is_ok());
+    }
+
+    #[test]
+    fn an_answer_stays_while_its_batch_runs_and_a_peers_stray_does_not() {
+        let home = tempfile::tempdir().unwrap();
+        let (store, stray) = (store(&home), body(2, 9_000));
+        let answer = keep(&store, &body(1, 9_000));
+        store
+            .arrived((FROM, true), &Blob::of(&stray), &stray)
+            .unwrap();
+        for _ in 0..5 {
+            store
+                .sweep(&BTreeSet::new(), (Sequence(8), Sequence(9)), |_| false)
+                .unwrap();
+        }
+        assert!(files(&store) == 1 && store.read(&answer).is_ok());
+        store.sweep(&BTreeSet::new(), IDLE, |_| false).unwrap();
+        assert!(files(&store) == 0 && store.is_swept());
     }
 
     #[test]
@@ -391,9 +419,9 @@ mod tests {
         let [waits, kept, stray] = [1, 2, 3].map(|seed| keep(&store, &body(seed, 9_000)));
         let agreement = BTreeSet::from([waits]);
         let in_ledger = |digest: &Digest| *digest == kept.digest;
-        for _ in 0..=CHECKPOINTS {
+        for _ in 0..2 {
             assert_eq!(files(&store), 3);
-            store.checkpoint(&agreement, in_ledger).unwrap();
+            store.sweep(&agreement, IDLE, in_ledger).unwrap();
         }
         assert_eq!(files(&store), 2);
         assert!(store.read(&stray).is_err());

@@ -7,7 +7,7 @@
 mod content_digest;
 
 use bytes::Bytes;
-use byzantine_consensus::{Body, Request};
+use byzantine_consensus::{Body, Request, UnixMillis};
 use byzantine_proof::{
     FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, forwarded, is_forwarded,
 };
@@ -16,6 +16,7 @@ use http::{HeaderMap, Method, Version, header};
 
 use crate::idempotency::key_of;
 use crate::problem::{Problem, ProblemKind};
+use crate::telemetry::unix_milliseconds;
 
 /// The longest target in bytes.
 const MAX_TARGET_BYTES: usize = 8 * 1024;
@@ -48,7 +49,7 @@ impl RequestRules {
         }
     }
 
-    /// Keeps clients away from `spec.app.state.snapshotPath`: whoever could send a PUT there would
+    /// Keeps clients away from `spec.app.state.snapshotPath`: a client that sent a PUT there would
     /// replace the state of every replica.
     #[must_use]
     pub fn reserving(self, path: Option<&str>) -> Self {
@@ -66,8 +67,18 @@ impl RequestRules {
     /// # Errors
     /// The problem that the client is told.
     pub fn canonicalise(&self, head: &Parts, body: Bytes) -> Result<Request, Problem> {
+        self.canonicalise_at(head, body, UnixMillis(unix_milliseconds()))
+    }
+
+    /// The same, where a key that has to be made ends a minute after `now`.
+    pub(crate) fn canonicalise_at(
+        &self,
+        head: &Parts,
+        body: Bytes,
+        now: UnixMillis,
+    ) -> Result<Request, Problem> {
         check_orderable(head)?;
-        let (key, key_source) = key_of(&head.headers)?;
+        let key = key_of(&head.headers, now)?;
         let sent = head.headers.iter();
         let sent: Vec<_> = sent
             .map(|(name, value)| (name.as_str(), value.as_bytes()))
@@ -78,7 +89,6 @@ impl RequestRules {
             headers: forwarded(&sent, &self.dropped).into_iter().collect(),
             body: Body::Inline(body),
             key: key.as_str().to_owned(),
-            key_source,
         };
         self.check(&request).map(|_| request)
     }

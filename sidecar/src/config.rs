@@ -9,7 +9,6 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_consensus::limits::GATEWAY_KEYS;
 use serde::{Deserialize, Serialize};
 
 pub use enrolment::Enrolment;
@@ -197,9 +196,6 @@ pub struct Http {
     /// How long an answer belongs to a client's `Idempotency-Key`.
     #[serde(with = "duration_text")]
     pub key_retention: Duration,
-    /// How many keys that requests through one replica brought are remembered at once. All
-    /// replicas must have the same number, or they differ about what ran.
-    pub keys_per_gateway: u32,
     /// Request headers that are not forwarded.
     pub drop_request_headers: Vec<String>,
     /// Response headers that are dropped.
@@ -218,7 +214,6 @@ impl Default for Http {
         Self {
             max_body_bytes: 1024 * 1024,
             key_retention: Duration::from_hours(1),
-            keys_per_gateway: GATEWAY_KEYS,
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
             unordered_paths: Vec::new(),
@@ -235,10 +230,7 @@ pub struct Consensus {
     /// A known request that is not committed after this long makes its primary suspect.
     #[serde(with = "duration_text")]
     pub request_timeout: Duration,
-    /// A view change that takes longer is given up for the next view.
-    #[serde(with = "duration_text")]
-    pub view_change_timeout: Duration,
-    /// Sequences between stable checkpoints.
+    /// Sequences between two renewals of the journal; pruning and snapshots go by it too.
     pub checkpoint_interval: u64,
     /// How far a proposed time may lie from the own clock.
     #[serde(with = "duration_text")]
@@ -249,7 +241,6 @@ impl Default for Consensus {
     fn default() -> Self {
         Self {
             request_timeout: Duration::from_secs(2),
-            view_change_timeout: Duration::from_secs(4),
             checkpoint_interval: 128,
             clock_bound: Duration::from_secs(1),
         }
@@ -414,10 +405,6 @@ impl Config {
         let durations = [
             ("app.timeout", self.app.timeout),
             ("consensus.requestTimeout", self.consensus.request_timeout),
-            (
-                "consensus.viewChangeTimeout",
-                self.consensus.view_change_timeout,
-            ),
             ("consensus.clockBound", self.consensus.clock_bound),
         ];
         for (field, found) in durations {

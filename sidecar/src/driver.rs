@@ -1,61 +1,61 @@
 //! The driver: one thread owns the replica, its journal and its appends to the ledger.
 //!
-//! A tick takes what came, lets the core handle it, makes the outcome durable, and only then
-//! sends. Own votes come back to the core before anything else does, so a quorum never rests
-//! on a vote that a crash could take back.
+//! It waits for inputs, makes events of them, and gives the replica a turn on the sidecar's
+//! [`World`](byzantine_consensus::World).
 
-mod admission;
 mod apart;
-mod full_disk;
+mod clients;
+mod following;
 mod history;
 mod inbox;
-mod log;
+mod journal;
 mod notices;
-mod release;
+mod peer_health;
+mod queue;
+mod retention;
 mod snapshot;
-mod transfer;
-mod turns;
-mod watchfulness;
+mod world;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use byzantine_consensus::limits::PIPELINE;
 use byzantine_consensus::{
-    Authority, Config, Effects, Event, Execution, Fetch, Frame, Outcome, Record, Recovered,
-    Replica, Sequence, Time, UnixMillis,
+    Ask, Authority, Config, Event, Frame, Record, Recovered, Replica, Time, UnixMillis,
 };
-use byzantine_proof::{Digest, ReplicaId};
-use tokio::sync::{mpsc, watch};
+use byzantine_proof::ReplicaId;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
 
-use crate::blobs::BlobStore;
-use crate::courier::{Delivered, Order};
 use crate::error::SidecarError;
-use crate::interposer::Interposer;
-use crate::ledger::Ledger;
-use crate::peers::{PeerEvent, PeerEvents, Peers};
-use crate::room::RoomWatch;
-use crate::status::ObservationKind;
+use crate::peers::PeerEvent;
 use crate::submission::{NotAccepted, Submission};
-use crate::telemetry::{Sighting, Telemetry, unix_milliseconds};
-use admission::{Admission, refuse};
-use apart::Lacking;
-use full_disk::Disk;
-use inbox::{Inbox, Inputs};
-use notices::Notices;
-use watchfulness::Watchfulness;
+use crate::telemetry::unix_milliseconds;
+use crate::transfer::Delivered;
+use clients::refuse;
+use inbox::Inputs;
+use peer_health::PeerHealth;
+use retention::Upkeep;
+use world::Surroundings;
 
 pub use history::CallHistory;
-pub use log::{JournalLog, Opening};
+pub use inbox::Inbox;
+pub use journal::{JournalLog, Opening};
+pub use retention::{Replays, Retained};
 pub use snapshot::Snapshot;
-pub use transfer::{Replays, Retained};
+pub use world::WorldParts;
 
 /// How long accepted requests may take to finish once the driver shall stop.
-const FAREWELL: Duration = Duration::from_secs(8);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(8);
 
-/// How often the status is renewed under load.
-const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a primary that shall stop stays to help the next view begin.
+const HANDOVER_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// How long a replica that has restarted sends clients elsewhere at most.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How old the published status may be.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// What a driver is made of.
 pub struct DriverParts {
@@ -63,44 +63,16 @@ pub struct DriverParts {
     pub config: Config,
     /// The keys.
     pub authority: Arc<dyn Authority>,
-    /// The open journal.
-    pub journal: JournalLog,
     /// What the journal held.
     pub records: Vec<Record>,
-    /// The ledger.
-    pub ledger: Arc<Ledger>,
-    /// Long bodies.
-    pub blobs: Arc<BlobStore>,
-    /// How full the disk is.
-    pub room: Arc<RoomWatch>,
-    /// All calls of the app, for its rebuilding.
-    pub history: Arc<CallHistory>,
-    /// The links, and what comes over them.
-    pub peers: Peers,
-    /// One queue of events for each peer.
-    pub peer_events: PeerEvents,
-    /// Requests of this gateway.
-    pub submissions: mpsc::Receiver<Submission>,
-    /// Where the newest signed checkpoint is announced.
-    pub announce: watch::Sender<Option<String>>,
-    /// Where batches go to be run.
-    pub executions: mpsc::Sender<Execution>,
-    /// Where their outcomes come from.
-    pub outcomes: mpsc::Receiver<(Sequence, Vec<Outcome>)>,
-    /// Where the executor hears that an own answer was not the settled one.
-    pub diverged: watch::Sender<Option<Sequence>>,
+    /// What the replica acts on.
+    pub world: WorldParts,
+    /// What comes to it.
+    pub inbox: Inbox,
     /// Where the status is published.
     pub snapshot: watch::Sender<Snapshot>,
-    /// Alters what is sent, in tests; honest otherwise.
-    pub interposer: Arc<dyn Interposer>,
-    /// Metrics and observations.
-    pub telemetry: Arc<Telemetry>,
-    /// Closed when the driver shall finish what it accepted and stop.
-    pub stop: mpsc::Receiver<()>,
-    /// Where parcels about state go.
-    pub courier: mpsc::Sender<Delivered>,
-    /// What the courier wants done.
-    pub orders: mpsc::Receiver<Order>,
+    /// Where messages of state transfer go.
+    pub transfer: mpsc::Sender<Delivered>,
     /// What is kept, for whom and how long.
     pub retained: Retained,
 }
@@ -108,284 +80,248 @@ pub struct DriverParts {
 /// Starts the driver's thread; it ends when it is told to, or when its disk fails.
 ///
 /// # Errors
-/// [`SidecarError::Thread`]; [`SidecarError::Ledger`] when the ledger cannot be read back.
+/// [`SidecarError::Thread`]
 pub fn spawn(parts: DriverParts) -> Result<JoinHandle<Result<(), SidecarError>>, SidecarError> {
     let thread = |source| SidecarError::Thread { source };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build();
     let runtime = runtime.map_err(thread)?;
-    let run = move || {
-        let (driver, effects) = Driver::new(parts)?;
-        runtime.block_on(driver.run(effects))
-    };
+    let run = move || runtime.block_on(Driver::new(parts).run());
     let builder = std::thread::Builder::new().name("driver".to_owned());
     builder.spawn(run).map_err(thread)
 }
 
 struct Driver {
     config: Config,
+    authority: Arc<dyn Authority>,
     replica: Replica,
+    world: Surroundings,
+    inbox: Inbox,
+    /// Those of the next turn.
+    events: Vec<Event>,
+    /// What their frames take of their senders' shares of memory.
+    rooms: Vec<OwnedSemaphorePermit>,
     /// Whether the core rests, since the ledger moves without it.
     suspended: bool,
-    own: ReplicaId,
-    others: Vec<ReplicaId>,
-    origin: Digest,
-    authority: Arc<dyn Authority>,
-    journal: JournalLog,
-    ledger: Arc<Ledger>,
-    blobs: Arc<BlobStore>,
-    lacking: Lacking,
-    room: Arc<RoomWatch>,
-    disk: Disk,
-    history: Arc<CallHistory>,
-    peers: Peers,
-    inbox: Inbox,
-    announce: watch::Sender<Option<String>>,
-    executions: mpsc::Sender<Execution>,
-    /// Executions that the executor's queue had no room for; bounded by the core's window.
-    undelivered: VecDeque<Execution>,
-    diverged: watch::Sender<Option<Sequence>>,
+    /// Whether it has restarted and not caught up yet. Another gateway answers sooner then.
+    returning: bool,
     snapshot: watch::Sender<Snapshot>,
-    published: Instant,
-    interposer: Arc<dyn Interposer>,
-    telemetry: Arc<Telemetry>,
-    notices: Notices,
-    watchfulness: Watchfulness,
-    admission: Admission,
-    courier: mpsc::Sender<Delivered>,
+    /// Since when the published status may be out of date.
+    unpublished: Option<Instant>,
+    health: PeerHealth,
+    transfer: mpsc::Sender<Delivered>,
     retained: Retained,
+    upkeep: Upkeep,
     started: Instant,
-    /// When the driver stops at the latest, once it was told to.
-    farewell: Option<Instant>,
+    /// When the driver was told to stop.
+    stopping: Option<Instant>,
 }
 
 impl Driver {
-    fn new(parts: DriverParts) -> Result<(Self, Effects), SidecarError> {
+    fn new(parts: DriverParts) -> Self {
         let DriverParts {
             config,
             authority,
-            ledger,
             records,
-            telemetry,
             ..
         } = parts;
-        let (own, started) = (config.replica, Instant::now());
-        let (members, faults) = (config.membership.n(), config.membership.f());
-        let others = config.membership.ids().filter(|id| *id != own).collect();
-        let recovered = Recovered {
-            ledger: ledger.recovered()?,
-            records,
-        };
-        let mut effects = Effects::default();
-        let now = time(started);
-        let settings = config.clone();
-        let replica = Replica::new(config, Arc::clone(&authority), recovered, now, &mut effects);
-        let driver = Self {
-            own,
-            others,
-            origin: replica.origin_digest(),
-            config: settings,
-            replica,
-            suspended: false,
+        let (started, ledger) = (Instant::now(), parts.world.ledger.tip());
+        let upkeep = Upkeep::new(ledger.sequence);
+        let returning = !records.is_empty();
+        let recovered = Recovered { ledger, records };
+        let replica = Replica::new(
+            config.clone(),
+            Arc::clone(&authority),
+            recovered,
+            time(started),
+        );
+        Self {
+            world: Surroundings::new(parts.world, &config, replica.members().clone()),
+            health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
+            config,
             authority,
-            journal: parts.journal,
-            ledger,
-            blobs: parts.blobs,
-            lacking: Lacking::default(),
-            room: parts.room,
-            disk: Disk::default(),
-            history: parts.history,
-            peers: parts.peers,
-            inbox: Inbox {
-                peers: parts.peer_events,
-                submissions: parts.submissions,
-                outcomes: parts.outcomes,
-                orders: parts.orders,
-                stop: parts.stop,
-            },
-            announce: parts.announce,
-            executions: parts.executions,
-            undelivered: VecDeque::new(),
-            diverged: parts.diverged,
+            replica,
+            inbox: parts.inbox,
+            events: Vec::new(),
+            rooms: Vec::new(),
+            suspended: false,
+            returning,
             snapshot: parts.snapshot,
-            published: started,
-            interposer: parts.interposer,
-            notices: Notices::new(Arc::clone(&telemetry), own, members),
-            watchfulness: Watchfulness::new(members, faults, started),
-            telemetry,
-            admission: Admission::default(),
-            courier: parts.courier,
+            unpublished: None,
+            transfer: parts.transfer,
             retained: parts.retained,
+            upkeep,
             started,
-            farewell: None,
-        };
-        Ok((driver, effects))
+            stopping: None,
+        }
     }
 
-    async fn run(mut self, mut effects: Effects) -> Result<(), SidecarError> {
-        self.announce_checkpoint();
+    async fn run(mut self) -> Result<(), SidecarError> {
+        self.turn()?;
         self.publish();
-        loop {
-            self.mind_the_disk().await?;
-            let busy = !effects.is_empty() || self.admission.has_more();
-            let inputs = if busy {
-                self.inbox.take(self.farewell.is_some()).await
-            } else {
-                self.publish();
-                self.inbox.wait(self.wake(), self.farewell.is_some()).await
-            };
-            self.handle(inputs, &mut effects)?;
-            effects = self.release(effects)?;
-            if effects.is_empty() && !self.suspended && self.journal.is_long() {
-                self.shorten_journal()?;
+        while !self.is_done() && self.await_room().await? {
+            let inputs = self.inbox.wait(self.wake(), self.stopping.is_some()).await;
+            self.take(inputs)?;
+            if !self.events.is_empty() || Instant::now() >= self.next_turn() {
+                self.turn()?;
             }
-            if self.published.elapsed() >= SNAPSHOT_INTERVAL {
-                self.publish();
-            }
-            if self.is_done() {
-                break;
-            }
+            self.world.flush()?;
+            self.returning =
+                self.returning && self.started.elapsed() < RETURN_TIMEOUT && self.lags();
+            self.check_peers();
+            self.publish_if_due();
         }
-        self.ledger.make_durable(None)?;
+        self.world.make_durable()?;
         tracing::info!("the driver has stopped");
         Ok(())
     }
 
-    /// When there is something to do without any input.
-    fn wake(&self) -> tokio::time::Instant {
-        let own = Instant::now() + Watchfulness::INTERVAL;
-        let core = if self.suspended {
-            own
-        } else {
-            self.started + self.replica.next_deadline()
-        };
-        core.min(self.farewell.unwrap_or(own)).min(own).into()
+    fn turn(&mut self) -> Result<(), SidecarError> {
+        let (mut events, _rooms) = (
+            std::mem::take(&mut self.events),
+            std::mem::take(&mut self.rooms),
+        );
+        self.unpublished.get_or_insert_with(Instant::now);
+        if self.suspended {
+            return Ok(());
+        }
+        let renews = self.is_renewal_due();
+        events.extend(renews.then_some(Event::Renew));
+        let turned = self
+            .replica
+            .turn(time(self.started), events, &mut self.world);
+        turned.map_err(|_| self.world.failure())?;
+        if renews { self.after_renewal() } else { Ok(()) }
+    }
+
+    /// When the core wants a turn without any event.
+    fn next_turn(&self) -> Instant {
+        if self.suspended {
+            return Instant::now() + PeerHealth::INTERVAL;
+        }
+        self.started + self.replica.wake()
+    }
+
+    /// When there is something to do without any input; `None` for now.
+    fn wake(&self) -> Option<Instant> {
+        let publication = self.unpublished.map(|since| since + SNAPSHOT_INTERVAL);
+        let earliest = publication.into_iter().chain([self.next_turn()]).min();
+        earliest.filter(|_| !self.world.clients.has_more())
+    }
+
+    /// Whether the app is behind what is committed, or too few peers have said how far that is.
+    fn lags(&self) -> bool {
+        let peers = self.replica.peers().values();
+        let mut committed: Vec<_> = peers.map(|status| status.committed).collect();
+        committed.sort_unstable();
+        // A correct replica is as far as the one below the f highest.
+        let reached = committed.iter().nth_back(self.config.membership.f());
+        let own = self.replica.standing();
+        reached.is_none_or(|reached| own.executed + PIPELINE < own.committed.max(*reached))
     }
 
     fn is_done(&self) -> bool {
-        let finished = || self.admission.awaited() == 0;
-        self.farewell
-            .is_some_and(|latest| finished() || Instant::now() >= latest)
+        let Some(waited) = self.stopping.map(|since| since.elapsed()) else {
+            return false;
+        };
+        let standing = self.replica.standing();
+        let hands_over =
+            standing.primary == self.config.replica || (standing.changing && !standing.sits_out);
+        let finished =
+            self.world.clients.awaited() == 0 && (!hands_over || waited >= HANDOVER_TIMEOUT);
+        finished || waited >= SHUTDOWN_GRACE
     }
 
-    fn handle(&mut self, inputs: Inputs, effects: &mut Effects) -> Result<(), SidecarError> {
+    /// Makes the next turn's events of what came.
+    fn take(&mut self, inputs: Inputs) -> Result<(), SidecarError> {
+        for command in inputs.commands {
+            self.on_command(command)?;
+        }
         if inputs.stop {
             tracing::info!("finishing what was accepted");
-            self.farewell = Some(Instant::now() + FAREWELL);
-        }
-        for order in inputs.orders {
-            self.obey(order, effects)?;
+            self.stopping = Some(Instant::now());
+            self.events.push(Event::ShuttingDown);
         }
         for (sequence, outcomes) in inputs.outcomes {
-            self.step(Event::Executed { sequence, outcomes }, effects);
+            self.events.push(Event::Ran { sequence, outcomes });
         }
-        for (peer, events) in inputs.peers {
-            self.on_peer(peer, events, effects)?;
+        for (peer, event) in inputs.peers {
+            self.on_peer(peer, event);
         }
         for submission in inputs.submissions {
             self.on_submission(submission)?;
         }
-        let admitted = self.admission.admit();
-        if !admitted.is_empty() {
-            self.send_bodies(&admitted);
-            self.step(Event::Admitted(admitted), effects);
-        }
-        if self.started.elapsed() >= self.replica.next_deadline() {
-            self.step(Event::Tick, effects);
-        }
-        self.look_around();
+        self.submit();
         Ok(())
     }
 
-    fn step(&mut self, event: Event, effects: &mut Effects) {
-        if self.suspended {
-            return;
+    fn on_peer(&mut self, from: ReplicaId, event: PeerEvent) {
+        match event {
+            PeerEvent::Connected => {
+                self.health.connected(from);
+                self.events.push(Event::Connected(from));
+            }
+            PeerEvent::Disconnected => self.events.push(Event::Disconnected(from)),
+            PeerEvent::Malformed => self.world.notices.malformed(from),
+            PeerEvent::Frame { frame, room } => self.on_frame(from, frame, room),
         }
-        self.replica.handle(time(self.started), event, effects);
     }
 
-    fn on_peer(
-        &mut self,
-        from: ReplicaId,
-        events: Vec<PeerEvent>,
-        effects: &mut Effects,
-    ) -> Result<(), SidecarError> {
-        // Reading the disk is work: once a tick for each peer.
-        let (mut supplied, mut supplied_blobs) = (false, false);
-        for event in events {
-            match event {
-                PeerEvent::Connected => {
-                    self.watchfulness.connected(from);
-                    self.step(Event::Connected(from), effects);
-                }
-                PeerEvent::Disconnected => {}
-                PeerEvent::Malformed => self.malformed(from),
-                PeerEvent::Frame {
-                    frame: Frame::Fetch(Fetch::Entries(first)),
-                    ..
-                } => {
-                    if !std::mem::replace(&mut supplied, true) {
-                        self.supply_entries(from, first)?;
-                    }
-                }
-                PeerEvent::Frame {
-                    frame: Frame::Fetch(Fetch::Blobs(names)),
-                    ..
-                } => {
-                    if !std::mem::replace(&mut supplied_blobs, true) {
-                        self.supply_blobs(from, &names);
-                    }
-                }
-                PeerEvent::Frame {
-                    frame: Frame::Blob(bytes),
-                    ..
-                } => self.take_blob(from, &bytes),
-                PeerEvent::Frame {
-                    frame: Frame::State(parcel),
-                    room,
-                } => self.pass_on(from, parcel, room),
-                PeerEvent::Frame { frame, room } => {
-                    self.watchfulness.heard(from, &frame);
-                    self.step(Event::Received { from, frame }, effects);
-                    drop(room);
-                }
+    fn on_frame(&mut self, from: ReplicaId, frame: Frame, room: OwnedSemaphorePermit) {
+        match frame {
+            Frame::Ask(Ask::Blobs(names)) => self.world.owe_blobs(from, names),
+            Frame::Blob(bytes) => self.world.take_blob(from, &bytes),
+            // What finds no room is asked for again.
+            Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
+            frame => {
+                self.health.heard(from, &frame);
+                self.events.push(Event::Received { from, frame });
+                self.rooms.push(room);
             }
         }
-        self.ask_for_missing(from);
-        Ok(())
     }
 
-    fn malformed(&self, from: ReplicaId) {
-        self.telemetry.observe(Sighting {
-            kind: ObservationKind::InvalidMessage,
-            replica: Some(from.0),
-            sequence: None,
-            detail: format!("replica {from} sent bytes that are no frame"),
-            next_step: "no correct replica does this: inspect that replica's host and program",
-        });
-    }
-
-    /// A request that was answered before is answered from the ledger, by who asks.
+    /// A request that was answered before is answered from the ledger, by its client's own task.
     fn on_submission(&mut self, submission: Submission) -> Result<(), SidecarError> {
-        self.telemetry.count(|counters| counters.requests += 1);
-        if self.farewell.is_some() {
-            refuse(submission.reply, NotAccepted::ShuttingDown);
-            return Ok(());
-        }
-        if self.suspended {
-            refuse(submission.reply, NotAccepted::CatchingUp);
-            return Ok(());
-        }
-        let Submission { key_hash, id, .. } = &submission;
-        if self.ledger.is_answered(key_hash, *id)? {
-            self.telemetry.count(|counters| counters.answered += 1);
+        let WorldParts {
+            ledger, telemetry, ..
+        } = &self.world.parts;
+        telemetry.count(|counters| counters.requests += 1);
+        if ledger
+            .remembered(&submission.key_hash, submission.id)?
+            .is_some()
+        {
+            telemetry.count(|counters| counters.answered += 1);
             // A client that has gone needs no answer.
             let _ = submission.reply.send(Ok(None));
+        } else if let Some(cause) = self.obstacle(&submission) {
+            refuse(submission.reply, cause);
         } else {
-            self.admission.accept(submission);
+            self.world.clients.accept(submission);
         }
         Ok(())
+    }
+
+    fn obstacle(&self, submission: &Submission) -> Option<NotAccepted> {
+        if self.stopping.is_some() {
+            return Some(NotAccepted::ShuttingDown);
+        }
+        if self.suspended || self.returning {
+            return Some(NotAccepted::CatchingUp);
+        }
+        // A long body is swept if its request takes two renewals to get here.
+        let swept = !self.world.parts.blobs.has(&submission.request.body.blob()?);
+        swept.then_some(NotAccepted::QueueFull)
+    }
+
+    /// Gives the core the requests that may be in flight now.
+    fn submit(&mut self) {
+        let requests = self.world.clients.take_ready();
+        if !requests.is_empty() {
+            self.world.send_bodies(&requests);
+            self.events.push(Event::Submitted(requests));
+        }
     }
 }
 

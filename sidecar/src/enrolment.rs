@@ -88,7 +88,7 @@ impl Enroller {
         }
     }
 
-    /// Tells the operator again what the volume says, however long that takes: whoever made the
+    /// Tells the operator again what the volume says, however long that takes: a person who made the
     /// service anew on retained volumes has no other way to know its members.
     pub async fn affirm(self, credentials: Credentials) {
         let mut pause = FIRST_PAUSE;

@@ -69,6 +69,11 @@ pub enum SidecarError {
         path: PathBuf,
         source: std::io::Error,
     },
+    #[error("the data directory {} was written by another version of this program, and is left \
+        as it is; run that version, or begin the service anew with empty directories for all its \
+        replicas (`byz run --fresh`; on Kubernetes, delete the service and its volumes)",
+        path.display())]
+    DataFormat { path: PathBuf },
     #[error("another process uses the data directory {}; stop it first: two replicas with one \
         ledger would contradict each other", path.display())]
     DataDirectoryInUse { path: PathBuf },

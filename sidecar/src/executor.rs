@@ -7,10 +7,10 @@
 mod bulk;
 mod client;
 mod failure;
+mod instance;
 mod late;
 mod left_out;
 mod leftovers;
-mod life;
 mod listening;
 mod outcome_log;
 mod recovery;
@@ -24,7 +24,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_consensus::{Blob, Body, Execution, ExecutionItem, Outcome, Sequence, Verdict};
+use byzantine_consensus::limits::INLINE_BYTES;
+use byzantine_consensus::{
+    Answer, Blob, Body, Execution, ExecutionItem, Judgement, Outcome, Sequence,
+};
+use byzantine_proof::{RequestBase, ResponseLeaf};
 use http_body_util::Full;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -41,14 +45,14 @@ use crate::submission::{AppHealth, ExecutorPort, History};
 
 use client::AppClient;
 use failure::CallFailure;
+use instance::{Instance, Instances};
 use late::LateCall;
 use left_out::LeftOut;
-use life::{Life, Lives};
 use outcome_log::OutcomeLog;
-use recovery::{Readiness, Standing};
+use recovery::{AppState, Readiness};
 use stamp::Stamp;
 
-pub use late::PATIENCE;
+pub use late::LATE_TIMEOUT;
 pub use snapshotting::SNAPSHOT_CHECKPOINTS;
 
 /// The most reads on the app at once: as many answers of `http.maxBodyBytes` are in memory, 16 MiB
@@ -71,7 +75,7 @@ pub struct ExecutorParts {
     pub blobs: Arc<BlobStore>,
     /// How full the disk is.
     pub room: Arc<RoomWatch>,
-    /// K.
+    /// `consensus.checkpointInterval`.
     pub checkpoint_interval: u64,
     /// Makes answers of responses.
     pub responder: Responder,
@@ -85,13 +89,13 @@ pub struct ExecutorParts {
     pub max_body_bytes: usize,
     /// A file of the executor's own, in the sidecar's data directory: which start of the app was
     /// used last.
-    pub life_record: PathBuf,
+    pub instance_record: PathBuf,
     /// Another one: the outcomes of the batch that is being executed.
     pub outcome_log: PathBuf,
     /// A third one: the calls that replays leave out.
     pub left_out: PathBuf,
-    /// How long the app may take for one call before its state counts as unknown: [`PATIENCE`].
-    pub patience: Duration,
+    /// How long the app may take for one call before its state counts as unknown: [`LATE_TIMEOUT`].
+    pub late_timeout: Duration,
     /// Where the app's health is announced.
     pub health: watch::Sender<AppHealth>,
     /// Alters the app's responses in tests; honest otherwise.
@@ -112,12 +116,12 @@ pub struct Executor {
     app: App,
     inputs: Inputs,
     client: Arc<AppClient>,
-    lives: Arc<Lives>,
+    instances: Arc<Instances>,
     health: watch::Sender<AppHealth>,
     interposer: Arc<dyn Interposer>,
     observer: Box<dyn Fn(Duration) + Send + Sync>,
     outcome_log: PathBuf,
-    standing: Standing,
+    state: AppState,
     /// The batch being executed, or else the last one that was.
     executing: Sequence,
     /// The last batch that called the app.
@@ -126,7 +130,7 @@ pub struct Executor {
     left_out: LeftOut,
     /// The call that the app still works on after `app.timeout`.
     late: Option<LateCall>,
-    patience: Duration,
+    late_timeout: Duration,
     /// What diverged before this batch was another state of the app.
     rebuilt_from: Sequence,
     /// When an app that is up to date was last asked for its health.
@@ -142,7 +146,7 @@ impl Executor {
     pub fn new(parts: ExecutorParts) -> Self {
         let address = parts.app.address.clone();
         let client = AppClient::new(address, parts.host, parts.max_body_bytes);
-        let lives = Lives::of(&parts.app, parts.life_record);
+        let instances = Instances::of(&parts.app, parts.instance_record);
         Self {
             port: parts.port,
             history: parts.history,
@@ -156,17 +160,17 @@ impl Executor {
             app: parts.app,
             inputs: parts.inputs,
             client: Arc::new(client),
-            lives: Arc::new(lives),
+            instances: Arc::new(instances),
             health: parts.health,
             interposer: parts.interposer,
             observer: parts.observer,
             outcome_log: parts.outcome_log,
-            standing: Standing::Unknown,
+            state: AppState::Unknown,
             executing: Sequence(0),
             last_called: Sequence(0),
             left_out: LeftOut::open(parts.left_out),
             late: None,
-            patience: parts.patience,
+            late_timeout: parts.late_timeout,
             rebuilt_from: Sequence(0),
             health_checked: Instant::now(),
             stumble: (0, 0),
@@ -197,8 +201,8 @@ impl Executor {
     async fn run_noting(&mut self) -> io::Result<()> {
         let mut log = OutcomeLog::open(&self.outcome_log)?;
         self.bring_up_to_date().await;
-        let mut looks = tokio::time::interval(self.lives.look_interval());
-        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut checks = tokio::time::interval(self.instances.check_interval());
+        checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 execution = self.port.executions.recv() => {
@@ -208,8 +212,8 @@ impl Executor {
                     }
                 }
                 Ok(()) = self.port.diverged.changed() => self.note_divergence().await,
-                _ = looks.tick() => {
-                    self.look_at_app().await;
+                _ = checks.tick() => {
+                    self.check_app().await;
                     self.snapshot_at_rest().await;
                 }
             }
@@ -239,8 +243,8 @@ impl Executor {
         if self.port.diverged.has_changed().unwrap_or(false) {
             self.note_divergence().await;
         }
-        let mut outcomes = log.begin(execution.sequence)?;
-        outcomes.truncate(execution.items.len());
+        let noted = log.begin(execution.sequence)?;
+        let mut outcomes = self.resumed(&execution, noted);
         while let Some(item) = execution.items.get(outcomes.len()) {
             let rest = &execution.items[outcomes.len()..];
             let together = self.concurrent(&execution, rest);
@@ -256,6 +260,24 @@ impl Executor {
             }
         }
         Ok(outcomes)
+    }
+
+    /// What a killed process had noted for a batch. An answer is lost if its long content is, or if
+    /// it is another item's: a batch that was certified meanwhile comes with its calls alone.
+    fn resumed(&self, execution: &Execution, noted: Vec<Outcome>) -> Vec<Outcome> {
+        let usable = |answer: &Answer, item: &ExecutionItem| {
+            let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&answer.leaf));
+            leaf.is_ok_and(|leaf| leaf.index == item.index)
+                && answer
+                    .blob()
+                    .is_none_or(|blob| self.blobs.keep_again(&blob))
+        };
+        let outcomes = noted.into_iter().zip(&execution.items);
+        let checked = outcomes.map(|(outcome, item)| match outcome {
+            Outcome::Answer(answer) if !usable(&answer, item) => Outcome::Lost,
+            outcome => outcome,
+        });
+        checked.collect()
     }
 
     /// How many items at the front may run at once: reads, if the app says that they change
@@ -276,29 +298,39 @@ impl Executor {
     /// Runs one item.
     async fn perform(&mut self, execution: &Execution, item: &ExecutionItem) -> Outcome {
         let place = execution.place(item);
-        let ordinal = match item.verdict {
-            Verdict::Call { ordinal } => ordinal,
-            Verdict::Reused => {
-                return Outcome::Answer(self.responder.reused(place, &item.request));
+        let ordinal = match item.judgement {
+            Judgement::Call { ordinal } => ordinal,
+            Judgement::Reused { sequence, index } => {
+                return Outcome::Answer(self.responder.reused(
+                    place,
+                    &item.request,
+                    (sequence, index),
+                ));
             }
-            Verdict::Limit(limit) => {
-                return Outcome::Answer(self.responder.limited(place, &item.request, limit));
+            Judgement::Late => {
+                return Outcome::Answer(self.responder.late(place, &item.request));
             }
         };
-        if let Err(answer) = self.responder.admit(place, &item.request) {
-            self.skip(ordinal);
-            return Outcome::Answer(*answer);
-        }
+        let base = match self.responder.admit(place, &item.request) {
+            Ok(base) => base,
+            Err(answer) => {
+                self.skip(ordinal);
+                return Outcome::Answer(*answer);
+            }
+        };
         let mut attempts = 0;
         while attempts < MAX_ATTEMPTS {
-            let Readiness::Send(life) = self.bring_to(ordinal).await else {
+            let Readiness::Send(instance) = self.bring_to(ordinal).await else {
                 return Outcome::Lost;
             };
             let Some(request) = self.begun(execution, item, ordinal) else {
                 break;
             };
-            let result = self.call(request, &life, ordinal).await;
-            match self.conclude(execution, item, life, ordinal, result).await {
+            let result = self.call(request, &instance, ordinal).await;
+            match self
+                .conclude(execution, (item, &base), instance, ordinal, result)
+                .await
+            {
                 Some(outcome) => return outcome,
                 None => attempts += usize::from(self.is_in_doubt()),
             }
@@ -312,24 +344,23 @@ impl Executor {
     async fn conclude(
         &mut self,
         execution: &Execution,
-        item: &ExecutionItem,
-        life: Life,
+        (item, base): (&ExecutionItem, &RequestBase),
+        instance: Instance,
         ordinal: u64,
         result: Result<AppResponse, CallFailure>,
     ) -> Option<Outcome> {
         let place = execution.place(item);
         match result {
             Ok(response) => {
-                self.applied(life, ordinal);
+                self.applied(instance, ordinal);
                 let response = self.interposed(response);
-                Some(Outcome::Answer(self.responder.answer(
-                    place,
-                    &item.request,
-                    response,
-                )))
+                let answer = self
+                    .responder
+                    .answer_admitted(place, &item.request, base, response);
+                Some(Outcome::Answer(answer))
             }
             Err(CallFailure::Unreadable(_)) => {
-                self.applied(life, ordinal);
+                self.applied(instance, ordinal);
                 Some(Outcome::Answer(
                     self.responder.unreadable(place, &item.request),
                 ))
@@ -339,7 +370,7 @@ impl Executor {
                 if matches!(failure, CallFailure::Late) {
                     return Some(Outcome::Lost);
                 }
-                self.doubt(life, ordinal, is_safe(&item.request.method), &failure)
+                self.doubt(instance, ordinal, is_safe(&item.request.method), &failure)
                     .await;
                 matches!(failure, CallFailure::TimedOut).then_some(Outcome::Lost)
             }
@@ -353,16 +384,17 @@ impl Executor {
         items: &[ExecutionItem],
     ) -> Vec<Outcome> {
         let first = items.iter().find_map(ordinal).unwrap_or_default();
-        let Readiness::Send(life) = self.bring_to(first).await else {
+        let Readiness::Send(instance) = self.bring_to(first).await else {
             return vec![Outcome::Lost; items.len()];
         };
-        let results = self.call_together(execution, items, &life).await;
+        let results = self.call_together(execution, items, &instance).await;
         let mut outcomes = Vec::with_capacity(items.len());
         for (item, result) in items.iter().zip(results) {
             let number = ordinal(item).unwrap_or_default();
-            let concluded = match result {
-                Some(result) if !matches!(self.standing, Standing::Unknown) => {
-                    self.conclude(execution, item, life.clone(), number, result)
+            let base = self.responder.admit(execution.place(item), &item.request);
+            let concluded = match (result, base) {
+                (Some(result), Ok(base)) if !matches!(self.state, AppState::Unknown) => {
+                    self.conclude(execution, (item, &base), instance.clone(), number, result)
                         .await
                 }
                 _ => None,
@@ -380,16 +412,16 @@ impl Executor {
         &self,
         execution: &Execution,
         items: &[ExecutionItem],
-        life: &Life,
+        instance: &Instance,
     ) -> Vec<Option<Result<AppResponse, CallFailure>>> {
         let started = Instant::now();
         let mut calls = JoinSet::new();
         for (position, item) in items.iter().enumerate() {
             let request = ordinal(item).and_then(|number| self.stamped(execution, item, number));
             let Some(request) = request else { continue };
-            let (client, lives) = (Arc::clone(&self.client), Arc::clone(&self.lives));
-            let (life, limit) = (life.clone(), self.app.timeout);
-            let call = async move { client.call(request, (&lives, &life), limit).await };
+            let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
+            let (instance, limit) = (instance.clone(), self.app.timeout);
+            let call = async move { client.call(request, (&instances, &instance), limit).await };
             calls.spawn(async move { (position, call.await) });
         }
         let mut results: Vec<_> = items.iter().map(|_| None).collect();
@@ -440,7 +472,9 @@ impl Executor {
         let Outcome::Answer(mut answer) = outcome else {
             return Ok(outcome);
         };
-        if let Some(blob) = answer.blob() {
+        if answer.content.len() > INLINE_BYTES
+            && let Some(blob) = answer.blob()
+        {
             self.blobs
                 .keep(&blob, &std::mem::take(&mut answer.content))?;
         }
@@ -458,8 +492,8 @@ impl Executor {
 
 /// The call's number, if the item is one.
 fn ordinal(item: &ExecutionItem) -> Option<u64> {
-    match item.verdict {
-        Verdict::Call { ordinal } => Some(ordinal),
-        Verdict::Reused | Verdict::Limit(_) => None,
+    match item.judgement {
+        Judgement::Call { ordinal } => Some(ordinal),
+        Judgement::Reused { .. } | Judgement::Late => None,
     }
 }

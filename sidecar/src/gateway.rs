@@ -36,11 +36,12 @@ use tokio::sync::Semaphore;
 
 use crate::canonical::RequestRules;
 use crate::config::ProofTransport;
+use crate::idempotency::check_end;
 use crate::interposer::Interposer;
 use crate::limits::client_bytes;
 use crate::places::{Visitor, Work};
 use crate::problem::{Problem, ProblemKind};
-use crate::submission::{Certified, Driver, NotAccepted, SubmitError};
+use crate::submission::{Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
 use budget::{Budget, Charge};
@@ -77,6 +78,8 @@ pub struct GatewayParts {
     pub driver: Driver,
     /// Which requests are canonical.
     pub rules: RequestRules,
+    /// How far ahead the end of a key may be.
+    pub key_retention: Duration,
     /// How proofs travel.
     pub transport: ProofTransport,
     /// The origins whose pages may read responses.
@@ -95,6 +98,7 @@ pub struct GatewayParts {
 pub struct Gateway {
     driver: Driver,
     rules: RequestRules,
+    key_retention: Duration,
     transport: ProofTransport,
     cors: Cors,
     pages: Pages,
@@ -125,6 +129,7 @@ impl Gateway {
         Self {
             driver: parts.driver,
             rules: parts.rules,
+            key_retention: parts.key_retention,
             transport: parts.transport,
             about: Arc::new(About {
                 replica: parts.replica,
@@ -274,11 +279,13 @@ impl Gateway {
             return Err(not_accepted(NotAccepted::ShuttingDown));
         }
         let body = body::read(body, self.rules.max_body_bytes(), charge).await?;
-        self.rules.canonicalise(head, body)
+        let now = self.driver.now();
+        let request = self.rules.canonicalise_at(head, body, now)?;
+        check_end(&request.key, now, self.key_retention).map(|()| request)
     }
 
     /// What waits to be sent takes memory: it is charged for before it is read from the disk.
-    fn reply(&self, certified: &Certified, asked: &Asked, charge: &mut Charge) -> Reply {
+    fn reply(&self, certified: &Proved, asked: &Asked, charge: &mut Charge) -> Reply {
         let length = usize::try_from(certified.answer.content_length()).unwrap_or(usize::MAX);
         if !charge.set(REQUEST_BYTES.saturating_add(length)) {
             return refusal(&unsent(), asked);
@@ -303,6 +310,7 @@ impl Gateway {
             Ok(certified) => self.reply(&certified, &asked, charge),
             Err(SubmitError::NotAccepted(why)) => refusal(&not_accepted(why), &asked),
             Err(SubmitError::Undecided) => refusal(&undecided(), &asked),
+            Err(why @ (SubmitError::Gone | SubmitError::NotKept)) => refusal(&gone(why), &asked),
         }
     }
 }
@@ -362,6 +370,14 @@ fn unsent() -> Problem {
     let detail = "The request was answered, but answers that your address has not read yet fill \
                   the memory that it may have here.";
     Problem::new(ProblemKind::Unsent, detail).retry_after(RETRY_SECONDS)
+}
+
+/// Rule 11: the 410 that a gateway gives by itself.
+fn gone(why: SubmitError) -> Problem {
+    Problem::new(
+        ProblemKind::KeyGone,
+        format!("The request has no answer here, since {why}."),
+    )
 }
 
 fn undecided() -> Problem {

@@ -7,14 +7,14 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_consensus::{Envelope, Frame, Message, batches_beside};
+use byzantine_consensus::{Frame, Members};
 use byzantine_proof::ReplicaId;
 use http::{HeaderMap, StatusCode};
 use tokio::sync::watch;
 
-/// A frame for one peer.
+/// A frame on its way to one peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parcel {
+pub struct Outgoing {
     /// The peer.
     pub to: ReplicaId,
     /// An encoded [`Frame`].
@@ -23,7 +23,7 @@ pub struct Parcel {
     pub delay: Duration,
 }
 
-impl Parcel {
+impl Outgoing {
     /// Sends a frame at once.
     pub fn now(to: ReplicaId, frame: Bytes) -> Self {
         let delay = Duration::ZERO;
@@ -31,41 +31,25 @@ impl Parcel {
     }
 }
 
-/// What one tick of the driver wants to send, still in parts. It is durable already.
+/// A frame that a replica wants to send.
 pub struct Outbound<'a> {
-    /// The other replicas.
+    /// This replica.
+    pub own: ReplicaId,
+    /// The recipients: all other members, or one.
     pub peers: &'a [ReplicaId],
-    /// The messages, grouped as the envelopes are.
-    pub messages: &'a [Vec<Message>],
-    /// The same, signed, for all peers.
-    pub envelopes: &'a [Envelope],
-    /// Encoded batches that go beside the envelopes.
-    pub batches: &'a [Bytes],
-    /// Frames for one peer each.
-    pub direct: &'a [(ReplicaId, Frame)],
-    /// Signs other messages with this replica's vote key.
-    pub seal: &'a dyn Fn(&[Message]) -> Envelope,
+    /// The frame.
+    pub frame: &'a Frame,
+    /// Signs other messages with this replica's keys.
+    pub members: &'a Members,
 }
 
 impl Outbound<'_> {
-    /// What a correct replica sends: the same to everybody, each frame encoded once.
-    pub fn honest(&self) -> Vec<Parcel> {
-        let mut parcels = Vec::new();
-        for (place, envelope) in self.envelopes.iter().enumerate() {
-            let batches = batches_beside(self.batches, place);
-            let frame = envelope_frame(envelope.clone(), batches.to_vec());
-            let copies = self.peers.iter();
-            parcels.extend(copies.map(|peer| Parcel::now(*peer, frame.clone())));
-        }
-        let direct = self.direct.iter();
-        parcels.extend(direct.map(|(peer, frame)| Parcel::now(*peer, frame.encode())));
-        parcels
+    /// What a correct replica sends: the same bytes to all recipients, encoded once.
+    pub fn honest(&self) -> Vec<Outgoing> {
+        let frame = self.frame.encode();
+        let copy = |peer: &ReplicaId| Outgoing::now(*peer, frame.clone());
+        self.peers.iter().map(copy).collect()
     }
-}
-
-/// Encodes a frame of an envelope and the batches beside it.
-pub fn envelope_frame(envelope: Envelope, batches: Vec<Bytes>) -> Bytes {
-    Frame::Envelope { envelope, batches }.encode()
 }
 
 /// Whether a replica is cut off from its peers; a correct one never is on purpose.
@@ -106,8 +90,8 @@ impl Default for Isolation {
 
 /// The seam; every method's default is what a correct replica does.
 pub trait Interposer: Send + Sync {
-    /// Turns a tick's messages into frames.
-    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Parcel> {
+    /// Decides what the recipients of a frame get.
+    fn outbound(&self, outbound: &Outbound<'_>) -> Vec<Outgoing> {
         outbound.honest()
     }
 
@@ -140,40 +124,6 @@ impl Interposer for Honest {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use byzantine_consensus::limits::ENVELOPE_MESSAGES;
-    use byzantine_proof::Signature;
-
-    fn envelope(message: &'static [u8]) -> Envelope {
-        Envelope {
-            sender: ReplicaId(0),
-            messages: vec![Bytes::from_static(message)],
-            signature: Signature::from_bytes([0; 64]),
-        }
-    }
-
-    #[test]
-    fn honest_replicas_say_the_same_to_all_and_batches_go_once() {
-        let peers = [ReplicaId(1), ReplicaId(2)];
-        let batches = vec![Bytes::from_static(b"batch"); ENVELOPE_MESSAGES + 1];
-        let envelopes = [envelope(b"a"), envelope(b"b")];
-        let outbound = Outbound {
-            peers: &peers,
-            messages: &[],
-            envelopes: &envelopes,
-            batches: &batches,
-            direct: &[],
-            seal: &|_| envelope(b"other"),
-        };
-        let parcels = Honest.outbound(&outbound);
-        assert_eq!(parcels.len(), 4);
-        assert_eq!(parcels[0].frame, parcels[1].frame);
-        let carried = |frame: &Bytes| match Frame::decode(frame) {
-            Some(Frame::Envelope { batches, .. }) => batches.len(),
-            _ => usize::MAX,
-        };
-        assert_eq!(carried(&parcels[0].frame), ENVELOPE_MESSAGES);
-        assert_eq!(carried(&parcels[2].frame), 1);
-    }
 
     #[tokio::test]
     async fn an_isolation_is_waited_for_at_both_ends() {

@@ -1,31 +1,33 @@
-//! The ledger on disk: every settled sequence, the tree over its leaves, and who vouched for it.
+//! The ledger: every certified sequence, the tree over its leaves, and its certificates.
 //!
-//! One writer, the driver; any number of readers, each seeing whole ticks. What a tick appends is
-//! visible at once and durable at the next stable checkpoint; until then the journal has it.
+//! The driver appends, to a tail in memory. That goes into the file when it is long, or when a
+//! reader needs the file; it is durable when the journal is renewed, which has it until then.
 //! The file names its origin and replica, and nothing foreign or damaged is opened. Bodies that
 //! nobody needs any more are dropped, and their pages used again; leaves and tree stay.
 
 mod entry;
 mod error;
+mod index;
 mod open;
 mod prune;
 mod read;
 mod serve;
 mod table;
+mod tail;
 mod write;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use borsh::BorshDeserialize;
-use byzantine_consensus::{Certificate, UnixMillis};
-use byzantine_proof::tree::Frontier;
+use byzantine_consensus::{Certificate, LedgerState, UnixMillis};
 use byzantine_proof::{Checkpoint, Digest, Membership, SignedCheckpoint};
-use redb::Database;
+use redb::{Database, ReadTransaction, ReadableDatabase as _};
 
 use crate::tasks::lock;
 use error::Result;
+use tail::Tail;
 
 pub use byzantine_consensus::Sequence;
 pub use entry::StoredEntry;
@@ -36,68 +38,52 @@ pub use serve::Kept;
 /// An open ledger.
 pub struct Ledger {
     path: PathBuf,
+    /// Before the database, so that the tables which it holds open are closed first.
+    tail: Mutex<Tail>,
     database: Database,
     membership: Arc<Membership>,
     /// The first sequence whose bodies are kept.
     bodies: AtomicU64,
     /// Bytes of its file that what was dropped has left, to be written again.
     spare: AtomicU64,
-    state: Mutex<State>,
+    end: Mutex<End>,
 }
 
-/// Kept beside the file, so that no reader walks it for these.
-#[derive(Debug, Clone)]
-struct State {
-    tip: Tip,
-    /// The newest certificate.
-    certified: Option<Certified>,
-}
-
-/// The end of the ledger.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tip {
-    /// The last settled sequence; 0 when there is none.
-    pub sequence: Sequence,
-    /// The agreed time at which it ran.
-    pub time: UnixMillis,
-    /// App calls so far.
-    pub ordinal: u64,
-    /// The last sequence of which a key was forgotten.
-    pub forgotten: Sequence,
-    /// The tree.
-    pub frontier: Frontier,
-}
-
-#[derive(Debug, Clone)]
-struct Certified {
-    sequence: Sequence,
-    signed: Arc<SignedCheckpoint>,
+/// Where the ledger ends. It has a lock of its own, so that its readers never wait for a write.
+#[derive(Default)]
+struct End {
+    state: LedgerState,
+    /// Made when a client needs it, since that takes a signature.
+    signed: OnceLock<Option<Arc<SignedCheckpoint>>>,
 }
 
 impl Ledger {
     /// The end of the ledger.
-    pub fn tip(&self) -> Tip {
-        lock(&self.state).tip.clone()
+    pub fn tip(&self) -> LedgerState {
+        lock(&self.end).state.clone()
+    }
+
+    /// Its last sequence.
+    pub fn sequence(&self) -> Sequence {
+        lock(&self.end).state.sequence
+    }
+
+    /// The agreed time of that sequence.
+    pub fn time(&self) -> UnixMillis {
+        lock(&self.end).state.time
     }
 
     /// Leaves and their root.
     pub fn head(&self) -> (u64, Digest) {
-        let state = lock(&self.state);
-        (state.tip.frontier.size(), state.tip.frontier.root())
+        let tree = &lock(&self.end).state.frontier;
+        (tree.size(), tree.root())
     }
 
     /// The newest certified checkpoint, with exactly k cosignatures.
     pub fn latest_checkpoint(&self) -> Option<Arc<SignedCheckpoint>> {
-        let state = lock(&self.state);
-        let newest = state.certified.as_ref();
-        newest.map(|certified| Arc::clone(&certified.signed))
-    }
-
-    /// The last sequence that a certificate covers.
-    pub fn certified_sequence(&self) -> Sequence {
-        let state = lock(&self.state);
-        let newest = state.certified.as_ref();
-        newest.map_or(Sequence(0), |certified| certified.sequence)
+        let end = lock(&self.end);
+        let certificate = &end.state.checkpoint.as_ref()?.certificate;
+        end.signed.get_or_init(|| self.sign(certificate)).clone()
     }
 
     /// The first sequence whose bodies are kept; everything before can be proved, not replayed.
@@ -111,21 +97,31 @@ impl Ledger {
         self.spare.load(Ordering::Relaxed)
     }
 
-    fn advance(&self, tip: Tip, certificates: &[Certificate]) {
-        let newest = certificates
-            .iter()
-            .max_by_key(|certificate| certificate.size);
-        let signed = newest.and_then(|newest| self.sign(newest));
-        let mut state = lock(&self.state);
-        state.tip = tip;
-        let known = state.certified.as_ref().map(|certified| certified.sequence);
-        if let Some(signed) = signed.filter(|signed| Some(signed.sequence) > known) {
-            state.certified = Some(signed);
+    fn advance(&self, state: LedgerState) {
+        let signed = OnceLock::new();
+        *lock(&self.end) = End { state, signed };
+    }
+
+    /// The file, with all that was appended so far.
+    fn read(&self) -> Result<ReadTransaction> {
+        self.read_through(Sequence(u64::MAX))
+    }
+
+    /// The file, with all that was appended up to `last`.
+    fn read_through(&self, last: Sequence) -> Result<ReadTransaction> {
+        let mut tail = lock(&self.tail);
+        if tail
+            .sequences
+            .first()
+            .is_some_and(|first| first.sequence <= last)
+        {
+            self.flush(&mut tail)?;
         }
+        Ok(self.database.begin_read()?)
     }
 
     /// The certificate as clients see it. The core has checked it, so that it has k valid ones.
-    fn sign(&self, certificate: &Certificate) -> Option<Certified> {
+    fn sign(&self, certificate: &Certificate) -> Option<Arc<SignedCheckpoint>> {
         let checkpoint = Checkpoint {
             origin: self.membership.origin().clone(),
             size: certificate.size,
@@ -133,10 +129,7 @@ impl Ledger {
         };
         let cosignatures = &certificate.cosignatures;
         let signed = SignedCheckpoint::of_checked(&self.membership, checkpoint, cosignatures);
-        Some(Certified {
-            sequence: certificate.sequence,
-            signed: Arc::new(signed.ok()?),
-        })
+        signed.ok().map(Arc::new)
     }
 
     fn stored(&self, bytes: &[u8]) -> Result<StoredEntry> {

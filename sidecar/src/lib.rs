@@ -9,15 +9,11 @@
     reason = "the error's type says it; what it does not say stands in the text"
 )]
 
-// No image may hold built-in bugs, switched on or not.
-const _: () =
-    assert!(!byzantine_consensus::sabotage::POSSIBLE && !byzantine_journal::sabotage::POSSIBLE);
-
 pub mod admin;
 pub mod blobs;
 pub mod canonical;
 pub mod config;
-pub mod courier;
+pub mod data;
 pub mod difference;
 pub mod driver;
 pub mod durable;
@@ -49,6 +45,7 @@ pub mod status;
 pub mod submission;
 mod tasks;
 pub mod telemetry;
+pub mod transfer;
 
 pub use config::Config;
 pub use error::SidecarError;

@@ -22,8 +22,14 @@ pub(crate) const fn client_bytes(longest_body: usize) -> usize {
 /// What requests may take that wait to be sent to the other replicas.
 pub(crate) const WAITING_BYTES: usize = 2 << 20;
 
-/// What may wait to be written to one peer.
+/// What may wait to be written to one peer, besides one frame of any length.
 pub(crate) const LINK_BYTES: usize = 3 << 20;
+
+/// No long body is queued for a peer while so much waits for it.
+pub(crate) const OFFERED_BYTES: usize = LINK_BYTES / 2;
+
+/// What the ledger gathers in memory before it writes to its file.
+pub(crate) const TAIL_BYTES: usize = 4 << 20;
 
 /// What may wait for one sync of the journal.
 pub(crate) const JOURNAL_BYTES: u32 = 6 << 20;
@@ -37,9 +43,9 @@ mod tests {
     use std::path::Path;
 
     use byzantine_consensus::limits::{
-        ANSWER_BYTES, BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, GATEWAY_KEYS, GATEWAY_REQUESTS,
-        INLINE_BYTES, KEY_BYTES, KNOWN_BYTES, REQUEST_BYTES, UNCERTIFIED_BYTES, WINDOW_INTERVALS,
-        frame_bytes,
+        BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, COMPARED_BYTES, GATEWAY_REQUESTS, HELD_BYTES,
+        INLINE_BYTES, LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES, SEQUENCES,
+        UNCERTIFIED_BYTES_AT_MOST, frame_bytes,
     };
 
     use super::*;
@@ -54,10 +60,8 @@ mod tests {
     const CONNECTION_BYTES: usize = 12_000;
     const STREAM_BYTES: usize = 2_700;
 
-    /// The usual service: four replicas, K, and the longest body.
+    /// The usual service: four replicas, and the longest body.
     const REPLICAS: usize = 4;
-    const QUORUM: usize = 3;
-    const INTERVAL: u64 = 128;
     const BODY: usize = 1 << 20;
 
     /// What may fill memory, how much of it, and what happens then.
@@ -92,34 +96,34 @@ mod tests {
     }
 
     fn of_agreement() -> Vec<Row> {
-        let window = usize::try_from(WINDOW_INTERVALS * INTERVAL).unwrap();
-        let keys = usize::try_from(GATEWAY_KEYS).unwrap();
         vec![
             (
-                format!("keys: {keys} for each gateway"),
-                REPLICAS * keys * KEY_BYTES,
-                "a certified 429 that says when there is room; `http.keysPerGateway`",
+                format!("votes for a window of {SEQUENCES} sequences"),
+                SEQUENCES * REPLICAS * (LIST_FRAME + PROMISE_FRAME),
+                "later ones are ignored, and asked for when the window has moved",
             ),
             (
-                format!("requests of the last {window} batches"),
-                window * BATCH_BYTES,
+                "requests in the window's batches".into(),
+                SEQUENCES * BATCH_BYTES,
                 "a batch takes no more",
             ),
             (
-                "requests of each gateway that are not ordered yet".into(),
-                REPLICAS * KNOWN_BYTES,
-                "more of that gateway's are ignored, and asked for when a batch names them",
+                "requests that each member sent or passed on".into(),
+                REPLICAS * 2 * HELD_BYTES,
+                "more of that member's are ignored, and asked for when a batch names them",
             ),
             (
                 "answers".into(),
-                ANSWER_BYTES + UNCERTIFIED_BYTES + BATCH_REQUESTS * (INLINE_BYTES + 4_800),
+                COMPARED_BYTES
+                    + UNCERTIFIED_BYTES_AT_MOST
+                    + BATCH_REQUESTS * (INLINE_BYTES + 4_800),
                 "the oldest are left to the ledger; nothing new is ordered until some are certified",
             ),
         ]
     }
 
     fn of_peers_and_disk() -> Vec<Row> {
-        let frame = frame_bytes(QUORUM, INTERVAL, BODY);
+        let frame = frame_bytes(REPLICAS, BODY);
         vec![
             (
                 "a message of each peer".into(),
@@ -128,12 +132,17 @@ mod tests {
             ),
             (
                 "what each peer has not read yet".into(),
-                (REPLICAS - 1) * LINK_BYTES,
+                (REPLICAS - 1) * (LINK_BYTES + frame),
                 "its link is cut; it asks for what it lacks",
             ),
             (
                 "the journal's next write".into(),
                 usize::try_from(JOURNAL_BYTES).unwrap(),
+                "it is written at once",
+            ),
+            (
+                "the ledger's next write".into(),
+                TAIL_BYTES,
                 "it is written at once",
             ),
             (
@@ -148,8 +157,8 @@ mod tests {
         let mut page = format!(
             "# Limits\n\nWhat clients and faulty replicas can fill, and what happens then. This page is \
              written by a test from the constants that the\nprograms use (`consensus/src/limits.rs`, \
-             `sidecar/src/limits.rs`).\n\n## Memory of a sidecar\n\nFour replicas, `checkpointInterval` \
-             {INTERVAL}, `maxBodyBytes` {BODY}.\n\n| what | at most, MB | then |\n|---|---:|---|\n"
+             `sidecar/src/limits.rs`).\n\n## Memory of a sidecar\n\nFour replicas, \
+             `maxBodyBytes` {BODY}.\n\n| what | at most, MB | then |\n|---|---:|---|\n"
         );
         for (what, bytes, then) in rows() {
             writeln!(page, "| {what} | {:.1} | {then} |", megabytes(bytes)).unwrap();
@@ -157,8 +166,8 @@ mod tests {
         let sum = rows().iter().map(|(_, bytes, _)| bytes).sum();
         writeln!(
             page,
-            "| **all at once** | **{:.0}** | |\n\nMore replicas and a longer `checkpointInterval` take more: \
-             a new primary shows the votes of a whole window. Bodies longer than\n{INLINE_BYTES} bytes are \
+            "| **all at once** | **{:.0}** | |\n\nMore replicas take more: \
+             a RESOLVE may show what all promised in a window. Keys lie on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
              files, and take no memory but while they are sent. Give a sidecar a memory limit of 256Mi.\n",
             megabytes(sum)
         )
@@ -172,8 +181,9 @@ mod tests {
              | a request's or an answer's body | `http.maxBodyBytes`, {BLOB_BYTES} at most | 413; a certified 502 |\n\
              | a request's head | 16 KiB, 100 fields, 1 KiB of forwarded names | 431 |\n\
              | an encoded request, long bodies apart | {REQUEST_BYTES} bytes | refused |\n\
-             | requests of one gateway under way | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
+             | requests of one gateway in flight | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
              | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\
+             | the end that a key names | `http.keyRetention` ahead | 400; once it has passed a certified 408, ten minutes later 410 |\n\
              | a body on its way | 30 seconds | 408 |\n\
              | a silent connection | 75 seconds | closed |\n\
              | an app's answer | `app.timeout` | a certified 502; others wait until it comes |\n\n\

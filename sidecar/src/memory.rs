@@ -30,40 +30,47 @@ pub(crate) struct Memory {
     pub(crate) mark: PathBuf,
     /// Whose memory it is.
     pub(crate) replica: ReplicaId,
+    /// n, which bounds a record.
+    pub(crate) members: usize,
     /// What its records name.
     pub(crate) blobs: Arc<BlobStore>,
 }
 
 impl Memory {
     /// The journal and its records; a journal that only says so where memory is lost.
-    pub(crate) fn recall(
+    pub(crate) fn open(
         &self,
         ledger: &Ledger,
         telemetry: &Telemetry,
     ) -> Result<(JournalLog, Vec<Record>), SidecarError> {
         let fsync = || telemetry.metrics().journal_fsync();
-        let forgotten = self.mark.exists() && is_blank(&self.journal);
-        let lost = match JournalLog::open(&self.journal, Arc::clone(&self.blobs), fsync())? {
-            Opening::Forgotten(damage) => damage,
-            Opening::Read {
-                log,
-                records,
-                compacted,
-            } => {
-                let base = if compacted { records.first() } else { None };
-                match gap(base, ledger.tip().sequence, forgotten) {
-                    None => {
-                        self.mark()?;
-                        return Ok((log, records));
-                    }
-                    // Dropping the journal gives its directory free.
-                    Some(gap) => gap,
-                }
-            }
+        // Asked first: opening makes an empty journal, which after a crash would pass for a first one.
+        let opening = if self.mark.exists() && is_blank(&self.journal) {
+            Opening::Lost("there is no journal, and this replica has voted before".to_owned())
+        } else {
+            JournalLog::open(
+                &self.journal,
+                self.members,
+                Arc::clone(&self.blobs),
+                fsync(),
+            )?
+        };
+        let lost = match opening {
+            Opening::Lost(damage) => damage,
+            Opening::Read { log, records } => match gap(&records, ledger.sequence()) {
+                None => return self.mark().map(|()| (log, records)),
+                // Dropping the journal gives its directory free.
+                Some(gap) => gap,
+            },
         };
         self.tell(&lost, telemetry);
         self.mark()?;
-        JournalLog::forget(&self.journal, Arc::clone(&self.blobs), fsync())
+        JournalLog::start_over(
+            &self.journal,
+            self.members,
+            Arc::clone(&self.blobs),
+            fsync(),
+        )
     }
 
     fn mark(&self) -> Result<(), SidecarError> {
@@ -96,20 +103,15 @@ impl Memory {
     }
 }
 
-/// What is missing between the ledger and a journal that was compacted to `base`: that is a stable
-/// checkpoint, once the ledger is durable up to there. One that never was holds every vote, though
-/// its first record may be a checkpoint that others reached.
-fn gap(base: Option<&Record>, ledger: Sequence, forgotten: bool) -> Option<String> {
-    match base {
-        Some(Record::Stable(stable)) if stable.certificate.sequence > ledger => {
-            let begins = stable.certificate.sequence;
-            Some(format!(
-                "the journal begins after sequence {begins}, and the ledger ends at {ledger}"
-            ))
-        }
-        _ if forgotten => Some("there is no journal, and this replica has voted before".to_owned()),
+/// Rule 30: what is missing between the ledger and a journal. Each start writes a base too, since
+/// a crash may leave the ledger ahead of the journal.
+fn gap(records: &[Record], ledger: Sequence) -> Option<String> {
+    records.iter().find_map(|record| match record {
+        Record::Base(begins) if *begins > ledger => Some(format!(
+            "the journal begins after sequence {begins}, and the ledger ends at {ledger}"
+        )),
         _ => None,
-    }
+    })
 }
 
 /// Whether nothing was ever written there.
@@ -123,33 +125,20 @@ fn is_blank(journal: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::{Certificate, CheckpointCertificate};
-    use byzantine_proof::Digest;
-
     use super::*;
 
     #[test]
     fn a_journal_that_goes_on_from_the_ledger_is_whole() {
-        let base = Record::Requests(0, Vec::new());
-        assert_eq!(gap(Some(&base), Sequence(0), false), None);
-        assert_eq!(gap(None, Sequence(9), false), None);
+        let records = [Record::View(None)];
+        assert_eq!(gap(&records, Sequence(0)), None);
+        assert_eq!(gap(&[], Sequence(9)), None);
     }
 
     #[test]
     fn a_journal_that_begins_above_the_ledger_is_not() {
-        let stable = CheckpointCertificate {
-            certificate: Certificate {
-                sequence: Sequence(8),
-                size: 20,
-                root: Digest::of(b"root"),
-                cosignatures: Vec::new(),
-            },
-            batch_leaf: String::new(),
-            path: Vec::new(),
-        };
-        let base = Record::Stable(Box::new(stable));
-        assert_eq!(gap(Some(&base), Sequence(8), false), None);
-        let told = gap(Some(&base), Sequence(7), false).unwrap();
+        let records = [0, 8].map(|sequence| Record::Base(Sequence(sequence)));
+        assert_eq!(gap(&records, Sequence(8)), None);
+        let told = gap(&records, Sequence(7)).unwrap();
         assert!(told.contains("begins after sequence 8"), "{told}");
     }
 
@@ -161,6 +150,5 @@ mod tests {
         assert!(is_blank(directory.path()));
         fs::write(directory.path().join("segment"), "").unwrap();
         assert!(!is_blank(directory.path()));
-        assert!(gap(None, Sequence(0), true).is_some());
     }
 }

@@ -1,8 +1,8 @@
 //! Links to the other replicas: TLS 1.3 with pinned keys, length-prefixed frames.
 //!
 //! Both sides dial, and each sends on the connection it dialled, so a pair has two one-way links.
-//! Nothing is kept for a link that is down, and one whose peer does not read is cut: the
-//! agreement repeats what a peer lacks when its STATUS says so. Every queue is bounded in
+//! Nothing is kept for a link that is down, and one whose peer does not read is cut: a
+//! replica asks for what it lacks. Every queue is bounded in
 //! frames and bytes; a peer that floods is slowed down by TCP, alone.
 
 mod accept;
@@ -13,7 +13,6 @@ mod lane;
 mod pinning;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use byzantine_consensus::Frame;
@@ -23,7 +22,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::JoinSet;
 
 use crate::error::SidecarError;
-use crate::interposer::{Isolation, Parcel};
+use crate::interposer::{Isolation, Outgoing};
 use identity::Identity;
 use lane::Lane;
 
@@ -35,7 +34,7 @@ const EVENT_QUEUE: usize = 1024;
 pub enum PeerEvent {
     /// Frames can be sent to it.
     Connected,
-    /// Frames to it are dropped from now on.
+    /// The link to it ended, and no new one came up in time.
     Disconnected,
     /// A frame came.
     Frame {
@@ -68,7 +67,6 @@ pub struct Neighbourhood {
 /// The links to all other replicas; dropping it closes them.
 pub struct Peers {
     lanes: Vec<Option<Arc<Lane>>>,
-    dropped: Arc<AtomicU64>,
     longest_frame: usize,
     _tasks: JoinSet<()>,
 }
@@ -82,7 +80,6 @@ impl Peers {
         listener: TcpListener,
     ) -> Result<(Self, PeerEvents), SidecarError> {
         let identity = Arc::new(Identity::new(link_key, neighbourhood.membership)?);
-        let dropped = Arc::new(AtomicU64::new(0));
         let mut tasks = JoinSet::new();
         let (mut lanes, mut senders, mut receivers) = (Vec::new(), Vec::new(), Vec::new());
         for (id, address) in identity.membership().ids().zip(neighbourhood.addresses) {
@@ -92,18 +89,19 @@ impl Peers {
                 continue;
             }
             let (events, received) = mpsc::channel(EVENT_QUEUE);
-            let lane = Arc::new(Lane::new(Arc::clone(&dropped)));
+            let (lane, heard) = (Arc::default(), Arc::default());
             let dialler = dial::Dialler {
                 identity: Arc::clone(&identity),
                 peer: id,
                 address,
                 lane: Arc::clone(&lane),
                 events: events.clone(),
+                heard: Arc::clone(&heard),
                 isolation: neighbourhood.isolation.clone(),
             };
             tasks.spawn(dialler.run());
             lanes.push(Some(lane));
-            senders.push(Some(events));
+            senders.push(Some((events, heard)));
             receivers.push((id, received));
         }
         tasks.spawn(accept::run(
@@ -115,16 +113,22 @@ impl Peers {
         ));
         let peers = Self {
             lanes,
-            dropped,
             longest_frame: neighbourhood.longest_frame,
             _tasks: tasks,
         };
         Ok((peers, receivers))
     }
 
-    /// Sends a frame, or drops it when the link is down. A link whose queue is full is cut.
-    pub fn send(&self, parcel: Parcel) {
-        let length = parcel.frame.len();
+    /// Sends a frame at once.
+    pub fn send(&self, outgoing: Outgoing) {
+        self.queue(outgoing);
+        self.flush();
+    }
+
+    /// Queues a frame until [`Peers::flush`], or drops it when the link is down. A link whose queue
+    /// is full is cut.
+    pub fn queue(&self, outgoing: Outgoing) {
+        let length = outgoing.frame.len();
         if length > self.longest_frame {
             // Its receiver would take it for a lie, and cut the link.
             tracing::error!(
@@ -133,29 +137,37 @@ impl Peers {
             );
             return;
         }
-        let lane = self.lanes.get(usize::from(parcel.to.0));
-        if let Some(lane) = lane.and_then(Option::as_ref) {
-            lane.send(parcel.frame, parcel.delay);
+        if let Some(lane) = self.lane(outgoing.to) {
+            lane.push(outgoing.frame, outgoing.delay);
         }
+    }
+
+    /// Has what is queued written, in one piece for each peer.
+    pub fn flush(&self) {
+        self.lanes.iter().flatten().for_each(|lane| lane.flush());
     }
 
     /// Sends a frame that its receiver can ask for again, if there is room for it; `false` where
     /// there is none.
     pub fn offer(&self, to: ReplicaId, frame: Bytes) -> bool {
-        let lane = self.lanes.get(usize::from(to.0));
-        lane.and_then(Option::as_ref)
-            .is_some_and(|lane| lane.offer(frame))
+        let fits = self.lane(to).is_some_and(Lane::has_room);
+        if fits {
+            self.send(Outgoing::now(to, frame));
+        }
+        fits
     }
 
     /// Whether the link to a replica stands.
     pub fn is_connected(&self, replica: ReplicaId) -> bool {
-        let lane = self.lanes.get(usize::from(replica.0));
-        lane.and_then(Option::as_ref)
-            .is_some_and(|lane| lane.is_open())
+        self.lane(replica).is_some_and(Lane::is_open)
     }
 
     /// Links that were cut because the peer did not read, since the start.
     pub fn dropped_links(&self) -> u64 {
-        self.dropped.load(Ordering::Relaxed)
+        self.lanes.iter().flatten().map(|lane| lane.cuts()).sum()
+    }
+
+    fn lane(&self, replica: ReplicaId) -> Option<&Lane> {
+        self.lanes.get(usize::from(replica.0))?.as_deref()
     }
 }

@@ -18,7 +18,7 @@ const SLOWEST_READER: u64 = 16 * 1024;
 /// The places of one port.
 pub(crate) struct Places {
     most: usize,
-    patience: Duration,
+    idle_timeout: Duration,
     taken: Shared,
 }
 
@@ -40,12 +40,12 @@ struct Connection {
 }
 
 impl Places {
-    /// So many places; a client may be silent for `patience` on one.
-    pub(crate) fn new(most: usize, patience: Duration) -> Self {
+    /// So many places; a client may be silent for `idle_timeout` on one.
+    pub(crate) fn new(most: usize, idle_timeout: Duration) -> Self {
         let taken = Shared::default();
         Self {
             most,
-            patience,
+            idle_timeout,
             taken,
         }
     }
@@ -62,14 +62,14 @@ impl Places {
         let (claim, claimed) = oneshot::channel();
         let connection = Connection {
             working: 0,
-            until: Instant::now() + self.patience,
+            until: Instant::now() + self.idle_timeout,
             _claim: claim,
         };
         let number = taken.add(address, connection);
         let visitor = Visitor {
             address,
             number,
-            patience: self.patience,
+            idle_timeout: self.idle_timeout,
             taken: Arc::clone(&self.taken),
         };
         Some(Place { visitor, claimed })
@@ -165,7 +165,7 @@ impl Drop for Place {
 pub(crate) struct Visitor {
     address: IpAddr,
     number: u64,
-    patience: Duration,
+    idle_timeout: Duration,
     taken: Shared,
 }
 
@@ -178,7 +178,7 @@ impl Visitor {
     /// Gives the client time to read an answer and to ask for more.
     pub(crate) fn expect_silence(&self, answer_bytes: usize) {
         let reading = Duration::from_secs(answer_bytes as u64 / SLOWEST_READER);
-        let until = Instant::now() + self.patience + reading;
+        let until = Instant::now() + self.idle_timeout + reading;
         self.change(|connection| connection.until = connection.until.max(until));
     }
 
@@ -219,7 +219,7 @@ fn client(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(10);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
     fn address(last: u8) -> IpAddr {
         IpAddr::from([10, 0, 0, last])
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn the_crowd_gives_up_its_longest_silent_connection() {
-        let places = Places::new(3, PATIENCE);
+        let places = Places::new(3, IDLE_TIMEOUT);
         let mut crowd: Vec<Place> = (0..3).filter_map(|_| places.take(address(1))).collect();
         crowd[0].visitor().expect_silence(0);
         let _work = crowd[1].visitor().work();
@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn nobody_displaces_own_work() {
-        let places = Places::new(2, PATIENCE);
+        let places = Places::new(2, IDLE_TIMEOUT);
         let first = places.take(address(1)).unwrap();
         let mut second = places.take(address(1)).unwrap();
         let _work = first.visitor().work();
@@ -263,17 +263,17 @@ mod tests {
 
     #[test]
     fn silence_ends_a_connection_and_work_does_not() {
-        let places = Places::new(3, PATIENCE);
+        let places = Places::new(3, IDLE_TIMEOUT);
         let mut all: Vec<Place> = (0..3).filter_map(|_| places.take(address(1))).collect();
         let work = all[0].visitor().work();
         all[1].visitor().expect_silence(1024 * 1024);
-        places.end_silent_at(Instant::now() + PATIENCE);
+        places.end_silent_at(Instant::now() + IDLE_TIMEOUT);
         assert_eq!(
             all.iter_mut().map(ended).collect::<Vec<_>>(),
             [false, false, true]
         );
         drop(work);
-        places.end_silent_at(Instant::now() + PATIENCE);
+        places.end_silent_at(Instant::now() + IDLE_TIMEOUT);
         assert_eq!(
             all.iter_mut().map(ended).collect::<Vec<_>>(),
             [true, false, true]

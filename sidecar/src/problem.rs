@@ -34,14 +34,16 @@ pub enum ProblemKind {
     MethodNotAllowed,
     /// 408: the request did not arrive in time.
     SlowRequest,
+    /// 408, certified: the end that the key names has passed.
+    KeyEnded,
+    /// 410: the key is too old for its answer to be had.
+    KeyGone,
     /// 413: the body is too big.
     BodyTooLarge,
     /// 421: the request is for a host that this gateway does not speak for.
     ForeignHost,
     /// 422, certified: the key belongs to another request.
     KeyReused,
-    /// 429, certified: no further key of this gateway's can be remembered now.
-    KeyLimit,
     /// 431: the header section is too big.
     HeadersTooLarge,
     /// 501: this cannot be put into one order with other requests.
@@ -72,11 +74,11 @@ impl ProblemKind {
             Self::CrossOrigin => StatusCode::FORBIDDEN,
             Self::NotFound => StatusCode::NOT_FOUND,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
-            Self::SlowRequest => StatusCode::REQUEST_TIMEOUT,
+            Self::SlowRequest | Self::KeyEnded => StatusCode::REQUEST_TIMEOUT,
             Self::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::ForeignHost => StatusCode::MISDIRECTED_REQUEST,
             Self::KeyReused => StatusCode::UNPROCESSABLE_ENTITY,
-            Self::KeyLimit => StatusCode::TOO_MANY_REQUESTS,
+            Self::KeyGone => StatusCode::GONE,
             Self::HeadersTooLarge => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             Self::NotOrderable => StatusCode::NOT_IMPLEMENTED,
             Self::UnusableAnswer | Self::ReplicasDiffer | Self::Unverified => {
@@ -111,10 +113,8 @@ impl ProblemKind {
                 "key-reused",
                 "This Idempotency-Key was used with another request",
             ),
-            Self::KeyLimit => (
-                "key-limit",
-                "No further Idempotency-Key can be remembered now",
-            ),
+            Self::KeyEnded => ("key-ended", "This Idempotency-Key has ended"),
+            Self::KeyGone => ("key-gone", "This Idempotency-Key is too old"),
             Self::HeadersTooLarge => ("headers-too-large", "The header section is too large"),
             Self::NotOrderable => ("not-orderable", "This request cannot be ordered"),
             Self::UnusableAnswer => (
@@ -159,10 +159,8 @@ impl ProblemKind {
             }
             Self::ForeignHost => "Call it by the address that `byz` printed, or by localhost.",
             Self::KeyReused => "Use a new Idempotency-Key for every new request.",
-            Self::KeyLimit => {
-                "Send it again with the same Idempotency-Key: through another replica, or after \
-                 Retry-After. If this lasts, ask the operator to shorten spec.http.keyRetention."
-            }
+            Self::KeyEnded => "If it is still wanted, send it with a new Idempotency-Key.",
+            Self::KeyGone => "Ask the application whether it took effect before you use a new key.",
             Self::HeadersTooLarge => "Send fewer or shorter header fields; check the cookies.",
             Self::NotOrderable => {
                 "Use plain requests and responses: no CONNECT, TRACE or protocol upgrade."

@@ -3,7 +3,7 @@
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::stat::{Mode, umask};
 
-/// Descriptors that clients' connections leave free: whoever has none can neither write nor reach
+/// Descriptors that clients' connections leave free: a process with none can neither write nor reach
 /// app and peers. Administration (64), peers (64 handshakes and 44 links), app (16), journal,
 /// ledger and logs (20) use 208 at most.
 const RESERVED: u64 = 256;

@@ -9,14 +9,14 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use byzantine_consensus::{Answer, Limit, Request};
+use byzantine_consensus::{Answer, Request, Sequence};
 use byzantine_proof::{
     Digest, FieldBlock, LeafKind, RequestBase, RequestFields, ResponseLeaf, ServiceName,
     decode_content,
 };
 use http::{HeaderMap, StatusCode, header};
 
-use crate::canonical::RequestRules;
+use crate::canonical::{RequestRules, is_safe};
 use crate::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 
 pub use byzantine_consensus::Place;
@@ -75,28 +75,31 @@ impl Responder {
         }
     }
 
-    /// Whether a correct gateway could have had this request ordered; if not, the certified
-    /// answer that takes the place of an app call.
+    /// The signature base of a request, if a correct gateway could have had it ordered; if not, the
+    /// certified answer that takes the place of an app call.
     ///
     /// # Errors
     /// That answer.
-    pub fn admit(&self, place: Place, request: &Request) -> Result<(), Box<Answer>> {
-        let Err(problem) = self.rules.check(request) else {
-            return Ok(());
-        };
-        Err(Box::new(self.problem(
-            place,
-            request,
-            LeafKind::App,
-            &problem,
-        )))
+    pub fn admit(&self, place: Place, request: &Request) -> Result<RequestBase, Box<Answer>> {
+        let refusal = |problem| Box::new(self.problem(place, request, LeafKind::App, &problem));
+        self.rules.check(request).map_err(refusal)
     }
 
     /// The answer that the app's response makes.
     pub fn answer(&self, place: Place, request: &Request, response: AppResponse) -> Answer {
-        let base = self.base(request);
+        self.answer_admitted(place, request, &self.base(request), response)
+    }
+
+    /// The same with the base that [`Responder::admit`] gave.
+    pub(crate) fn answer_admitted(
+        &self,
+        place: Place,
+        request: &Request,
+        base: &RequestBase,
+        response: AppResponse,
+    ) -> Answer {
         match self.draft(request, &base.fields, response) {
-            Ok(draft) => self.seal(place, request, &base, draft),
+            Ok(draft) => self.seal(place, request, base, draft),
             Err(problem) => self.problem(place, request, LeafKind::App, &problem),
         }
     }
@@ -107,44 +110,46 @@ impl Responder {
         self.problem(place, request, LeafKind::App, &problem)
     }
 
-    /// The answer to a request whose key belongs to another request.
-    pub fn reused(&self, place: Place, request: &Request) -> Answer {
-        let detail = "An earlier request with this key differs from this one in method, target, \
-                      header fields or body, so it was not executed.";
+    /// Rule 11: the 422 for a request whose key belongs to the call at another place.
+    pub fn reused(
+        &self,
+        place: Place,
+        request: &Request,
+        (sequence, index): (Sequence, u32),
+    ) -> Answer {
+        let detail = format!(
+            "An earlier request with this key (sequence {sequence}, index {index}) differs from \
+             this one in method, target, header fields or body, so this one was not executed."
+        );
         let problem = Problem::new(ProblemKind::KeyReused, detail);
         self.problem(place, request, LeafKind::Reused, &problem)
     }
 
-    /// The answer to a request for whose key its gateway has no room left.
-    pub fn limited(&self, place: Place, request: &Request, limit: Limit) -> Answer {
-        let Limit { gateway, keys, .. } = limit;
-        let detail = format!(
-            "All {keys} idempotency keys that requests through replica {gateway} may have \
-             remembered at once are in use, so this request was not executed."
-        );
-        // A year is longer than any key is remembered.
-        let seconds = u32::try_from(limit.seconds).unwrap_or(365 * 24 * 3600);
-        let problem = Problem::new(ProblemKind::KeyLimit, detail).retry_after(seconds);
-        self.problem(place, request, LeafKind::Limit, &problem)
+    /// Rule 11: the 408 for a request whose key has ended. A read is not remembered up to its end,
+    /// so it may have run.
+    pub fn late(&self, place: Place, request: &Request) -> Answer {
+        let detail = if is_safe(&request.method) {
+            "The end that the key names has passed: this request will not run."
+        } else {
+            "The end that the key names has passed: this request has not run and never will."
+        };
+        let problem = Problem::new(ProblemKind::KeyEnded, detail);
+        self.problem(place, request, LeafKind::Late, &problem)
     }
 
     fn problem(&self, place: Place, request: &Request, kind: LeafKind, why: &Problem) -> Answer {
         let base = self.base(request);
-        let seconds = why.retry_after.map(|seconds| seconds.to_string());
-        let seconds = seconds.as_ref().map(String::as_bytes);
         let fixed = [
             (header::CACHE_CONTROL.as_str(), &b"no-store"[..]),
             (header::CONTENT_TYPE.as_str(), PROBLEM_MEDIA_TYPE.as_bytes()),
         ];
-        let wait = seconds.map(|seconds| (header::RETRY_AFTER.as_str(), seconds));
-        let fields = || fixed.into_iter().chain(wait);
-        let block = FieldBlock::build(base.fields.clone(), fields())
-            .or_else(|_| FieldBlock::build(RequestFields::default(), fields()));
+        let block = FieldBlock::build(base.fields.clone(), fixed)
+            .or_else(|_| FieldBlock::build(RequestFields::default(), fixed));
         let head = request.method == "HEAD";
         let draft = Draft {
             kind,
             status: why.kind.status(),
-            fields: block.expect("three short fields and no request fields make a block"),
+            fields: block.expect("two short fields and no request fields make a block"),
             content: if head { Bytes::new() } else { why.to_json() },
             state: None,
         };
@@ -193,8 +198,6 @@ impl Responder {
 
     fn seal(&self, place: Place, request: &Request, base: &RequestBase, draft: Draft) -> Answer {
         let key = request.key_hash();
-        // What did not run is not remembered.
-        let ran = matches!(draft.kind, LeafKind::App | LeafKind::Verdict);
         let leaf = ResponseLeaf {
             service: self.service.clone(),
             sequence: place.sequence.0,
@@ -203,7 +206,7 @@ impl Responder {
             kind: draft.kind,
             key: key.unwrap_or_else(|| Digest::of(request.key.as_bytes())),
             id: request.id().0,
-            until_ms: if ran { place.expires.0 } else { place.time.0 },
+            until_ms: place.until.0,
             request: base.digest,
             status: draft.status.as_u16(),
             fields: draft.fields.digest(),
@@ -264,7 +267,7 @@ fn unusable(why: &str) -> Problem {
 mod tests {
     use std::io::Write as _;
 
-    use byzantine_consensus::{KeySource, Sequence, UnixMillis};
+    use byzantine_consensus::UnixMillis;
     use flate2::Compression;
     use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
     use http::HeaderValue;
@@ -275,7 +278,7 @@ mod tests {
         sequence: Sequence(7),
         index: 1,
         time: UnixMillis(1000),
-        expires: UnixMillis(9000),
+        until: UnixMillis(9000),
     };
 
     fn responder() -> Responder {
@@ -290,7 +293,6 @@ mod tests {
             headers: vec![("content-type".into(), b"text/plain".to_vec())],
             body: Bytes::new().into(),
             key: "k".into(),
-            key_source: KeySource::Client,
         }
     }
 
@@ -462,42 +464,29 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_says_whose_and_until_when() {
-        let limit = Limit {
-            gateway: byzantine_proof::ReplicaId(2),
-            keys: 3,
-            seconds: 61,
-        };
-        let answer = responder().limited(PLACE, &request("POST"), limit);
-        let leaf = ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).unwrap()).unwrap();
-        assert_eq!((leaf.kind, leaf.status), (LeafKind::Limit, 429));
-        let fields = std::str::from_utf8(&answer.fields).unwrap();
-        assert!(fields.contains("\nretry-after: 61\n"), "{fields}");
-        let content = String::from_utf8(answer.content.to_vec()).unwrap();
-        for part in [
-            "All 3 idempotency keys",
-            "replica 2",
-            "not executed",
-            "nextStep",
-        ] {
-            assert!(content.contains(part), "{part}: {content}");
-        }
-        assert_eq!(leaf.fields, Digest::of(fields.as_bytes()));
+    fn a_late_request_is_promised_no_more_than_the_log_knows() {
+        let [write, read] = ["POST", "GET"].map(|it| responder().late(PLACE, &request(it)));
+        let leaf = ResponseLeaf::parse(std::str::from_utf8(&write.leaf).unwrap()).unwrap();
+        assert_eq!(
+            (leaf.kind, leaf.status, leaf.until_ms),
+            (LeafKind::Late, 408, 9000)
+        );
+        assert!(String::from_utf8_lossy(&write.content).contains("has not run"));
+        assert!(!String::from_utf8_lossy(&read.content).contains("has not run"));
     }
 
     #[test]
-    fn a_reused_key_has_one_answer() {
-        let answer = responder().reused(PLACE, &request("POST"));
+    fn a_reused_key_has_one_answer_that_names_the_first_use() {
+        let reused = |method| responder().reused(PLACE, &request(method), (Sequence(3), 2));
+        let answer = reused("POST");
         let leaf = ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).unwrap()).unwrap();
-        assert_eq!((leaf.kind, leaf.status), (LeafKind::Reused, 422));
-        assert_eq!(leaf.until_ms, leaf.time_ms);
-        assert_eq!(answer, responder().reused(PLACE, &request("POST")));
-        assert!(
-            responder()
-                .reused(PLACE, &request("HEAD"))
-                .content
-                .is_empty()
+        assert_eq!(
+            (leaf.kind, leaf.status, leaf.until_ms),
+            (LeafKind::Reused, 422, 9000)
         );
+        assert!(String::from_utf8_lossy(&answer.content).contains("sequence 3, index 2"));
+        assert_eq!(answer, reused("POST"));
+        assert!(reused("HEAD").content.is_empty());
     }
 
     #[test]

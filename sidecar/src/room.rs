@@ -41,9 +41,9 @@ impl RoomWatch {
         Self { directory, seen }
     }
 
-    /// Looks; `spare` bytes of the ledger's file are free to be written again. A disk that does not
+    /// Measures; `spare` bytes of the ledger's file are free to be written again. A disk that does not
     /// answer is taken to have room: writing will tell.
-    pub fn look(&self, spare: u64) -> Room {
+    pub fn measure(&self, spare: u64) -> Room {
         let room = statvfs(&self.directory).map_or(Room::Enough, |disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
             room(bytes(disk.blocks()), bytes(disk.blocks_available()) + spare)
@@ -87,9 +87,9 @@ mod tests {
     #[test]
     fn it_looks_at_a_real_disk_and_counts_what_the_ledger_can_use_again() {
         let watch = RoomWatch::new(std::env::temp_dir());
-        assert_eq!(watch.look(*LITTLE.end()), Room::Enough);
+        assert_eq!(watch.measure(*LITTLE.end()), Room::Enough);
         assert!(watch.is_enough());
         let nowhere = RoomWatch::new("/no/such/directory".into());
-        assert_eq!(nowhere.look(0), Room::Enough);
+        assert_eq!(nowhere.measure(0), Room::Enough);
     }
 }

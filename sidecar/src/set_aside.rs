@@ -12,13 +12,11 @@ use std::sync::Arc;
 
 use byzantine_proof::{Membership, ReplicaId};
 
+use crate::data::{JOURNAL, LEDGER};
 use crate::error::SidecarError;
 use crate::ledger::{Ledger, LedgerError};
 
-/// The ledger's file.
-const LEDGER: &str = "ledger.redb";
-
-/// Where the last one that rotted lies, for whoever wants to know why.
+/// Where the last one that rotted lies, so that the cause can be found.
 const ASIDE: &str = "damaged";
 
 /// Opens the ledger in `data`; an empty one in place of one that has rotted.
@@ -52,7 +50,7 @@ fn set_aside(data: &Path) -> Result<PathBuf, SidecarError> {
     };
     absent_is_fine(fs::remove_dir_all(&aside)).map_err(failed)?;
     fs::create_dir(&aside).map_err(failed)?;
-    for name in [LEDGER, "journal", "snapshots", "blobs"] {
+    for name in [LEDGER, JOURNAL, "snapshots", "blobs"] {
         let moved = fs::rename(data.join(name), aside.join(name));
         absent_is_fine(moved).map_err(failed)?;
     }

@@ -1,18 +1,18 @@
 //! One whole sidecar, from its configuration to its graceful end.
 //!
-//! Order matters at both ends: nothing listens before disk and keys are known to be good, and
+//! Command matters at both ends: nothing listens before disk and keys are known to be good, and
 //! the gateway ends first, the driver second, so that what was accepted is answered.
 
 mod keeping;
 
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::future::Future;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_consensus::limits::frame_bytes;
-use byzantine_consensus::{Blobs, Keys, Record};
+use byzantine_consensus::limits::{WINDOW, frame_bytes};
+use byzantine_consensus::{Keys, Record};
 use byzantine_proof::{Digest, FieldNames, Membership, ReplicaId};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -22,8 +22,8 @@ use crate::admin::{Admin, Excerpts, Reporter, WaitingAdmin};
 use crate::blobs::BlobStore;
 use crate::canonical::RequestRules;
 use crate::config::{self, Config, ConfigError};
-use crate::courier::Courier;
-use crate::driver::{self, CallHistory, DriverParts, JournalLog, Snapshot};
+use crate::data;
+use crate::driver::{self, CallHistory, DriverParts, Inbox, JournalLog, Snapshot, WorldParts};
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::{self, Executor, ExecutorParts};
@@ -44,6 +44,7 @@ use crate::snapshots::Snapshots;
 use crate::status::EnrolmentStatus;
 use crate::submission::{AppHealth, Driver, ExecutorPort, OutcomeSender};
 use crate::telemetry::Telemetry;
+use crate::transfer::Transfer;
 
 /// How long the gateway may take to answer what it has accepted.
 const DRAIN: Duration = Duration::from_secs(10);
@@ -65,8 +66,7 @@ pub async fn run_until(
 ) -> Result<(), SidecarError> {
     config.check()?;
     process::prepare();
-    // Whoever holds the lock owns all that lies beside it.
-    let lock = lock_directory(&config.data)?;
+    let lock = data::claim(&config.data)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open(&config.app)?;
     let mut stop = Box::pin(stop);
@@ -153,7 +153,7 @@ struct Stores {
 struct DriverEnds {
     gateway: Driver,
     port: ExecutorPort,
-    courier: Courier,
+    transfer: Transfer,
     thread: std::thread::JoinHandle<Result<(), SidecarError>>,
 }
 
@@ -164,7 +164,7 @@ struct Running {
     stop_driver: mpsc::Sender<()>,
     driver: oneshot::Receiver<Result<(), SidecarError>>,
     executor: tokio::task::JoinHandle<()>,
-    courier: tokio::task::JoinHandle<()>,
+    transfer: tokio::task::JoinHandle<()>,
     admin: tokio::task::JoinHandle<()>,
     _lock: File,
 }
@@ -217,7 +217,7 @@ impl Foundation {
             stop_driver,
             driver: ended(ends.thread)?,
             executor: tokio::spawn(executor.run()),
-            courier: tokio::spawn(ends.courier.run()),
+            transfer: tokio::spawn(ends.transfer.run()),
             admin: tokio::spawn(admin.serve(listeners.admin)),
             _lock: self.lock,
         })
@@ -228,18 +228,19 @@ impl Foundation {
         let telemetry = Arc::new(Telemetry::new(&self.membership)?);
         let room = Arc::new(RoomWatch::new(self.config.data.clone()));
         let mut ledger = set_aside::ledger(&self.config.data, &self.membership, self.replica)?;
-        if room.look(0) != Room::Enough {
+        if room.measure(0) != Room::Enough {
             ledger.compact()?;
         }
         let ledger = Arc::new(ledger);
         let blobs = Arc::new(self.blobs(&ledger)?);
         let memory = Memory {
             blobs: Arc::clone(&blobs),
-            journal: self.config.data.join("journal"),
+            journal: self.config.data.join(data::JOURNAL),
+            members: self.membership.n(),
             mark: self.config.keys.join(memory::MARK),
             replica: self.replica,
         };
-        let journal = memory.recall(&ledger, &telemetry)?;
+        let journal = memory.open(&ledger, &telemetry)?;
         let stores = Stores {
             telemetry,
             snapshots: Arc::new(Snapshots::open(self.config.data.join("snapshots"))?),
@@ -268,40 +269,45 @@ impl Foundation {
         interposer: Arc<dyn Interposer>,
         (snapshot, stop): (watch::Sender<Snapshot>, mpsc::Receiver<()>),
     ) -> Result<DriverEnds, SidecarError> {
-        let (courier, parcels, orders) = self.courier(&stores.ledger, &stores.snapshots);
-        let (gateway, submissions, announce) = Driver::channel(
+        let (transfer, messages, commands) = self.transfer(&stores.ledger, &stores.snapshots);
+        let (gateway, submissions) = Driver::channel(
             Arc::clone(&self.membership),
             Arc::clone(&stores.ledger),
             (Arc::clone(&stores.blobs), Arc::clone(&stores.room)),
-            self.patience(),
+            self.answer_timeout(),
         );
         let (executions, to_run) = mpsc::channel(EXECUTION_QUEUE);
         let (outcomes, from_executor) = OutcomeSender::channel(EXECUTION_QUEUE);
         let (diverged, heard_diverged) = watch::channel(None);
         let (peers, peer_events) = self.peers(listener, interposer.isolation())?;
-        let thread = driver::spawn(DriverParts {
-            config: self.core(&stores.blobs),
-            authority: Arc::new(self.authority()),
+        let retained = self.retained(stores.snapshots, stores.room);
+        let world = WorldParts {
             journal,
-            records,
             ledger: stores.ledger,
             blobs: stores.blobs,
-            room: stores.room,
             history: stores.history,
             peers,
-            peer_events,
-            submissions,
-            announce,
             executions,
-            outcomes: from_executor,
             diverged,
-            snapshot,
             interposer,
             telemetry: stores.telemetry,
+        };
+        let inbox = Inbox {
+            peers: peer_events,
+            submissions,
+            outcomes: from_executor,
+            commands,
             stop,
-            courier: parcels,
-            orders,
-            retained: self.retained(stores.snapshots),
+        };
+        let thread = driver::spawn(DriverParts {
+            config: self.core(),
+            authority: Arc::new(self.authority()),
+            records,
+            world,
+            inbox,
+            snapshot,
+            transfer: messages,
+            retained,
         })?;
         let port = ExecutorPort {
             executions: to_run,
@@ -311,31 +317,26 @@ impl Foundation {
         Ok(DriverEnds {
             gateway,
             port,
-            courier,
+            transfer,
             thread,
         })
     }
 
     /// How long a client may have to wait: its app's time, and a few changes of the primary.
-    fn patience(&self) -> Duration {
-        let consensus = &self.config.consensus;
-        self.config.app.timeout + (consensus.request_timeout + consensus.view_change_timeout) * 4
+    fn answer_timeout(&self) -> Duration {
+        self.config.app.timeout + self.config.consensus.request_timeout * 12
     }
 
-    fn core(&self, blobs: &Arc<BlobStore>) -> byzantine_consensus::Config {
+    fn core(&self) -> byzantine_consensus::Config {
         let consensus = &self.config.consensus;
         byzantine_consensus::Config {
             replica: self.replica,
             membership: Membership::clone(&self.membership),
             request_timeout: consensus.request_timeout,
-            view_change_timeout: consensus.view_change_timeout,
-            checkpoint_interval: consensus.checkpoint_interval,
+            window: WINDOW,
             clock_bound: consensus.clock_bound,
-            client_key_retention: self.config.http.key_retention,
-            gateway_key_retention: self.retention().gateway,
-            gateway_keys: self.config.http.keys_per_gateway,
+            key_retention: self.config.http.key_retention,
             verdicts: Arc::new(self.responder()),
-            blobs: Arc::clone(blobs) as Arc<dyn Blobs>,
         }
     }
 
@@ -353,17 +354,12 @@ impl Foundation {
         listener: TcpListener,
         isolation: Isolation,
     ) -> Result<(Peers, PeerEvents), SidecarError> {
-        let interval = self.config.consensus.checkpoint_interval;
         let neighbourhood = Neighbourhood {
             membership: Arc::clone(&self.membership),
             replica: self.replica,
             addresses: self.config.peers.clone(),
             isolation,
-            longest_frame: frame_bytes(
-                self.membership.order_quorum(),
-                interval,
-                self.config.http.max_body_bytes,
-            ),
+            longest_frame: frame_bytes(self.membership.n(), self.config.http.max_body_bytes),
         };
         Peers::start(neighbourhood, &self.keys.link, listener)
     }
@@ -402,10 +398,10 @@ impl Foundation {
             inputs,
             host: self.host(),
             max_body_bytes: self.config.http.max_body_bytes,
-            life_record: self.config.data.join("app-life"),
+            instance_record: self.config.data.join("app-instance"),
             outcome_log: self.config.data.join("outcomes"),
             left_out: self.config.data.join("left-out"),
-            patience: executor::PATIENCE,
+            late_timeout: executor::LATE_TIMEOUT,
             health,
             interposer,
             observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
@@ -422,6 +418,7 @@ impl Foundation {
         let gateway = Gateway::new(GatewayParts {
             driver,
             rules: self.rules(),
+            key_retention: self.config.http.key_retention,
             transport: self.config.proofs.transport,
             cors_allow_origins: self.config.http.cors_allow_origins.clone(),
             loopback_ports: self.config.http.loopback_ports.clone(),
@@ -475,7 +472,7 @@ impl Running {
             _ = &mut executor => Err(SidecarError::ExecutorLost),
         };
         executor.abort();
-        self.courier.abort();
+        self.transfer.abort();
         self.admin.abort();
         ended
     }
@@ -548,21 +545,4 @@ fn dropped_fields(config: &Config) -> Result<FieldNames, SidecarError> {
         rule: "header names",
     };
     Ok(fields.map_err(refused)?)
-}
-
-fn lock_directory(path: &Path) -> Result<File, SidecarError> {
-    let failed = |source| SidecarError::DataDirectory {
-        path: path.to_owned(),
-        source,
-    };
-    std::fs::create_dir_all(path).map_err(failed)?;
-    let lock = File::create(path.join("LOCK")).map_err(failed)?;
-    match lock.try_lock() {
-        Ok(()) => Ok(lock),
-        Err(TryLockError::WouldBlock) => {
-            let path = path.to_owned();
-            Err(SidecarError::DataDirectoryInUse { path })
-        }
-        Err(TryLockError::Error(source)) => Err(failed(source)),
-    }
 }

@@ -21,6 +21,9 @@ pub struct Status {
     pub primary: u8,
     /// Whether it is leaving that view.
     pub in_view_change: bool,
+    /// Whether it neither proposes nor prepares in that view, as after a restart. That is no fault.
+    #[serde(default)]
+    pub sits_out: bool,
     /// n.
     pub members: usize,
     /// q.
@@ -36,10 +39,8 @@ pub struct Status {
     pub reasons: Vec<String>,
     /// The last sequence that the app executed.
     pub executed_sequence: u64,
-    /// The last sequence whose results are settled.
+    /// The last sequence that is certified.
     pub settled_sequence: u64,
-    /// The last stable checkpoint.
-    pub stable_checkpoint_sequence: u64,
     /// Leaves in the ledger.
     pub ledger_size: u64,
     /// Their root in base64.
@@ -300,9 +301,6 @@ mod tests {
             observation
         );
         let status = serde_json::to_string(&Status::default()).unwrap();
-        assert!(
-            status.contains("\"stableCheckpointSequence\":0"),
-            "{status}"
-        );
+        assert!(status.contains("\"sitsOut\":false"), "{status}");
     }
 }

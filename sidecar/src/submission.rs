@@ -1,7 +1,7 @@
 //! The seams between HTTP and agreement: how requests enter, and how batches reach the app.
 //!
 //! All queues here are bounded. A request that was accepted is answered once its leaf is
-//! certified; whoever waits for it may give up at any time without harm.
+//! certified; its client may give up at any time without harm.
 
 use std::io;
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Answer, Blob, Body, Execution, KnownRequest, Outcome, Request, RequestId, Sequence,
+    Answer, Blob, Body, Execution, KnownRequest, Outcome, Request, RequestId, Sequence, UnixMillis,
 };
 use byzantine_proof::{Digest, Membership, TlogProof};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -19,6 +19,7 @@ use crate::blobs::BlobStore;
 use crate::ledger::{Ledger, LedgerError};
 use crate::room::RoomWatch;
 use crate::tasks::beside;
+use crate::telemetry::unix_milliseconds;
 
 /// Submissions on their way to the driver, before it looks at them.
 const SUBMISSION_QUEUE: usize = 256;
@@ -28,11 +29,9 @@ const LOOKUPS: usize = 2;
 
 /// An answer with everything a client needs to check it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Certified {
+pub struct Proved {
     /// The settled answer.
     pub answer: Answer,
-    /// The leaf's place in the tree.
-    pub position: u64,
     /// The proof, with exactly k cosignatures.
     pub proof: TlogProof,
 }
@@ -46,6 +45,15 @@ pub enum SubmitError {
     /// It was accepted and may run or have run; not decided within the time. (504)
     #[error("the request was accepted and is not decided yet; retry it with the same key")]
     Undecided,
+    /// The end of its key is too far from the agreed time for the log to say what became of it. (410)
+    #[error(
+        "the end that its key names is too far from the agreed time: it will not run, \
+        and whether it ever did is not remembered"
+    )]
+    Gone,
+    /// It was answered, and the answer's body was dropped since. (410)
+    #[error("it was answered before and does not run again, and that answer is not kept any more")]
+    NotKept,
 }
 
 /// Why a gateway did not accept a request.
@@ -82,7 +90,7 @@ pub struct Submission {
 }
 
 /// What a client is told; `None` where the ledger has the answer.
-pub type Reply = Result<Option<Certified>, SubmitError>;
+pub type Reply = Result<Option<Proved>, SubmitError>;
 
 /// The gateway's way into the driver.
 #[derive(Clone)]
@@ -93,25 +101,19 @@ pub struct Driver {
     room: Arc<RoomWatch>,
     lookups: Arc<Semaphore>,
     submissions: mpsc::Sender<Submission>,
-    latest: watch::Receiver<Option<String>>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl Driver {
-    /// The gateway's end of a new driver, and the driver's: submissions, and where it announces
-    /// the newest signed checkpoint. `patience` is how long [`Driver::submit`] waits.
+    /// The gateway's end of a new driver, and the driver's.
+    /// `timeout` is how long [`Driver::submit`] waits.
     pub fn channel(
         membership: Arc<Membership>,
         ledger: Arc<Ledger>,
         (blobs, room): (Arc<BlobStore>, Arc<RoomWatch>),
-        patience: Duration,
-    ) -> (
-        Self,
-        mpsc::Receiver<Submission>,
-        watch::Sender<Option<String>>,
-    ) {
+        timeout: Duration,
+    ) -> (Self, mpsc::Receiver<Submission>) {
         let (submissions, received) = mpsc::channel(SUBMISSION_QUEUE);
-        let (announce, latest) = watch::channel(None);
         let driver = Self {
             membership,
             ledger,
@@ -119,10 +121,9 @@ impl Driver {
             room,
             lookups: Arc::new(Semaphore::new(LOOKUPS)),
             submissions,
-            latest,
-            patience,
+            timeout,
         };
-        (driver, received, announce)
+        (driver, received)
     }
 
     /// Orders a request; resolves once its answer is certified. Equal requests share the first
@@ -130,17 +131,15 @@ impl Driver {
     ///
     /// # Errors
     /// [`SubmitError`] says whether the request may have run.
-    pub async fn submit(&self, request: Request, client: IpAddr) -> Result<Certified, SubmitError> {
+    pub async fn submit(&self, request: Request, client: IpAddr) -> Result<Proved, SubmitError> {
         let (request, long) = set_apart(request);
         // Here, since many gateway tasks run at once and the driver's thread is one.
         let known = KnownRequest::parse(&request.encode());
         let known = known.ok_or(SubmitError::NotAccepted(NotAccepted::Invalid))?;
         let (id, key_hash, length) = (known.id, known.key_hash, known.bytes.len());
-        if self.ledger.is_answered(&key_hash, id).unwrap_or(false) {
-            return self.remembered(key_hash, id).await;
-        }
         if !self.room.is_enough() || !self.keep(long).await {
-            return Err(SubmitError::NotAccepted(NotAccepted::NoRoom));
+            let no_room = SubmitError::NotAccepted(NotAccepted::NoRoom);
+            return self.remembered(key_hash, id, no_room).await;
         }
         let (reply, answer) = oneshot::channel();
         let submission = Submission {
@@ -154,9 +153,9 @@ impl Driver {
         self.submissions
             .try_send(submission)
             .map_err(|error| SubmitError::NotAccepted(refusal(&error)))?;
-        match tokio::time::timeout(self.patience, answer).await {
+        match tokio::time::timeout(self.timeout, answer).await {
             Ok(Ok(Ok(Some(certified)))) => Ok(certified),
-            Ok(Ok(Ok(None))) => self.remembered(key_hash, id).await,
+            Ok(Ok(Ok(None))) => self.remembered(key_hash, id, SubmitError::Undecided).await,
             Ok(Ok(Err(error))) => Err(error),
             // The driver stopped: what it had proposed may still be decided by the others.
             Ok(Err(_)) | Err(_) => Err(SubmitError::Undecided),
@@ -176,23 +175,32 @@ impl Driver {
 
     /// The answer of before with a proof of today. Few are looked up at a time: each is read from
     /// the disk with the other leaves of its batch.
-    async fn remembered(&self, key: Digest, id: RequestId) -> Result<Certified, SubmitError> {
-        let found = self
-            .look_up(move |ledger| ledger.answer_of_request(&key, id))
-            .await;
-        // It was forgotten between the two questions: the client asks anew.
-        found.ok().flatten().ok_or(SubmitError::Undecided)
+    async fn remembered(
+        &self,
+        key: Digest,
+        id: RequestId,
+        otherwise: SubmitError,
+    ) -> Result<Proved, SubmitError> {
+        // Nobody closes the semaphore.
+        let _permit = self.lookups.acquire().await;
+        let ledger = Arc::clone(&self.ledger);
+        let read = move || {
+            let leaf = ledger
+                .remembered(&key, id)
+                .ok()
+                .flatten()
+                .ok_or(otherwise)?;
+            ledger
+                .proved(leaf)
+                .or(Err(otherwise))?
+                .ok_or(SubmitError::NotKept)
+        };
+        beside(read).await
     }
 
-    async fn look_up<T: Send + 'static>(
-        &self,
-        question: impl FnOnce(&Ledger) -> Result<Option<T>, LedgerError> + Send + 'static,
-    ) -> Result<Option<T>, LedgerError> {
-        let Ok(_permit) = self.lookups.acquire().await else {
-            return Ok(None);
-        };
-        let ledger = Arc::clone(&self.ledger);
-        beside(move || question(&ledger)).await
+    /// This replica's clock or the agreed time, whichever is later.
+    pub fn now(&self) -> UnixMillis {
+        UnixMillis(unix_milliseconds()).max(self.ledger.time())
     }
 
     /// The content of an answer, wherever it lies.
@@ -210,7 +218,7 @@ impl Driver {
 
     /// The newest checkpoint with its k cosignatures, as a signed note.
     pub fn latest_checkpoint(&self) -> Option<String> {
-        self.latest.borrow().clone()
+        Some(self.ledger.latest_checkpoint()?.note().to_string())
     }
 
     /// What was settled.
@@ -267,7 +275,7 @@ impl OutcomeSender {
 /// Every app call ever executed here, in order, for apps that are rebuilt by replay.
 pub trait History: Send + Sync {
     /// At most `limit` executions from `sequence` on, ascending; empty past the last one. Items
-    /// that did not call the app are left out, as are those settled by a verdict.
+    /// that did not call the app are left out.
     ///
     /// # Errors
     /// The ledger's; [`LedgerError::Pruned`] where bodies from there on were dropped.

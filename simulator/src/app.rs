@@ -1,12 +1,6 @@
 //! The app behind the replicas: a bank. No balance is ever negative, and the total never changes.
-//!
-//! It also notes what it executed, so that a checker can tell whether anything ran twice.
 
-use std::collections::BTreeMap;
-
-use byzantine_consensus::{Request, RequestId, Retention};
-
-use crate::keys::expiry;
+use byzantine_consensus::Request;
 
 pub const ACCOUNTS: usize = 5;
 
@@ -21,20 +15,14 @@ pub struct Bank {
     pub applied: u64,
     /// Its answer, stored with the state.
     pub last: String,
-    /// Every request executed in this line of states: its number, and until when it is remembered.
-    pub executed: BTreeMap<RequestId, (u64, u64)>,
-    kept: Retention,
 }
 
-impl Bank {
-    /// A bank that has executed nothing, in a world that remembers keys that long.
-    pub const fn new(kept: Retention) -> Self {
+impl Default for Bank {
+    fn default() -> Self {
         Self {
             balances: [OPENING; ACCOUNTS],
             applied: 0,
             last: String::new(),
-            executed: BTreeMap::new(),
-            kept,
         }
     }
 }
@@ -90,32 +78,12 @@ impl Operation {
 pub const UNKNOWN: &str = "unknown";
 
 impl Bank {
-    /// How long keys are remembered.
-    pub const fn kept(&self) -> Retention {
-        self.kept
-    }
-
-    /// Executes one call at an agreed time; `Err` tells the number under which the same request ran
-    /// before.
-    pub fn call(
-        &mut self,
-        (ordinal, time): (u64, u64),
-        id: RequestId,
-        request: &Request,
-    ) -> Result<String, u64> {
-        let expires = expiry(&self.kept, request, time);
-        let before = self.executed.insert(id, (ordinal, expires));
-        if let Some((before, _)) = before.filter(|(_, expires)| *expires >= time) {
-            return Err(before);
-        }
-        let operation = Operation::of(request);
-        let answer = operation.map_or_else(
-            || UNKNOWN.to_owned(),
-            |operation| operation.apply(&mut self.balances),
-        );
-        self.applied = ordinal;
-        self.last.clone_from(&answer);
-        Ok(answer)
+    /// Executes the next call, and tells the answer.
+    pub fn call(&mut self, request: &Request) -> &str {
+        let answer = Operation::of(request).map(|it| it.apply(&mut self.balances));
+        self.last = answer.unwrap_or_else(|| UNKNOWN.to_owned());
+        self.applied += 1;
+        &self.last
     }
 
     /// Whether no money came or went, and nobody owes any.
@@ -129,12 +97,10 @@ impl Bank {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::Faults;
-    use crate::keys::retention;
 
     #[test]
     fn money_moves_and_none_is_made() {
-        let mut bank = Bank::new(retention(0, Faults::NONE));
+        let mut bank = Bank::default();
         let all = Operation::Transfer {
             from: 0,
             to: 1,

@@ -1,7 +1,7 @@
 //! Signatures that nobody can forge: a table of what was signed, and by whom.
 //!
 //! A signature is its own text, and is valid if the table says that its key made it. So a liar
-//! can sign what it wants with its own key, and nothing with another's. One run in a hundred uses
+//! can sign what it wants with its own key, and nothing with another's. One run in 500 uses
 //! real keys instead. The table also tells the checkers every cosignature that was ever made.
 
 use std::collections::HashSet;

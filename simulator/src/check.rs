@@ -1,30 +1,33 @@
 //! The checkers: what must hold in every world, however it was broken.
 //!
-//! Some look at each event as it happens, others at the end of a run. None asks the core what it
-//! believes: they see what leaves the replicas, what the apps did, and what clients were told.
+//! Some look at each event as it happens, others at the end of a run. They see what leaves the
+//! replicas, what the apps did, and what clients were told.
 
 mod agreement;
 mod blame;
 mod cosignatures;
 mod history;
+mod judgements;
 mod linearizability;
 mod order;
-mod quotas;
 mod verdicts;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_consensus::{Digest, ReplicaId, RequestId, Sequence};
+use byzantine_consensus::{Digest, ReplicaId, Sequence};
 
 use crate::executor::Called;
 
-pub use agreement::ledgers_agree;
+pub use agreement::{rebuild, stands_at};
 pub use history::{Runs, witness};
+pub use judgements::judged_rightly;
 pub use linearizability::linearizable;
-pub use quotas::refusal;
 
 use votes::Votes;
+
+/// What clocks may be wrong in all, in milliseconds: far less than what a liar would gain from.
+const HOUR: u64 = 3_600_000;
 
 /// A broken promise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,14 +41,27 @@ impl Violation {
         let detail = detail.into();
         Self { invariant, detail }
     }
+
+    /// The violation of an invariant, unless it `holds`.
+    pub fn unless(
+        holds: bool,
+        invariant: &'static str,
+        detail: impl FnOnce() -> String,
+    ) -> Result<(), Self> {
+        if holds {
+            Ok(())
+        } else {
+            Err(Self::new(invariant, detail()))
+        }
+    }
 }
 
 /// What the checkers have seen so far.
 #[derive(Debug, Default)]
 pub struct Checks {
-    /// Replicas that may break their word: liars, and those whose disk went back unnoticed.
+    /// Replicas that may contradict themselves: liars, and those whose disk went back unnoticed.
     pub faulty: BTreeSet<ReplicaId>,
-    /// Replicas that f bounds: the faulty, and those that keep their word and cannot serve, since
+    /// Replicas that f bounds: the faulty, and correct ones that cannot serve, since
     /// they are down for good or abstain.
     pub spent: BTreeSet<ReplicaId>,
     /// f.
@@ -55,13 +71,11 @@ pub struct Checks {
     votes: BTreeMap<ReplicaId, Votes>,
     ordered: BTreeMap<Sequence, order::Ordered>,
     results: BTreeMap<Sequence, BTreeMap<ReplicaId, Vec<Option<Digest>>>>,
-    dispatched: BTreeMap<Sequence, Digest>,
-    settled: BTreeMap<Sequence, agreement::Settled>,
+    batches: BTreeMap<Sequence, Digest>,
+    calls: BTreeMap<u64, Called>,
     roots: BTreeMap<u64, cosignatures::Roots>,
-    attested: BTreeMap<ReplicaId, cosignatures::Attested>,
-    calls: BTreeMap<u64, RequestId>,
-    runs: BTreeMap<RequestId, BTreeMap<u64, Called>>,
-    let_in: quotas::LetIn,
+    /// The largest size that each replica cosigned.
+    largest: BTreeMap<ReplicaId, u64>,
     /// Whether apps may differ, so that an odd answer blames nobody.
     pub odd_apps: bool,
 }
@@ -69,26 +83,5 @@ pub struct Checks {
 impl Checks {
     pub fn is_correct(&self, replica: ReplicaId) -> bool {
         !self.faulty.contains(&replica)
-    }
-
-    /// A correct replica's app was called.
-    pub fn called(&mut self, by: ReplicaId, calls: &[Called]) -> Result<(), Violation> {
-        if !self.is_correct(by) {
-            return Ok(());
-        }
-        for call in calls {
-            let first = *self.calls.entry(call.ordinal).or_insert(call.id);
-            let runs = self.runs.entry(call.id).or_default();
-            let equal = *runs.entry(call.ordinal).or_insert(*call) == *call;
-            // Only what was forgotten may run again.
-            let mut pairs = runs.values().zip(runs.values().skip(1));
-            let twice = pairs.any(|(before, after)| before.expires >= after.time);
-            if first != call.id || !equal || twice {
-                let (id, ordinal) = (call.id, call.ordinal);
-                let detail = format!("replica {by} ran {id} as call {ordinal}, others did not");
-                return Err(Violation::new("exactly-once", detail));
-            }
-        }
-        Ok(())
     }
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_consensus::{Authority, KeySource, Membership, Request, RequestId};
+use byzantine_consensus::{
+    Authority, Blob, Body, Digest, Membership, Request, RequestId, UnixMillis,
+};
 use byzantine_proof::tree::verify_inclusion;
 use byzantine_proof::{LeafKind, ResponseLeaf};
 
@@ -15,8 +17,21 @@ use crate::ledger::Proven;
 use crate::plan::Plan;
 use crate::random::Random;
 
-/// Lengths of bodies, where requests have any: mostly short ones, since all are hashed.
-const BODIES: [usize; 8] = [0, 0, 1, 10, 100, 100, 1000, 70_000];
+/// Lengths of bodies that requests hold, where they have any; and of those that lie apart.
+const BODIES: [usize; 6] = [0, 1, 10, 100, 1000, 8000];
+const BLOBS: [u64; 2] = [70_000, 600_000];
+
+/// How far ahead the ends of keys are, in milliseconds.
+const ENDS: [u64; 6] = [20, 500, 60_000, 60_000, 60_000, 3_600_000];
+
+/// What a gateway tells a client.
+#[derive(Debug, Clone)]
+pub struct Reply {
+    pub client: usize,
+    pub id: RequestId,
+    /// `None` is a 410.
+    pub proven: Option<Proven>,
+}
 
 /// One request in the history that checkers look at.
 #[derive(Debug, Clone)]
@@ -25,8 +40,11 @@ pub struct Call {
     pub operation: Operation,
     pub request: Request,
     pub id: RequestId,
+    pub key: Digest,
     /// When it was sent first.
     pub invoked: u64,
+    /// The same on a correct wall clock.
+    pub clock: UnixMillis,
     pub returned: Option<Returned>,
 }
 
@@ -46,20 +64,16 @@ pub struct Clients {
     random: Random,
     /// The history, in the order of invocation.
     pub calls: Vec<Call>,
-    /// What each client waits for: the call, and how often it was sent.
-    waiting: Vec<Option<(usize, u32)>>,
+    /// The call that each client waits for.
+    waiting: Vec<Option<usize>>,
     /// What each client knows of gateways.
     known: Vec<Gateways>,
     left: usize,
     reuses: bool,
     /// Gateways that nobody asks.
     shunned: Vec<usize>,
-    /// Whether a refusal is taken for an answer, or asked for again elsewhere.
-    content: Random,
-    /// Whose keys gateways make, in worlds that forget keys: those sooner.
-    keyless: Option<Random>,
-    /// What requests carry beside their line, in worlds where they carry more.
-    luggage: Option<Random>,
+    /// Whether requests carry fields and bodies.
+    payloads: bool,
 }
 
 /// What a client with several addresses remembers: it stays where it was answered, and keeps away
@@ -82,8 +96,6 @@ pub enum Disbelief {
     Cosignatures,
     /// The leaf is not in the tree.
     Inclusion,
-    /// It is true, and a refusal for want of room: the client asks elsewhere.
-    Refused,
 }
 
 impl Clients {
@@ -100,16 +112,8 @@ impl Clients {
             } else {
                 Vec::new()
             },
-            content: Random::new(plan.options.seed, "refusals"),
-            keyless: (plan.faults.has(Fault::DaysPass))
-                .then(|| Random::new(plan.options.seed, "keyless")),
-            luggage: luggage(plan.options.seed),
+            payloads: plan.payloads,
         }
-    }
-
-    /// Every client has one request more, with a key of its own.
-    pub fn want_more(&mut self) {
-        (self.left, self.reuses) = (self.waiting.len(), false);
     }
 
     /// How many requests were not answered yet, sent or not.
@@ -122,71 +126,85 @@ impl Clients {
         self.left += 1;
     }
 
-    /// The next request of an idle client; `None` when all were sent.
-    pub fn next(&mut self, client: usize, now: u64) -> Option<(usize, Request)> {
+    /// The next call of an idle client; `None` when all were made. Its key may end by one of the
+    /// `clocks`: the client's, or a gateway's, which is never behind the agreed time.
+    pub fn next(&mut self, client: usize, now: u64, clocks: [UnixMillis; 2]) -> Option<usize> {
         if self.left == 0 || self.waiting[client].is_some() {
             return None;
         }
         self.left -= 1;
-        let number = self.calls.len();
         let operation = self.operation();
-        let mut own = self.calls.iter().filter(|call| call.client == client);
-        let before = own.next_back().map(|call| call.request.key.clone());
-        // The same request again would be the same request: it must be another one.
-        let other = |key: &String| {
-            let mut users = self.calls.iter().filter(|call| call.request.key == *key);
-            users.all(|call| call.operation != operation)
-        };
-        let reused = before.filter(|key| self.reuses && other(key));
-        let reused = reused.filter(|_| self.random.chance(100));
-        let key = reused.unwrap_or_else(|| format!("key-{number}"));
-        let (method, target) = operation.line();
-        let mut request = Request {
-            method: method.to_owned(),
-            target,
-            headers: Vec::new(),
-            body: Bytes::new().into(),
-            key,
-            key_source: KeySource::Client,
-        };
-        self.load(&mut request);
-        let id = request.id();
+        let key = self
+            .used_key(client, operation)
+            .unwrap_or_else(|| self.new_key(clocks));
+        let request = self.request(operation, key);
+        self.waiting[client] = Some(self.calls.len());
         self.calls.push(Call {
             client,
             operation,
-            request: request.clone(),
-            id,
+            id: request.id(),
+            key: request.key_hash().expect("keys are plain"),
+            request,
             invoked: now,
+            clock: clocks[0],
             returned: None,
         });
-        self.waiting[client] = Some((number, 1));
-        Some((number, request))
+        self.waiting[client]
     }
 
-    /// After how long a copy of a request comes once more by itself, if it does: only where its key
-    /// may be forgotten by then, else it would change nothing.
-    pub fn stray(&mut self, kept: Duration) -> Option<u64> {
-        let random = self.keyless.as_mut()?;
-        let kept = u64::try_from(kept.as_micros()).unwrap_or(u64::MAX);
-        let late = random.between(0, kept.saturating_mul(3));
-        random.chance(150).then_some(late)
-    }
-
-    /// What does not change what a request asks for.
-    fn load(&mut self, request: &mut Request) {
-        let keyless = self.keyless.as_mut();
-        if keyless.is_some_and(|random| random.chance(300)) {
-            request.key_source = KeySource::Gateway;
+    /// Now and then the client's last key, unless that would make the same request again.
+    fn used_key(&mut self, client: usize, operation: Operation) -> Option<String> {
+        if !self.reuses || self.random.chance(900) {
+            return None;
         }
-        let Some(random) = &mut self.luggage else {
-            return;
+        let last = self.calls.iter().rfind(|call| call.client == client)?;
+        let mut users = self.calls.iter().filter(|call| call.key == last.key);
+        users
+            .all(|call| call.operation != operation)
+            .then(|| last.request.key.clone())
+    }
+
+    fn new_key(&mut self, clocks: [UnixMillis; 2]) -> String {
+        let ahead = Duration::from_millis(self.random.pick(&ENDS));
+        let (end, number) = (self.random.pick(&clocks).after(ahead), self.calls.len());
+        if self.random.chance(500) {
+            format!("until-{}-{number}", end.0)
+        } else {
+            format!("key-{number}")
+        }
+    }
+
+    fn request(&mut self, operation: Operation, key: String) -> Request {
+        let (method, target) = operation.line();
+        let (headers, body) = if self.payloads {
+            (self.headers(), self.body())
+        } else {
+            (Vec::new(), Bytes::new().into())
         };
-        for number in 0..random.below(3) {
-            let value = random.number().to_string().into_bytes();
-            request.headers.push((format!("x-{number}"), value));
+        Request {
+            method: method.to_owned(),
+            target,
+            headers,
+            body,
+            key,
         }
-        let length = random.pick(&BODIES);
-        request.body = Bytes::from(vec![b'b'; length]).into();
+    }
+
+    fn headers(&mut self) -> Vec<(String, Vec<u8>)> {
+        let names = (0..self.random.below(3)).map(|number| format!("x-{number}"));
+        names
+            .map(|name| (name, self.random.number().to_string().into_bytes()))
+            .collect()
+    }
+
+    fn body(&mut self) -> Body {
+        if self.random.chance(850) {
+            return Bytes::from(vec![b'b'; self.random.pick(&BODIES)]).into();
+        }
+        Body::Blob(Blob {
+            digest: Digest::of(&self.random.number().to_be_bytes()),
+            length: self.random.pick(&BLOBS),
+        })
     }
 
     fn operation(&mut self) -> Operation {
@@ -201,10 +219,10 @@ impl Clients {
         }
     }
 
-    /// Which gateway this client asks next.
-    pub fn gateway(&mut self, client: usize, members: usize) -> usize {
+    /// Which gateway is asked next for this call.
+    pub fn gateway(&mut self, call: usize, members: usize) -> usize {
         let curious = self.random.chance(100);
-        let known = &mut self.known[client];
+        let known = &mut self.known[self.calls[call].client];
         let shunned = &self.shunned;
         if known.silent.len() + shunned.len() >= members {
             known.silent.clear();
@@ -217,59 +235,41 @@ impl Clients {
         known.asked
     }
 
-    /// The request to send again, if the client still waits after that many attempts.
-    pub fn again(&mut self, client: usize, attempt: u32) -> Option<Request> {
-        let (call, attempts) = self.waiting[client].as_mut()?;
-        if *attempts != attempt {
-            return None;
+    /// The time for a call is up: whether its client still waits, and so asks elsewhere.
+    pub fn tries_again(&mut self, call: usize) -> bool {
+        let client = self.calls[call].client;
+        let (waits, known) = (self.waiting[client] == Some(call), &mut self.known[client]);
+        if waits {
+            known.silent.insert(known.asked);
+            known.good = None;
         }
-        *attempts += 1;
-        let known = &mut self.known[client];
-        known.silent.insert(known.asked);
-        known.good = None;
-        Some(self.calls[*call].request.clone())
+        waits
     }
 
-    /// What a client waits for: call and attempts.
-    pub fn waits(&self, client: usize) -> Option<(usize, u32)> {
-        self.waiting[client]
-    }
-
-    /// An answer came. The client checks it as anyone can, offline.
+    /// An answer came. The client checks it as anyone can, offline, and tells its kind.
     pub fn reply(
         &mut self,
-        client: usize,
-        id: &RequestId,
-        proven: &Proven,
+        reply: &Reply,
         now: u64,
         judge: (&Membership, &dyn Authority),
-    ) -> Result<(), Disbelief> {
-        let (number, _) = self.waiting[client].ok_or(Disbelief::Stale)?;
-        let call = &mut self.calls[number];
-        if call.id != *id {
-            return Err(Disbelief::Stale);
+    ) -> Result<&'static str, Disbelief> {
+        let call = self.waiting[reply.client].map(|number| &mut self.calls[number]);
+        let call = call
+            .filter(|call| call.id == reply.id)
+            .ok_or(Disbelief::Stale)?;
+        if let Some(proven) = &reply.proven {
+            call.returned = Some(Returned {
+                at: now,
+                content: String::from_utf8_lossy(&proven.answer.content).into_owned(),
+                kind: believe(call, proven, judge)?.kind,
+                position: proven.position,
+            });
         }
-        let leaf = believe(call, proven, judge)?;
-        if leaf.kind == LeafKind::Limit && self.content.chance(500) {
-            return Err(Disbelief::Refused);
-        }
-        call.returned = Some(Returned {
-            at: now,
-            content: String::from_utf8_lossy(&proven.answer.content).into_owned(),
-            kind: leaf.kind,
-            position: proven.position,
-        });
-        self.waiting[client] = None;
-        let known = &mut self.known[client];
+        self.waiting[reply.client] = None;
+        let known = &mut self.known[reply.client];
         known.good = Some(known.asked);
-        Ok(())
+        Ok(call.returned.as_ref().map_or("gone", |it| it.kind.as_str()))
     }
-}
-
-/// In one run of ten.
-fn luggage(seed: u64) -> Option<Random> {
-    let mut random = Random::new(seed, "luggage");
-    random.chance(100).then_some(random)
 }
 
 /// The leaf of a proven answer to a call.
@@ -280,7 +280,7 @@ fn believe(
 ) -> Result<ResponseLeaf, Disbelief> {
     let text = std::str::from_utf8(&proven.answer.leaf).map_err(|_| Disbelief::Foreign)?;
     let leaf = ResponseLeaf::parse(text).map_err(|_| Disbelief::Foreign)?;
-    let about = leaf.request == call.id.0 && Some(leaf.key) == call.request.key_hash();
+    let about = leaf.request == call.id.0 && leaf.key == call.key;
     if !about || !proven.answer.is_consistent() || leaf.service != *membership.service() {
         return Err(Disbelief::Foreign);
     }

@@ -3,7 +3,6 @@
 mod attack;
 mod ci;
 mod replay;
-mod sabotage;
 mod shrink;
 mod single;
 mod swarm;
@@ -39,8 +38,6 @@ enum Action {
     Swarm(swarm::Swarm),
     /// Let liars make one attack, or all of them
     Attack(attack::AttackRun),
-    /// Switch built-in bugs on, and see that fresh seeds find each of them
-    Sabotage(sabotage::Sabotage),
     /// Run the recorded seeds of a directory or a file
     Replay(replay::Replay),
     /// What every change must pass: recorded seeds, attacks, fresh schedules
@@ -70,7 +67,6 @@ impl Command {
             Action::Run(run) => run.execute(self.output),
             Action::Swarm(swarm) => swarm.execute(self.output),
             Action::Attack(attack) => attack.execute(self.output),
-            Action::Sabotage(sabotage) => sabotage.execute(self.output),
             Action::Replay(replay) => replay.execute(self.output),
             Action::Ci(ci) => ci.execute(self.output),
             Action::Shrink(shrink) => shrink.execute(),

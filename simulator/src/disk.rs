@@ -58,11 +58,6 @@ impl SimulatedDisk {
         self.0.borrow_mut().fuse = count;
     }
 
-    /// Syncs a file that is kept elsewhere: all that this shows is whether it may fail.
-    pub fn sync_elsewhere(&self) -> io::Result<()> {
-        self.operated().map(drop)
-    }
-
     pub fn operations(&self) -> u64 {
         self.0.borrow().operations
     }

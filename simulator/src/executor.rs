@@ -2,29 +2,69 @@
 //! app is brought back to where it was, and an answer that cannot be known is `Lost`.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Answer, Digest, Disagreement, Execution, ExecutionItem, Membership, Outcome, Place, Request,
-    RequestId, Retention, Sequence, UnixMillis, Verdict, VerdictWriter, request_id,
+    Answer, Digest, Disagreement, Execution, ExecutionItem, Judgement, Membership, Outcome, Place,
+    Request, RequestId, Sequence, UnixMillis, VerdictWriter,
 };
 use byzantine_proof::{FieldBlock, LeafKind, RequestFields, ResponseLeaf};
 
 use crate::app::Bank;
-use crate::check::refusal;
+use crate::check::Violation;
 use crate::fault::Fault;
-use crate::keys::expiry;
 use crate::ledger::Ledger;
 use crate::plan::AppKind;
+use crate::random::QuickMap;
 
-/// What was asked, where, and what the app said.
-type Asked = (RequestId, Sequence, u32, UnixMillis, LeafKind, String);
+/// The content of a 408.
+pub const LATE: &str = "late";
+
+/// What was asked, where, when and until when, and what was said.
+type Asked = (RequestId, Sequence, u32, [UnixMillis; 2], String);
 
 /// Answers in canonical form, each written once: all replicas write the same bytes.
-#[derive(Debug, Clone, Default)]
-pub struct Answers(Rc<RefCell<HashMap<Asked, Answer>>>);
+#[derive(Debug)]
+pub struct Answers {
+    membership: Membership,
+    written: RefCell<QuickMap<Asked, Answer>>,
+}
+
+impl Answers {
+    pub fn new(membership: Membership) -> Self {
+        Self {
+            membership,
+            written: RefCell::default(),
+        }
+    }
+
+    fn write(
+        &self,
+        place: Place,
+        item: &ExecutionItem,
+        kind: LeafKind,
+        content: String,
+    ) -> Outcome {
+        let asked = (
+            item.request_id,
+            place.sequence,
+            place.index,
+            [place.time, place.until],
+            content,
+        );
+        let seal =
+            |(.., content): &Asked| sealed(&self.membership, place, &item.request, kind, content);
+        Outcome::Answer(
+            self.written
+                .borrow_mut()
+                .entry(asked)
+                .or_insert_with_key(seal)
+                .clone(),
+        )
+    }
+}
 
 /// An app that is not deterministic, on one replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,14 +101,14 @@ pub struct Accident {
 #[derive(Debug)]
 pub struct Executor {
     kind: AppKind,
-    answers: Answers,
+    answers: Rc<Answers>,
     /// The app's state.
     pub bank: Bank,
-    queue: VecDeque<Execution>,
-    /// Executions handed over that the ledger does not have yet.
-    history: BTreeMap<Sequence, Execution>,
-    /// Outcomes of the batch that is being executed, as the sidecar notes them beside it.
-    noted: (Sequence, Vec<Outcome>),
+    queue: VecDeque<Rc<Execution>>,
+    /// All that this process was given.
+    history: Vec<Rc<Execution>>,
+    /// Outcomes of the last batch by call, as the sidecar notes them beside it, without a sync.
+    noted: (Sequence, BTreeMap<u64, Outcome>),
     /// How answers differ from those of other replicas, where they do.
     pub oddness: Option<Oddness>,
 }
@@ -82,47 +122,42 @@ pub struct Ran {
     pub outcomes: Option<Vec<Outcome>>,
     /// Each call that reached the app.
     pub calls: Vec<Called>,
-    /// Whether an answer was lost.
-    pub lost: bool,
 }
 
 /// A call that reached the app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Called {
-    /// Its number.
     pub ordinal: u64,
-    /// Its request.
     pub id: RequestId,
-    /// When, in agreed milliseconds.
-    pub time: u64,
-    /// Until when the request is remembered.
-    pub expires: u64,
+    pub time: UnixMillis,
 }
-
-/// A request that ran twice in one line of states, with both numbers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Twice(pub RequestId, pub u64, pub u64);
 
 impl Executor {
     /// An app at genesis.
-    pub fn new(kind: AppKind, kept: Retention, answers: Answers) -> Self {
+    pub fn new(kind: AppKind, answers: Rc<Answers>) -> Self {
         Self {
             kind,
             answers,
-            bank: Bank::new(kept),
+            bank: Bank::default(),
             queue: VecDeque::new(),
-            history: BTreeMap::new(),
-            noted: (Sequence(0), Vec::new()),
+            history: Vec::new(),
+            noted: Default::default(),
             oddness: None,
         }
     }
 
-    /// Takes batches over.
-    pub fn take(&mut self, executions: Vec<Execution>) {
-        for execution in executions {
-            self.history.insert(execution.sequence, execution.clone());
-            self.queue.push_back(execution);
-        }
+    /// Takes a batch over. A process is given each once, and in order.
+    pub fn take(&mut self, execution: Execution) -> Result<(), Violation> {
+        let (last, next) = (
+            self.history.last().map(|it| it.sequence),
+            execution.sequence,
+        );
+        let execution = Rc::new(execution);
+        self.history.push(Rc::clone(&execution));
+        self.queue.push_back(execution);
+        Violation::unless(last < Some(next), "exactly-once", || {
+            format!("an app is given sequence {next} after {last:?}")
+        })
     }
 
     /// Whether a batch waits to be run.
@@ -130,194 +165,113 @@ impl Executor {
         !self.queue.is_empty()
     }
 
-    /// The ledger has everything up to here.
-    pub fn settled(&mut self, sequence: Sequence) {
-        self.history.retain(|queued, _| *queued > sequence);
-    }
-
-    /// The process is gone. An app in memory goes with it; notes beside the log may be lost.
-    pub fn crash(&mut self, keeps_notes: bool) {
+    /// The process is gone, and an app in memory with it; if the `power` failed, the notes too.
+    pub fn crash(&mut self, power: bool) {
         self.queue.clear();
         self.history.clear();
-        if !keeps_notes {
-            self.noted = (Sequence(0), Vec::new());
+        if power {
+            self.noted = Default::default();
         }
         self.app_dies();
     }
 
-    /// Runs the next batch, if there is one.
-    ///
-    /// # Errors
-    /// [`Twice`].
-    pub fn run(
-        &mut self,
-        ledger: &Ledger,
-        membership: &Membership,
-        accident: Option<Accident>,
-    ) -> Result<Option<Ran>, Twice> {
-        let Some(execution) = self.queue.pop_front() else {
-            return Ok(None);
-        };
-        if self.noted.0 != execution.sequence {
-            self.noted = (execution.sequence, Vec::new());
+    /// Runs the next batch.
+    pub fn run(&mut self, ledger: &Ledger, accident: Option<Accident>) -> Result<Ran, Violation> {
+        let execution = self
+            .queue
+            .pop_front()
+            .expect("an app is started for a batch");
+        let (sequence, time) = (execution.sequence, execution.time);
+        if self.noted.0 < sequence {
+            self.noted = (sequence, BTreeMap::new());
         }
-        let mut ran = Ran {
-            sequence: execution.sequence,
-            outcomes: None,
-            calls: Vec::new(),
-            lost: false,
-        };
-        let mut outcomes = Vec::new();
-        for (place, item) in execution.items.iter().enumerate() {
-            let accident = accident.filter(|accident| accident.item == place);
-            let point = accident.map(|accident| accident.point);
-            let outcome = self.run_item(&execution, item, (ledger, membership), point, &mut ran)?;
-            if self.noted.1.len() <= place {
-                self.noted.1.push(outcome.clone());
-            }
-            if point == Some(Fault::AppRecorded) {
-                self.app_dies();
-            }
-            outcomes.push(outcome);
+        let (mut outcomes, mut calls) = (Vec::new(), Vec::new());
+        for (number, item) in execution.items.iter().enumerate() {
+            let (id, place) = (item.request_id, execution.place(item));
+            let refused = |kind, text| self.answers.write(place, item, kind, text);
+            outcomes.push(match item.judgement {
+                Judgement::Late => refused(LeafKind::Late, LATE.to_owned()),
+                Judgement::Reused { sequence, index } => {
+                    refused(LeafKind::Reused, format!("used at {sequence}/{index}"))
+                }
+                Judgement::Call { ordinal } => {
+                    calls.push(Called { ordinal, id, time });
+                    let point = accident.filter(|it| it.item == number).map(|it| it.point);
+                    self.call(ordinal, (place, item), ledger, point)?
+                }
+            });
         }
-        ran.lost = outcomes.contains(&Outcome::Lost);
-        if execution.recorded.is_none() {
-            ran.outcomes = Some(outcomes);
-        }
-        Ok(Some(ran))
+        let outcomes = execution.recorded.is_none().then_some(outcomes);
+        Ok(Ran {
+            sequence,
+            outcomes,
+            calls,
+        })
     }
 
-    fn run_item(
+    /// A durable app that is further already knows its last answer, and no other.
+    fn call(
         &mut self,
-        execution: &Execution,
-        item: &ExecutionItem,
-        (ledger, membership): (&Ledger, &Membership),
+        ordinal: u64,
+        (place, item): (Place, &ExecutionItem),
+        ledger: &Ledger,
         accident: Option<Fault>,
-        ran: &mut Ran,
-    ) -> Result<Outcome, Twice> {
-        let pair = (execution, item);
-        let refused = |kind, text: &str| Ok(self.answer(membership, pair, kind, text.to_owned()));
-        let ordinal = match item.verdict {
-            Verdict::Call { ordinal } => ordinal,
-            Verdict::Reused => return refused(LeafKind::Reused, "reused"),
-            Verdict::Limit(limit) => return refused(LeafKind::Limit, &refusal(limit.gateway)),
-        };
-        let place = usize::try_from(item.index).unwrap_or(usize::MAX);
+    ) -> Result<Outcome, Violation> {
         if ordinal < self.bank.applied {
-            return Ok(self.noted.1.get(place).cloned().unwrap_or(Outcome::Lost));
+            return Ok(self.noted.1.get(&ordinal).cloned().unwrap_or(Outcome::Lost));
         }
         if accident == Some(Fault::AppBefore) {
             self.app_dies();
         }
-        self.bring_to(ordinal, ledger)?;
-        let numbered = (ordinal, execution.time.0);
-        let mut content = self.call(numbered, item, ran)?;
+        if self.bank.applied + 1 == ordinal {
+            self.bank.call(&item.request);
+        }
         if accident == Some(Fault::AppAfter) {
             self.app_dies();
-            self.bring_to(ordinal, ledger)?;
-            content = self.call(numbered, item, ran)?;
         }
-        if let Some(mark) = self.oddness.and_then(|oddness| oddness.mark(ordinal)) {
-            content = format!("{content} at {mark}");
+        self.bring_to(ordinal, ledger)?;
+        let outcome = self
+            .answers
+            .write(place, item, LeafKind::App, self.last_answer());
+        self.noted.1.insert(ordinal, outcome.clone());
+        if accident == Some(Fault::AppRecorded) {
+            self.app_dies();
         }
-        Ok(self.answer(membership, (execution, item), LeafKind::App, content))
+        Ok(outcome)
     }
 
-    fn answer(
-        &self,
-        membership: &Membership,
-        (execution, item): (&Execution, &ExecutionItem),
-        kind: LeafKind,
-        content: String,
-    ) -> Outcome {
-        let (sequence, index, time) = (execution.sequence, item.index, execution.time);
-        let place = execution.place(item);
-        let id = item.request_id;
-        let mut answers = self.answers.0.borrow_mut();
-        let known = answers.entry((id, sequence, index, time, kind, content));
-        let seal = |(.., content): &Asked| sealed(membership, place, &item.request, kind, content);
-        Outcome::Answer(known.or_insert_with_key(seal).clone())
-    }
-
-    /// A durable app that has executed this call answers as it did.
-    fn call(
-        &mut self,
-        (ordinal, time): (u64, u64),
-        item: &ExecutionItem,
-        ran: &mut Ran,
-    ) -> Result<String, Twice> {
-        if self.bank.applied == ordinal {
-            return Ok(self.bank.last.clone());
-        }
-        let id = item.request_id;
-        ran.calls.push(Called {
-            ordinal,
-            id,
-            time,
-            expires: expiry(&self.bank.kept(), &item.request, time),
-        });
-        let called = self.bank.call((ordinal, time), id, &item.request);
-        called.map_err(|before| Twice(id, before, ordinal))
+    fn last_answer(&self) -> String {
+        let Bank { applied, last, .. } = &self.bank;
+        let mark = self.oddness.and_then(|oddness| oddness.mark(*applied));
+        mark.map_or_else(|| last.clone(), |mark| format!("{last} at {mark}"))
     }
 
     fn app_dies(&mut self) {
         if self.kind == AppKind::Memory {
-            self.bank = Bank::new(self.bank.kept());
+            self.bank = Bank::default();
         }
     }
 
-    /// Replays every call before `ordinal` that the app has not executed.
-    fn bring_to(&mut self, ordinal: u64, ledger: &Ledger) -> Result<(), Twice> {
-        if self.bank.applied + 1 >= ordinal {
+    /// Replays every call up to `last` that the app has not executed.
+    fn bring_to(&mut self, last: u64, ledger: &Ledger) -> Result<(), Violation> {
+        let applied = self.bank.applied;
+        if applied == last {
             return Ok(());
         }
-        let applied = self.bank.applied;
-        let bank = &mut self.bank;
-        let mut replay = |(number, time): (u64, u64), id: RequestId, request: &Request| {
-            if number <= bank.applied || number >= ordinal {
-                return Ok(());
-            }
-            let called = bank.call((number, time), id, request);
-            called.map(drop).map_err(|before| Twice(id, before, number))
-        };
-        let lacking = ledger.entries().iter();
-        for entry in lacking.filter(|entry| entry.ordinal > applied) {
-            let requests: BTreeMap<RequestId, &Bytes> = entry
-                .requests
-                .iter()
-                .map(|bytes| (request_id(bytes), bytes))
-                .collect();
-            for settled in entry
-                .answers
-                .iter()
-                .filter(|settled| is_app_leaf(&settled.answer))
-            {
-                let bytes = requests.get(&settled.request_id);
-                let request = bytes.and_then(|bytes| Request::decode(bytes));
-                if let (Verdict::Call { ordinal }, Some(request)) = (settled.verdict, request) {
-                    replay((ordinal, entry.time.0), settled.request_id, &request)?;
-                }
-            }
-        }
-        for execution in self.history.values() {
+        let lacking = ledger.since(Sequence(1)).filter(|it| it.ordinal > applied);
+        let certified = lacking.filter_map(|it| it.calls().map(Rc::new));
+        for execution in certified.chain(self.history.iter().cloned()) {
             for item in &execution.items {
-                if let Verdict::Call { ordinal } = item.verdict {
-                    let numbered = (ordinal, execution.time.0);
-                    replay(numbered, item.request_id, &item.request)?;
+                let ordinal = self.bank.applied + 1;
+                if ordinal <= last && item.judgement == (Judgement::Call { ordinal }) {
+                    self.bank.call(&item.request);
                 }
             }
         }
-        // Numbers whose calls count for nothing are passed over.
-        self.bank.applied = self.bank.applied.max(ordinal - 1);
-        Ok(())
+        Violation::unless(self.bank.applied == last, "exactly-once", || {
+            format!("an app is given call {last} after {}", self.bank.applied)
+        })
     }
-}
-
-/// Whether an app gave this answer, rather than the replicas about one.
-pub fn is_app_leaf(answer: &Answer) -> bool {
-    let text = std::str::from_utf8(&answer.leaf).ok();
-    let leaf = text.and_then(|text| ResponseLeaf::parse(text).ok());
-    leaf.is_some_and(|leaf| leaf.kind == LeafKind::App)
 }
 
 /// The verdict of a bank: what differed, in words.
@@ -350,12 +304,13 @@ fn sealed(
         time_ms: place.time.0,
         key,
         id: request_digest,
-        until_ms: place.expires.0,
+        until_ms: place.until.0,
         request: request_digest,
         status: match kind {
             LeafKind::App => 200,
             LeafKind::Reused => 422,
-            _ => 502,
+            LeafKind::Late => 408,
+            LeafKind::Verdict => 502,
         },
         kind,
         fields: block.digest(),

@@ -70,9 +70,17 @@ pub enum Fault {
     Remain,
     /// Messages of one kind do not reach some replicas for a while.
     Sieve,
-    /// Gateways may have so few keys remembered that clients are refused.
-    FewKeys,
-    /// So much time passes at once that keys are forgotten: those that gateways made, or all.
+    /// A process ends at any call that its core makes.
+    Call,
+    /// A sync fails, and the process starts again without what it was to cover.
+    LostSync,
+    /// A machine loses power, and its next process is killed soon after its start.
+    PowerThenKill,
+    /// A process is told that it will end, and then does.
+    Shutdown,
+    /// All wall clocks are a day ahead for a while.
+    Ahead,
+    /// So much time passes at once that keys are forgotten: those of reads, or all.
     DaysPass,
 }
 

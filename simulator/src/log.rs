@@ -1,167 +1,106 @@
-//! The production journal on a simulated disk, and a witness of what it promised to keep.
+//! The one certified log of a world. Every ledger is a prefix of it, or agreement is broken; so
+//! its tree and its index are built once, and not by each replica.
 
-use byzantine_consensus::{Abstention, Log, Record};
-use byzantine_journal::{Journal, JournalError, Limits};
+use std::rc::Rc;
 
-use crate::disk::SimulatedDisk;
+use byzantine_consensus::{Digest, Found, Remembered, RequestId, Sequence, Settled};
+use byzantine_proof::tree::{Frontier, inclusion_path, leaf_hash};
 
-/// Small segments, so that journals roll within a run.
-const LIMITS: Limits = Limits {
-    record_bytes: 16 << 20,
-    group_bytes: 64 << 20,
-    segment_bytes: 32 << 10,
-};
+use crate::check::Violation;
+use crate::random::QuickMap;
 
-/// What must be read back: digests of the synced records. Two while a compaction is under way.
-#[derive(Debug, Clone, Default)]
-pub struct Promise {
-    kept: Vec<Vec<u64>>,
-    unsynced: usize,
+#[derive(Debug, Default)]
+pub struct Log {
+    sequences: Vec<Rc<Settled>>,
+    /// The tree after each of them.
+    trees: Vec<Frontier>,
+    nodes: QuickMap<(u8, u64), Digest>,
+    /// By key, oldest first.
+    calls: QuickMap<Digest, Vec<Remembered>>,
+    refusals: QuickMap<RequestId, Vec<Remembered>>,
 }
 
-impl Promise {
-    /// Nothing was promised, or the disk that it was promised on is gone.
-    pub fn forget(&mut self) {
-        *self = Self::default();
+impl Log {
+    pub fn sequences(&self) -> &[Rc<Settled>] {
+        &self.sequences
     }
 
-    fn current(&mut self) -> &mut Vec<u64> {
-        if self.kept.is_empty() {
-            self.kept.push(Vec::new());
-        }
-        self.kept.truncate(1);
-        &mut self.kept[0]
+    pub fn at(&self, sequence: Sequence) -> Option<&Rc<Settled>> {
+        self.sequences.get(place(sequence)?)
     }
 
-    /// Whether these records are all that was synced, with perhaps some that were not.
-    fn is_kept_by(&self, records: &[Vec<u8>]) -> bool {
-        let found: Vec<u64> = records.iter().map(|record| fingerprint(record)).collect();
-        let synced = |kept: &Vec<u64>| kept.len() - self.unsynced.min(kept.len());
-        self.kept.is_empty()
-            || self.kept.iter().any(|kept| {
-                let common = found.len().min(kept.len());
-                found.len() >= synced(kept)
-                    && found.len() <= kept.len()
-                    && found[..common] == kept[..common]
-            })
-    }
-}
-
-/// The journal of a simulated replica.
-pub struct JournalLog {
-    journal: Journal<SimulatedDisk>,
-}
-
-/// What opening a journal came to.
-pub enum Opened {
-    /// It is whole; whether it was ever compacted.
-    Whole(JournalLog, Vec<Record>, bool),
-    /// It is damaged, and says so.
-    Damaged(String),
-    /// The disk failed.
-    Failed,
-    /// Synced records are missing, and nothing was said.
-    Broken(String),
-}
-
-impl JournalLog {
-    /// Begins anew where memory is lost: all that the journal says is that its replica abstains.
-    ///
-    /// # Errors
-    /// The disk's.
-    pub fn forget(
-        disk: &SimulatedDisk,
-        promise: &mut Promise,
-    ) -> Result<(Self, Vec<Record>), JournalError> {
-        let records = vec![Record::Abstaining(Abstention::Unbounded)];
-        let encoded: Vec<_> = records.iter().map(Record::encode).collect();
-        let fingerprints = encoded.iter().map(|record| fingerprint(record)).collect();
-        // A crash on the way leaves what was there, about which nothing is promised any more.
-        promise.forget();
-        let journal = Journal::start_over(disk.clone(), LIMITS, encoded)?;
-        promise.kept = vec![fingerprints];
-        Ok((Self { journal }, records))
+    pub fn tree(&self, sequence: Sequence) -> Option<&Frontier> {
+        self.trees.get(place(sequence)?)
     }
 
-    /// Opens the journal and compares what it holds with what it promised.
-    pub fn open(disk: &SimulatedDisk, promise: &mut Promise) -> Opened {
-        let opened = Journal::open(disk.clone(), LIMITS);
-        let (journal, recovered) = match opened {
-            Ok(opened) => opened,
-            Err(JournalError::Damaged(damage)) => return Opened::Damaged(damage.to_string()),
-            Err(JournalError::Disk { .. }) => return Opened::Failed,
-            Err(error) => return Opened::Broken(error.to_string()),
+    /// Takes the next sequence, or compares an earlier one with what is here.
+    pub fn agree(&mut self, settled: Settled) -> Result<(), Violation> {
+        let Some(first) = self.at(settled.sequence) else {
+            return self.append(settled);
         };
-        if !promise.is_kept_by(&recovered.records) {
-            let found = recovered.records.len();
-            return Opened::Broken(format!("{found} records are not what was synced"));
-        }
-        let mut fresh = Promise::default();
-        let fingerprints = recovered.records.iter().map(|record| fingerprint(record));
-        fresh.kept = vec![fingerprints.collect()];
-        *promise = fresh;
-        let records = recovered.records.iter();
-        let decoded: Option<Vec<Record>> = records.map(|bytes| Record::decode(bytes)).collect();
-        match decoded {
-            Some(records) => Opened::Whole(Self { journal }, records, recovered.compacted),
-            None => Opened::Broken("a record cannot be decoded".to_owned()),
-        }
+        Violation::unless(**first == settled, "agreement", || {
+            format!("two ledgers differ at sequence {}", settled.sequence)
+        })
     }
 
-    /// Replaces everything by `base`.
-    ///
-    /// # Errors
-    /// The disk's.
-    pub fn compact(&mut self, base: &[Record], promise: &mut Promise) -> Result<(), JournalError> {
-        let encoded: Vec<_> = base.iter().map(Record::encode).collect();
-        let fingerprints = encoded.iter().map(|record| fingerprint(record)).collect();
-        promise.current();
-        promise.kept.push(fingerprints);
-        self.journal.compact(encoded)?;
-        promise.kept.remove(0);
+    fn append(&mut self, settled: Settled) -> Result<(), Violation> {
+        let mut tree = self.trees.last().cloned().unwrap_or_default();
+        let before = tree.size();
+        let leaves = settled.answers.iter().map(|it| it.answer.leaf_hash());
+        for leaf in leaves.chain([leaf_hash(&settled.batch_leaf)]) {
+            let nodes = tree.append(leaf).into_iter();
+            self.nodes
+                .extend(nodes.map(|it| ((it.level, it.index), it.hash)));
+        }
+        let said = (settled.size_before, settled.size, settled.root);
+        Violation::unless(said == (before, tree.size(), tree.root()), "ledger", || {
+            format!(
+                "the root of sequence {} is not its leaves'",
+                settled.sequence
+            )
+        })?;
+        self.remember(&settled);
+        self.trees.push(tree);
+        self.sequences.push(Rc::new(settled));
         Ok(())
     }
 
-    /// The log as the core writes it, with its witness.
-    pub fn witnessed<'a>(&'a mut self, promise: &'a mut Promise) -> Witnessed<'a> {
-        Witnessed {
-            journal: &mut self.journal,
-            promise,
+    fn remember(&mut self, settled: &Settled) {
+        for (index, answer) in (0..).zip(&settled.answers) {
+            let (id, sequence, until) = (answer.request_id, settled.sequence, answer.until);
+            let leaves = match answer.call {
+                Some(_) => self.calls.entry(answer.key_hash).or_default(),
+                None => self.refusals.entry(id).or_default(),
+            };
+            leaves.push(Remembered {
+                id,
+                sequence,
+                index,
+                until,
+            });
         }
     }
-}
 
-/// A journal whose promises are noted.
-pub struct Witnessed<'a> {
-    journal: &'a mut Journal<SimulatedDisk>,
-    promise: &'a mut Promise,
-}
-
-impl Log for Witnessed<'_> {
-    type Error = JournalError;
-
-    fn append(&mut self, record: &[u8]) -> Result<(), JournalError> {
-        self.journal.append(record)?;
-        self.promise.current().push(fingerprint(record));
-        self.promise.unsynced += 1;
-        Ok(())
+    /// The newest leaves of a key and a request, among those that a ledger `has`.
+    pub fn find(&self, key: &Digest, id: &RequestId, has: impl Fn(&Remembered) -> bool) -> Found {
+        let newest = |leaves: &Vec<Remembered>| leaves.iter().copied().rfind(&has);
+        Found {
+            call: self.calls.get(key).and_then(newest),
+            refusal: self.refusals.get(id).and_then(newest),
+        }
     }
 
-    fn sync(&mut self) -> Result<(), JournalError> {
-        self.journal.sync()?;
-        self.promise.unsynced = 0;
-        Ok(())
+    pub fn leaf(&self, position: u64) -> Digest {
+        self.nodes[&(0, position)]
+    }
+
+    pub fn path(&self, position: u64, size: u64) -> Option<Vec<Digest>> {
+        inclusion_path(position, size, |level, index| {
+            self.nodes.get(&(level, index)).copied()
+        })
     }
 }
 
-fn fingerprint(bytes: &[u8]) -> u64 {
-    let mut state = 0xcbf2_9ce4_8422_2325 ^ bytes.len() as u64;
-    let (words, rest) = bytes.as_chunks::<8>();
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    for word in words.iter().chain([&last]) {
-        state = (state ^ u64::from_le_bytes(*word)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        state ^= state >> 29;
-    }
-    state
+fn place(sequence: Sequence) -> Option<usize> {
+    usize::try_from(sequence.0.checked_sub(1)?).ok()
 }

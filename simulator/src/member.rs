@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use byzantine_consensus::{Digest, Keys, Membership};
+use byzantine_consensus::{Keys, Membership};
 use byzantine_proof::{Member, SecretKey, ServiceName};
 
 use crate::world::replica_id;
@@ -22,11 +22,6 @@ pub fn membership(members: usize, faulty: usize, reply_quorum: usize) -> Members
 pub fn keys(membership: &Membership, member: usize) -> Keys {
     let [vote, cosigner, _] = secrets(member);
     Keys::new(membership.clone(), vote, cosigner)
-}
-
-/// What every signature covers.
-pub fn origin(membership: &Membership) -> Digest {
-    Digest::of(membership.origin().as_str().as_bytes())
 }
 
 fn make(members: usize, faulty: usize, reply_quorum: usize) -> Membership {

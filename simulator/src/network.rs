@@ -77,7 +77,7 @@ impl Network {
     }
 
     /// Frames overtake one another where delays vary.
-    fn delay(&mut self) -> u64 {
+    pub fn delay(&mut self) -> u64 {
         let (low, high) = self.latency;
         let drawn = self.random.between(low, high.max(low));
         if self.faults.has(Fault::Reorder) {
@@ -113,7 +113,7 @@ impl Network {
         self.sieves.push(sieve);
     }
 
-    /// Whether a frame has something in it that does not get through to that replica.
+    /// Whether a frame does not get through to that replica.
     pub fn sieves_out(&self, to: usize, frame: &Frame) -> bool {
         self.sieves.iter().any(|sieve| sieve.holds(to, frame))
     }

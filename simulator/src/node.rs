@@ -1,90 +1,37 @@
-//! One replica with its disk, its ledger and its app: the loop of the sidecar's driver, step for
-//! step, around the production core and journal.
-//!
-//! A step takes what came, lets the core handle it, makes the outcome durable, and only then
-//! lets anything leave. Own votes come back to the core before the next input does.
+//! One replica's machine: disk, ledger and app, and the process that runs the production core and
+//! journal on them.
+
+mod turn;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use byzantine_consensus::{
-    Authority, Batch, Blobs, Certificate, Compaction, Config, Effects, Envelope, Event, Fetch,
-    Frame, Membership, Message, Notice, Outcome, Record, Recovered, Released, Replica, ReplicaId,
-    Request, RequestId, Sealed, Sequence, Settlement, SharedFrame, Supply, Time, UnixMillis,
-    Verdict,
+    Authority, Config, Digest, Event, Members, Record, Recovered, Replica, ReplicaId, RequestId,
+    Sequence, Time, UnixMillis,
 };
 
-use crate::blobs::SlowBlobs;
+use crate::app::Bank;
+use crate::blobs::Blobs;
+use crate::client::Call;
 use crate::disk::SimulatedDisk;
-use crate::executor::{Accident, Answers, Executor, Ran, Verdicts};
+use crate::executor::Executor;
+use crate::journal::{Opened, Promise, Witnessed};
 use crate::ledger::{Ledger, Proven};
-use crate::log::{JournalLog, Opened, Promise};
-use crate::plan::Plan;
+use crate::plan::{MILLISECOND, Plan};
+use crate::random::Random;
+
+pub use turn::{Ended, Fuse, Sent, Turn};
 
 /// When virtual time began, on a correct wall clock.
 const START: u64 = 1_700_000_000_000;
 
-/// What comes to a node.
-#[derive(Debug)]
-pub enum Input {
-    /// A frame of a peer.
-    Frame(ReplicaId, Arc<SharedFrame>),
-    /// A link came up.
-    Connected(ReplicaId),
-    /// A client's request.
-    Submit(usize, Request),
-    /// A batch ran.
-    Executed(Sequence, Vec<Outcome>),
-}
-
-/// What a step brought about.
-#[derive(Debug, Default)]
-pub struct Turn {
-    /// Signed messages for all peers, with the same unsigned.
-    pub envelopes: Vec<(Envelope, Vec<Message>)>,
-    /// The same as they come back.
-    pub sealed: Vec<Sealed>,
-    /// Batches that go beside the first.
-    pub batches: Vec<Bytes>,
-    /// What this replica proposes afresh, as primary.
-    pub proposed: Vec<RequestId>,
-    /// Up to where it had handed batches to its app before the step.
-    pub committed: Sequence,
-    /// Frames for one peer.
-    pub direct: Vec<(ReplicaId, Frame)>,
-    /// What was written to the ledger.
-    pub settlements: Vec<Settlement>,
-    /// And its certificates.
-    pub certificates: Vec<Certificate>,
-    /// What the core noticed.
-    pub notices: Vec<Notice>,
-    /// Batches handed to the app: sequence and batch digest.
-    pub dispatched: Vec<(Sequence, byzantine_consensus::Digest)>,
-    /// Answers for clients.
-    pub replies: Vec<(usize, RequestId, Proven)>,
-    /// What the journal is to be replaced by.
-    pub compaction: Option<Compaction>,
-    /// Whether the disk was written.
-    pub wrote: bool,
-}
-
-/// Why a node stopped in a step.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Stopped {
-    /// Its disk failed: a crash.
-    Crashed,
-    /// The ledger was given what does not fit: a broken invariant.
-    Ledger(String),
-}
-
 /// What a start came to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Started {
-    /// It runs.
     Running,
-    /// What it promised is lost, and it knows: it runs, and abstains.
+    /// Its votes are lost, and it knows: it runs, and abstains.
     Abstaining(String),
     /// Its disk failed again.
     Failed,
@@ -92,38 +39,36 @@ pub enum Started {
     Broken(String),
 }
 
-/// A running process.
-struct Life {
+struct Process {
     replica: Replica,
-    log: JournalLog,
-    pending: Effects,
+    journal: Witnessed,
     booted: u64,
-    waiting: BTreeMap<RequestId, Vec<usize>>,
 }
 
 /// One replica and everything that it owns.
 pub struct Node {
-    /// Which member it is.
     pub id: ReplicaId,
     /// Which start of the process this is.
-    pub lives: u32,
-    /// What came and was not looked at yet.
-    pub inbox: Vec<Input>,
-    /// Its disk.
+    pub instance: u32,
+    /// What came since the last turn.
+    pub inbox: Vec<Event>,
     pub disk: SimulatedDisk,
-    /// Its ledger.
     pub ledger: Ledger,
-    /// Its app.
     pub executor: Executor,
-    blobs: Arc<SlowBlobs>,
+    /// Signs with its keys.
+    pub members: Members,
     /// What its wall clock is ahead, in milliseconds.
     pub skew: i64,
-    /// What its gateway let in, and how far it had come by then; also where it crashed next.
-    pub let_in: Vec<(RequestId, Sequence)>,
+    pub fuse: Option<Fuse>,
+    /// The requests that its gateway submitted, with key and client.
+    pub submitted: BTreeMap<RequestId, (Digest, usize)>,
+    blobs: Blobs,
+    random: Random,
     promise: Promise,
-    /// Beside the keys: this replica has voted before.
-    marked: bool,
-    life: Option<Box<Life>>,
+    /// Where the journal last began anew, and after how many sequences it does again.
+    renewed: Sequence,
+    renewal: u64,
+    process: Option<Box<Process>>,
     authority: Arc<dyn Authority>,
     config: Config,
 }
@@ -132,7 +77,7 @@ pub struct Node {
 pub struct Backup {
     disk: SimulatedDisk,
     ledger: Ledger,
-    bank: crate::app::Bank,
+    bank: Bank,
 }
 
 impl Node {
@@ -140,127 +85,97 @@ impl Node {
     pub fn new(
         id: ReplicaId,
         plan: &Plan,
-        membership: Membership,
         authority: Arc<dyn Authority>,
-        answers: Answers,
+        ledger: Ledger,
+        executor: Executor,
     ) -> Self {
-        let blobs = Arc::new(SlowBlobs::new(id));
-        let [request, view_change, bound] = plan.timeouts.map(Duration::from_millis);
-        let config = Config {
-            replica: id,
-            membership: membership.clone(),
-            request_timeout: request,
-            view_change_timeout: view_change,
-            checkpoint_interval: plan.checkpoint_interval,
-            clock_bound: bound,
-            client_key_retention: plan.keys.client,
-            gateway_key_retention: plan.keys.gateway,
-            gateway_keys: plan.keys.gateway_keys,
-            verdicts: Arc::new(Verdicts(membership)),
-            blobs: Arc::clone(&blobs) as Arc<dyn Blobs>,
-        };
+        let config = plan.config(id);
         Self {
             id,
-            lives: 0,
+            instance: 0,
             inbox: Vec::new(),
             disk: SimulatedDisk::default(),
-            ledger: Ledger::default(),
-            executor: Executor::new(plan.app, plan.keys, answers),
-            blobs,
+            ledger,
+            executor,
+            members: Members::new(config.membership.clone(), Arc::clone(&authority)),
             skew: 0,
-            let_in: Vec::new(),
+            fuse: None,
+            submitted: BTreeMap::new(),
+            blobs: Blobs::new(plan.rates.loss > 0),
+            random: Random::new(plan.options.seed, &format!("node {id}")),
             promise: Promise::default(),
-            marked: false,
-            life: None,
+            renewed: Sequence(0),
+            renewal: plan.renewal,
+            process: None,
             authority,
             config,
         }
     }
 
-    /// Whether the process runs.
     pub const fn is_up(&self) -> bool {
-        self.life.is_some()
+        self.process.is_some()
     }
 
     /// The core, while the process runs.
     pub fn replica(&self) -> Option<&Replica> {
-        self.life.as_ref().map(|life| &life.replica)
+        self.process.as_ref().map(|process| &process.replica)
     }
 
-    /// The keys.
-    pub fn authority(&self) -> &Arc<dyn Authority> {
-        &self.authority
+    pub fn authority(&self) -> &dyn Authority {
+        self.authority.as_ref()
     }
 
     /// Starts the process from what its disk holds.
     pub fn start(&mut self, now: u64) -> Started {
         self.disk.set_fuse(None);
-        let (log, records, started) = match self.recall() {
-            Ok(recalled) => recalled,
+        let (journal, records, started) = match self.open() {
+            Ok(opened) => opened,
             Err(stopped) => return stopped,
         };
-        self.marked = true;
-        let recovered = Recovered {
-            ledger: self.ledger.state(),
-            records,
-        };
-        let mut pending = Effects::default();
+        let ledger = self.ledger.state();
+        let recovered = Recovered { ledger, records };
         let (config, authority) = (self.config.clone(), Arc::clone(&self.authority));
-        let time = self.time(now, now);
-        let replica = Replica::new(config, authority, recovered, time, &mut pending);
-        self.lives += 1;
-        self.life = Some(Box::new(Life {
+        let replica = Replica::new(config, authority, recovered, self.time(now, now));
+        self.instance += 1;
+        self.renewed = self.renewed.min(self.ledger.last());
+        self.process = Some(Box::new(Process {
             replica,
-            log,
-            pending,
+            journal,
             booted: now,
-            waiting: BTreeMap::new(),
         }));
         started
     }
 
-    /// The journal, or one that only says that memory is lost; the sidecar's rules.
-    fn recall(&mut self) -> Result<(JournalLog, Vec<Record>, Started), Started> {
-        let forgotten = self.marked && self.disk.is_blank();
-        let lost = match JournalLog::open(&self.disk, &mut self.promise) {
-            Opened::Whole(log, records, compacted) => {
-                let base = if compacted { records.first() } else { None };
-                match self.gap(base, forgotten) {
-                    None => return Ok((log, records, Started::Running)),
-                    Some(gap) => gap,
-                }
+    /// The journal, or a new one that only says that votes are lost; by the sidecar's rules.
+    fn open(&mut self) -> Result<(Witnessed, Vec<Record>, Started), Started> {
+        let vanished = self.instance > 0 && self.disk.is_blank();
+        let beyond = |it: &Record| matches!(it, Record::Base(base) if *base > self.ledger.last());
+        let lost = match Witnessed::open(&self.disk, &mut self.promise) {
+            Opened::Whole(..) if vanished => "there is no journal any more".to_owned(),
+            Opened::Whole(_, records) if records.iter().any(beyond) => {
+                "the journal rests on more than the ledger has".to_owned()
             }
+            Opened::Whole(journal, records) => return Ok((journal, records, Started::Running)),
             Opened::Damaged(damage) => damage,
             Opened::Failed => return Err(Started::Failed),
             Opened::Broken(how) => return Err(Started::Broken(how)),
         };
-        match JournalLog::forget(&self.disk, &mut self.promise) {
-            Ok((log, records)) => Ok((log, records, Started::Abstaining(lost))),
-            Err(_) => Err(Started::Failed),
-        }
-    }
-
-    /// What is missing between the ledger and a journal that was compacted to `base`.
-    fn gap(&self, base: Option<&Record>, forgotten: bool) -> Option<String> {
-        match base {
-            Some(Record::Stable(stable)) if stable.certificate.sequence > self.ledger.last() => {
-                Some("the journal begins after the ledger's end".to_owned())
-            }
-            _ if forgotten => Some("there is no journal any more".to_owned()),
-            _ => None,
-        }
+        let begun = Witnessed::start_over(&self.disk, &mut self.promise);
+        let (journal, records) = begun.map_err(|_| Started::Failed)?;
+        Ok((journal, records, Started::Abstaining(lost)))
     }
 
     /// The process ends at once; `power` when the machine does too.
-    pub fn crash(&mut self, power: Option<&mut crate::random::Random>, keeps_notes: bool) {
-        self.life = None;
+    pub fn crash(&mut self, power: bool) {
+        (self.process, self.fuse) = (None, None);
         self.inbox.clear();
+        self.submitted.clear();
         self.disk.set_fuse(None);
-        if let Some(random) = power {
-            self.disk.lose_power(random);
+        if power {
+            self.disk.lose_power(&mut self.random);
         }
-        self.ledger.crash();
-        self.executor.crash(keeps_notes);
+        self.ledger.crash(&mut self.random);
+        self.executor.crash(power);
     }
 
     /// The journal is gone, or the ledger, or both; the keys remain.
@@ -270,7 +185,7 @@ impl Node {
             self.promise.forget();
         }
         if ledger {
-            self.ledger = Ledger::default();
+            self.ledger.wipe();
         }
     }
 
@@ -286,236 +201,52 @@ impl Node {
     }
 
     /// The machine comes back as it was then.
-    pub fn roll_back(&mut self, backup: &Backup) {
+    pub fn roll_back(&mut self, backup: Backup) {
         self.disk.copy_from(&backup.disk);
         self.promise.forget();
-        self.ledger = backup.ledger.clone();
-        self.ledger.crash();
-        self.executor.bank = backup.bank.clone();
-        self.executor.crash(false);
+        (self.ledger, self.executor.bank) = (backup.ledger, backup.bank);
+        self.crash(true);
     }
 
-    /// When there is something to do without any input, in virtual time.
+    /// When a turn is due without any event, in virtual time.
     pub fn deadline(&self) -> Option<u64> {
-        let life = self.life.as_ref()?;
-        let due = life.replica.next_deadline();
-        let microseconds = due.as_nanos().div_ceil(1000);
-        Some(life.booted + u64::try_from(microseconds).unwrap_or(u64::MAX / 2))
+        let process = self.process.as_ref()?;
+        let due = process.replica.wake();
+        let fraction = u64::from(due.subsec_nanos().div_ceil(1000));
+        Some(process.booted + due.as_secs() * 1_000_000 + fraction)
     }
 
-    /// Whether own votes or other effects wait for the next step.
-    pub fn has_pending(&self) -> bool {
-        self.life
-            .as_ref()
-            .is_some_and(|life| !life.pending.is_empty())
-    }
-
-    /// One tick of the driver.
-    ///
-    /// # Errors
-    /// [`Stopped`].
-    pub fn step(&mut self, now: u64) -> Result<Turn, Stopped> {
-        let mut turn = Turn::default();
-        let Some(mut life) = self.life.take() else {
-            return Ok(turn);
-        };
-        turn.committed = life.replica.committed();
-        let time = self.time(now, life.booted);
-        let mut effects = std::mem::take(&mut life.pending);
-        let mut inbox = std::mem::take(&mut self.inbox);
-        // Whatever is handled looks at all clocks.
-        let idle = inbox.is_empty();
-        for input in inbox.drain(..) {
-            self.take(&mut life, input, time, &mut effects, &mut turn);
-        }
-        // The memory serves again.
-        self.inbox = inbox;
-        if idle && time.monotonic >= life.replica.next_deadline() {
-            life.replica.handle(time, Event::Tick, &mut effects);
-        }
-        let released = self.release(&mut life, effects, time, &mut turn);
-        self.life = Some(life);
-        released.map(|()| turn)
-    }
-
-    fn take(
-        &mut self,
-        life: &mut Life,
-        input: Input,
-        time: Time,
-        effects: &mut Effects,
-        turn: &mut Turn,
-    ) {
-        let event = match input {
-            Input::Frame(from, frame) => {
-                if let Frame::Fetch(Fetch::Entries(first)) = frame.frame() {
-                    let entries = self.ledger.supply(*first);
-                    if !entries.is_empty() {
-                        let supply = Frame::Supply(Supply::Entries(entries));
-                        turn.direct.push((from, supply));
-                    }
-                    return;
-                }
-                Event::Shared { from, frame }
+    /// A client asks the gateway: the ledger answers, or else the core is told, once.
+    pub fn submit(&mut self, call: &Call) -> Option<Proven> {
+        let proven = self.ledger.prove(&call.key, call.id);
+        if proven.is_none()
+            && self
+                .submitted
+                .insert(call.id, (call.key, call.client))
+                .is_none()
+        {
+            if let Some(blob) = call.request.body.blob() {
+                self.blobs.keep(blob);
             }
-            Input::Connected(peer) => Event::Connected(peer),
-            Input::Executed(sequence, outcomes) => Event::Executed { sequence, outcomes },
-            Input::Submit(client, request) => {
-                let id = request.id();
-                if let Some(proven) = self.ledger.prove(&id) {
-                    turn.replies.push((client, id, proven));
-                    return;
-                }
-                let waiting = life.waiting.entry(id).or_default();
-                if !waiting.contains(&client) {
-                    waiting.push(client);
-                }
-                self.let_in.push((id, life.replica.committed()));
-                if let Some(blob) = request.body.blob() {
-                    self.blobs.keep(&blob);
-                }
-                Event::Admitted(vec![request])
-            }
-        };
-        life.replica.handle(time, event, effects);
-    }
-
-    fn release(
-        &mut self,
-        life: &mut Life,
-        effects: Effects,
-        time: Time,
-        turn: &mut Turn,
-    ) -> Result<(), Stopped> {
-        if effects.is_empty() {
-            return Ok(());
-        }
-        let operations = self.disk.operations();
-        let mut log = life.log.witnessed(&mut self.promise);
-        let released = life.replica.commit(effects, &mut log);
-        let released: Released = released.map_err(|_| Stopped::Crashed)?;
-        turn.wrote = self.disk.operations() > operations;
-        for sealed in &released.sealed {
-            let event = Event::Sealed(sealed.clone());
-            life.replica.handle(time, event, &mut life.pending);
-        }
-        turn.sealed = released.sealed;
-        let messages = released.envelopes.into_iter().zip(released.messages);
-        turn.envelopes.extend(messages);
-        turn.batches = released.batches;
-        turn.direct.extend(released.direct);
-        let runs = released.executions.iter();
-        turn.dispatched = runs.map(|run| (run.sequence, run.batch)).collect();
-        self.executor.take(released.executions);
-        self.settle(life, released.settlements, released.certificates, turn)?;
-        turn.proposed = fresh(&released.notices, &turn.batches);
-        turn.notices = released.notices;
-        if let Some(compaction) = released.compaction {
-            // Nothing of this step has left yet.
-            self.disk.sync_elsewhere().map_err(|_| Stopped::Crashed)?;
-            self.ledger.make_durable(compaction.stable);
-            turn.compaction = Some(compaction);
-        }
-        Ok(())
-    }
-
-    /// Replaces the journal, once what the step said has left.
-    ///
-    /// # Errors
-    /// [`Stopped::Crashed`].
-    pub fn compact(&mut self, compaction: &Compaction) -> Result<(), Stopped> {
-        let Some(life) = &mut self.life else {
-            return Ok(());
-        };
-        let compacted = life.log.compact(&compaction.base, &mut self.promise);
-        compacted.map_err(|_| Stopped::Crashed)
-    }
-
-    fn settle(
-        &mut self,
-        life: &mut Life,
-        settlements: Vec<Settlement>,
-        certificates: Vec<Certificate>,
-        turn: &mut Turn,
-    ) -> Result<(), Stopped> {
-        for settlement in &settlements {
-            let appended = self.ledger.append(settlement.clone());
-            appended.map_err(Stopped::Ledger)?;
-            self.executor.settled(settlement.sequence);
-        }
-        for certificate in &certificates {
-            self.ledger.certify(certificate.clone());
-        }
-        for settlement in &settlements {
-            self.reply(life, settlement, turn);
-        }
-        (turn.settlements, turn.certificates) = (settlements, certificates);
-        Ok(())
-    }
-
-    /// Answers the clients that wait here. That another gateway has no room is no answer of this
-    /// one's.
-    fn reply(&self, life: &mut Life, settlement: &Settlement, turn: &mut Turn) {
-        for (index, settled) in settlement.answers.iter().enumerate() {
-            let limit = matches!(settled.verdict, Verdict::Limit(_));
-            if limit && settled.gateway != self.id {
-                continue;
-            }
-            let id = settled.request_id;
-            for client in life.waiting.remove(&id).unwrap_or_default() {
-                // Its key may be forgotten already, where many sequences came at once.
-                let proven = self.ledger.prove_at(settlement.sequence, index);
-                turn.replies
-                    .extend(proven.map(|proven| (client, id, proven)));
+            match self.inbox.last_mut() {
+                Some(Event::Submitted(requests)) => requests.push(call.request.clone()),
+                _ => self
+                    .inbox
+                    .push(Event::Submitted(vec![call.request.clone()])),
             }
         }
-    }
-
-    /// How many records the core would keep in a compacted journal: a measure of what it holds.
-    pub fn held(&self) -> usize {
-        self.replica()
-            .map_or(0, |replica| replica.journal_base().len())
-    }
-
-    /// Runs the next batch on the app; its outcomes come back as an input.
-    ///
-    /// # Errors
-    /// A request that ran twice.
-    pub fn run_app(
-        &mut self,
-        accident: Option<Accident>,
-    ) -> Result<Option<Ran>, crate::executor::Twice> {
-        let membership = &self.config.membership;
-        self.executor.run(&self.ledger, membership, accident)
-    }
-
-    /// What its wall clock says, in milliseconds.
-    pub fn wall_clock(&self, now: u64) -> u64 {
-        let milliseconds = i64::try_from(START + now / 1000).unwrap_or(i64::MAX);
-        u64::try_from(milliseconds + self.skew).unwrap_or(0)
+        proven
     }
 
     fn time(&self, now: u64, booted: u64) -> Time {
         Time {
-            monotonic: Duration::from_micros(now.saturating_sub(booted)),
-            unix: UnixMillis(self.wall_clock(now)),
+            monotonic: Duration::from_micros(now - booted),
+            unix: wall_clock(now, self.skew),
         }
     }
 }
 
-/// The requests of the batches that were proposed afresh.
-fn fresh(notices: &[Notice], batches: &[Bytes]) -> Vec<RequestId> {
-    let proposed: Vec<Sequence> = notices
-        .iter()
-        .filter_map(|notice| match notice {
-            Notice::Proposed { sequence, .. } => Some(*sequence),
-            _ => None,
-        })
-        .collect();
-    if proposed.is_empty() {
-        return Vec::new();
-    }
-    let batches = batches.iter().filter_map(|bytes| Batch::decode(bytes));
-    let fresh = batches.filter(|batch| proposed.contains(&batch.sequence));
-    fresh.flat_map(|batch| batch.requests).collect()
+/// What a clock says at a virtual time, if it is so many milliseconds ahead.
+pub const fn wall_clock(now: u64, skew: i64) -> UnixMillis {
+    UnixMillis((START + now / MILLISECOND).saturating_add_signed(skew))
 }

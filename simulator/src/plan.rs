@@ -3,19 +3,23 @@
 //! A run is a function of its [`Options`] alone; the command that repeats it is made from them.
 
 use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
 
-use byzantine_consensus::Retention;
+use byzantine_consensus::{Config, Membership, ReplicaId};
 
 use crate::adversary::AttackKind;
+use crate::executor::Verdicts;
 use crate::fault::{Fault, Faults};
-use crate::keys;
 use crate::random::Random;
-use crate::sabotage::Bug;
 
 /// One millisecond of virtual time, in its unit.
 pub const MILLISECOND: u64 = 1000;
 
 pub const SECOND: u64 = 1000 * MILLISECOND;
+
+/// How long a key without an end is remembered.
+pub const KEY_RETENTION: Duration = Duration::from_hours(24);
 
 pub const REQUESTS: usize = 40;
 
@@ -40,8 +44,6 @@ pub struct Options {
     pub chaos: Option<u64>,
     /// Whether clients ask liars' gateways nothing.
     pub shun: bool,
-    /// A built-in bug that is switched on.
-    pub bug: Option<Bug>,
 }
 
 impl Options {
@@ -57,7 +59,6 @@ impl Options {
             attack: None,
             chaos: None,
             shun: false,
-            bug: None,
         }
     }
 
@@ -85,9 +86,6 @@ impl Options {
         }
         if self.shun {
             add("--shun".to_owned());
-        }
-        if let Some(bug) = self.bug {
-            add(format!("--bug {}", bug.name()));
         }
         text
     }
@@ -118,7 +116,7 @@ pub struct Plan {
     pub latency: (u64, u64),
     /// How long a sync takes at most.
     pub sync: u64,
-    /// How long a process takes to wake: what comes meanwhile is handled in one step.
+    /// How long a process takes to wake: what comes meanwhile is handled in one turn.
     pub nap: u64,
     /// Per mille of frames, for [`Fault::Loss`], `Duplicate`, `Tail` and `Corrupt`.
     pub rates: Rates,
@@ -126,16 +124,22 @@ pub struct Plan {
     pub disturbance: u64,
     pub clients: usize,
     /// How long a client waits before it tries again.
-    pub patience: u64,
+    pub client_timeout: u64,
     pub app: AppKind,
     /// How long a batch runs on the app, at most.
     pub app_time: u64,
-    /// The core's clocks, in milliseconds: request, view change, clock bound.
-    pub timeouts: [u64; 3],
-    pub checkpoint_interval: u64,
-    /// How long keys are remembered, and how many of one gateway's.
-    pub keys: Retention,
+    /// T before any doubling. A frame usually takes half of it at most, as the protocol asks.
+    pub request_timeout: u64,
+    /// How far a proposed time may be ahead of a clock.
+    pub clock_bound: u64,
+    pub window: u64,
+    /// After how many sequences a journal begins anew.
+    pub renewal: u64,
+    /// Whether requests carry fields and bodies.
+    pub payloads: bool,
     pub real_keys: bool,
+    /// Whether frames are encoded and read back.
+    pub encodes: bool,
 }
 
 /// How often frames suffer, per mille.
@@ -154,7 +158,7 @@ impl Plan {
         let tolerated = options.members.saturating_sub(1) / 3;
         let faults = present(options, &mut random);
         let liars = liars(faults, tolerated, options.members, &mut random);
-        let drawn = AttackKind::draw(options.seed, &mut random);
+        let drawn = AttackKind::draw(&mut random);
         let attack = match options.attack {
             Some(chosen) => Some(chosen),
             None if faults.has(Fault::Liar) => Some(drawn),
@@ -165,11 +169,8 @@ impl Plan {
         let reply_quorum = random.between(low as u64, (options.members - tolerated) as u64);
         let chaos = random.between(500, 6000);
         let slow = faults.has(Fault::SlowApp);
-        let drawn_timeouts = [
-            random.pick(&[300, 500, 1000, 2000]),
-            random.pick(&[500, 1000, 2000, 4000]),
-            random.pick(&[200, 1000, 5000]),
-        ];
+        let latency = random.pick(&[1, 3, 10, 40, 40, 250]) * MILLISECOND;
+        let request_timeout = random.pick(&[300, 500, 1000, 2000]) * MILLISECOND;
         Self {
             options: options.clone(),
             faulty: tolerated,
@@ -178,24 +179,38 @@ impl Plan {
             liars,
             attack,
             chaos: options.chaos.unwrap_or(chaos) * MILLISECOND,
-            latency: (
-                random.between(50, 500),
-                random.pick(&[1, 3, 10, 40, 40, 250]) * MILLISECOND,
-            ),
+            latency: (random.between(50, 500), latency),
             sync: random.pick(&[50, 500, 5000]),
-            nap: Random::new(options.seed, "naps").pick(&[0, 300, 1000, 3000]),
+            nap: random.pick(&[0, 300, 1000, 3000]),
             rates: rates(faults, &mut random),
             disturbance: random.pick(&[100, 300, 1000]) * MILLISECOND,
             clients: random.pick(&[2, 4, 8, 16]),
-            patience: random.pick(&[200, 1000, 3000]) * MILLISECOND,
+            client_timeout: random.pick(&[200, 1000, 3000]) * MILLISECOND,
             app: random.pick(&[AppKind::Memory, AppKind::Durable]),
             app_time: if slow { 300 } else { 3 } * MILLISECOND,
-            timeouts: drawn_timeouts,
-            checkpoint_interval: random
-                .pick(&[2, 4, 8, 16])
-                .max(least_interval(attack, tolerated)),
-            keys: keys::retention(options.seed, faults),
-            real_keys: random.chance(10),
+            request_timeout: request_timeout.max(2 * latency),
+            clock_bound: random.pick(&[200, 1000, 5000]) * MILLISECOND,
+            window: random.pick(&[4, 4, 5, 8, 16, 32]),
+            renewal: random.pick(&[2, 8, 16, 64]),
+            payloads: random.chance(100),
+            real_keys: random.chance(2),
+            encodes: random.chance(30),
+        }
+    }
+
+    pub fn membership(&self) -> Membership {
+        crate::member::membership(self.options.members, self.faulty, self.reply_quorum)
+    }
+
+    pub fn config(&self, replica: ReplicaId) -> Config {
+        Config {
+            replica,
+            membership: self.membership(),
+            request_timeout: Duration::from_micros(self.request_timeout),
+            window: self.window,
+            clock_bound: Duration::from_micros(self.clock_bound),
+            key_retention: KEY_RETENTION,
+            verdicts: Arc::new(Verdicts(self.membership())),
         }
     }
 
@@ -211,36 +226,14 @@ impl Plan {
     }
 }
 
-/// A liar that leads a view may use up one of the last K sequences of the window, which are for
-/// RESOLVEs: with as many liars as those nothing could be resolved any more. The product has K ≥ 8
-/// and f ≤ 7.
-const fn least_interval(attack: Option<AttackKind>, faulty: usize) -> u64 {
-    match attack {
-        Some(AttackKind::ResolveTwice) => faulty as u64 + 1,
-        _ => 0,
-    }
-}
-
 /// Each kind is there in about every second run; liars more often, broken disks less.
 fn present(options: &Options, random: &mut Random) -> Faults {
     let mut faults = Faults::NONE;
     for fault in Faults::ALL.iter() {
-        // Came later, and draws by itself: the other draws of recorded seeds stay as they are.
-        let later = match fault {
-            Fault::Sieve => Some(250),
-            Fault::FewKeys => Some(150),
-            Fault::DaysPass => Some(120),
-            _ => None,
-        };
-        if let Some(per_mille) = later {
-            if Random::new(options.seed, fault.name()).chance(per_mille) {
-                faults = faults.with(fault);
-            }
-            continue;
-        }
         let per_mille = match fault {
             Fault::Liar => 600,
-            Fault::Blackout | Fault::Twin | Fault::OddApp => 150,
+            Fault::Blackout | Fault::Twin | Fault::Ahead | Fault::DaysPass => 150,
+            Fault::OddApp | Fault::Sieve | Fault::Shutdown | Fault::PowerThenKill => 250,
             Fault::FlippedBit | Fault::Misdirected | Fault::BlankDisk | Fault::Rollback => 200,
             _ => 400,
         };
@@ -248,7 +241,7 @@ fn present(options: &Options, random: &mut Random) -> Faults {
             faults = faults.with(fault);
         }
     }
-    // Any two runs in ten are without broken networks or machines: liars alone.
+    // One run in ten is without broken networks or machines: liars alone.
     if random.chance(100) {
         faults = faults.and(Faults::NONE.with(Fault::Liar).with(Fault::Mutation));
     }
@@ -301,7 +294,7 @@ mod tests {
             assert_eq!(part.faults, whole.faults.without(Fault::Loss));
             assert_eq!(part.rates.loss, 0);
             assert_eq!(part.liars, whole.liars);
-            assert_eq!(part.timeouts, whole.timeouts);
+            assert_eq!(part.request_timeout, whole.request_timeout);
             assert!(whole.liars.len() <= whole.faulty);
         }
     }

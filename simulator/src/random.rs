@@ -3,6 +3,9 @@
 //! xoshiro256++ seeded by splitmix64. Each concern draws from a stream of its own, so that a
 //! fault that is switched off leaves the draws of all others as they were.
 
+use std::collections::HashMap;
+use std::hash::BuildHasherDefault;
+
 /// One stream of numbers.
 #[derive(Debug, Clone)]
 pub struct Random([u64; 4]);
@@ -77,13 +80,16 @@ impl Random {
     }
 }
 
+/// A table that is only looked into: its order must decide nothing.
+pub type QuickMap<K, V> = HashMap<K, V, BuildHasherDefault<Mixer>>;
+
 /// A quick hash for tables whose keys nobody chooses to collide.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Mixer(u64);
 
 impl std::hash::Hasher for Mixer {
     fn finish(&self) -> u64 {
-        self.0
+        self.0.rotate_left(26)
     }
 
     fn write(&mut self, bytes: &[u8]) {

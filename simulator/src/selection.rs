@@ -5,7 +5,6 @@ use clap::Parser;
 use crate::adversary::AttackKind;
 use crate::fault::Faults;
 use crate::plan::{Options, REQUESTS};
-use crate::sabotage::Bug;
 
 /// The arguments of one run.
 #[derive(Debug, Clone, Parser)]
@@ -38,9 +37,6 @@ pub struct Selection {
     /// Clients ask liars' gateways nothing
     #[arg(long)]
     pub shun: bool,
-    /// A built-in bug that is switched on
-    #[arg(long, value_parser = Bug::parse)]
-    pub bug: Option<Bug>,
 }
 
 impl Selection {
@@ -59,7 +55,6 @@ impl Selection {
             attack: self.attack,
             chaos: self.chaos,
             shun: self.shun,
-            bug: self.bug,
         }
     }
 }

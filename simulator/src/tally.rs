@@ -10,7 +10,7 @@ use crate::plan::Options;
 use crate::world::Report;
 
 /// Every kind of message.
-pub const MESSAGES: [&str; 11] = [
+pub const MESSAGES: [&str; 14] = [
     "REQUESTS",
     "PRE-PREPARE",
     "PREPARE",
@@ -22,7 +22,13 @@ pub const MESSAGES: [&str; 11] = [
     "VIEW-CHANGE",
     "NEW-VIEW",
     "STATUS",
+    "WAITING",
+    "ASK",
+    "GIVE",
 ];
+
+/// Every kind of answer that a client takes.
+const ANSWERS: [&str; 5] = ["app", "verdict", "reused", "late", "gone"];
 
 /// The share of runs in which everything must occur, in per cent, and how many runs it takes to
 /// judge that.
@@ -35,12 +41,14 @@ pub struct Tally {
     pub runs: u64,
     pub events: u64,
     /// In how many runs each thing occurred.
-    pub runs_with: BTreeMap<String, u64>,
+    pub runs_with: BTreeMap<&'static str, u64>,
     pub failures: Vec<Failure>,
     /// The most views that any run took after the healing.
     pub most_views: u64,
     /// The longest time after the healing until all was answered, in virtual milliseconds.
     pub slowest_ms: u64,
+    /// Whether faults or attacks were chosen by hand, so that not everything can occur.
+    pub narrowed: bool,
 }
 
 /// A run that broke a promise.
@@ -62,7 +70,7 @@ impl Tally {
         self.most_views = self.most_views.max(report.views);
         self.slowest_ms = self.slowest_ms.max(report.healed_in / 1000);
         for name in report.counts.keys() {
-            *self.runs_with.entry(name.clone()).or_default() += 1;
+            *self.runs_with.entry(name).or_default() += 1;
         }
         if let Some(violation) = &report.violation
             && self.failures.len() < KEPT_FAILURES
@@ -77,12 +85,12 @@ impl Tally {
 
     /// What occurred in too few runs to say that it was tested, with the number of runs.
     pub fn vacuous(&self) -> Vec<(String, u64)> {
-        if self.runs < LEAST_RUNS {
+        if self.runs < LEAST_RUNS || self.narrowed {
             return Vec::new();
         }
         let faults = Faults::ALL.iter().map(Fault::name);
         let rejections = Rejection::ALL.iter().map(|rejection| rejection.label());
-        let all = faults.chain(MESSAGES).chain(rejections);
+        let all = faults.chain(MESSAGES).chain(ANSWERS).chain(rejections);
         let runs = |name: &str| self.runs_with.get(name).copied().unwrap_or(0);
         all.filter(|name| runs(name) * 100 < self.runs * LEAST_PER_CENT)
             .map(|name| (name.to_owned(), runs(name)))

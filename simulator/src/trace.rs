@@ -1,13 +1,14 @@
 //! What happened: a hash over every event, one readable line for each when asked for, and counts
 //! of everything that a run exercised.
 
-use std::collections::{BTreeMap, HashMap};
-use std::fmt::Write as _;
-use std::hash::BuildHasherDefault;
+use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use byzantine_consensus::{Batch, Fetch, Frame, Message, RequestId, Subject, Supply, request_id};
+use byzantine_consensus::{
+    Ask, Batch, Content, Digest, Evidence, Frame, Give, Notice, RequestId, Resolution, Status,
+    Submitted, ViewChange, Vote, request_id,
+};
 
+use crate::random::QuickMap;
 use crate::say::say;
 
 /// The record of one run.
@@ -17,16 +18,15 @@ pub struct Trace {
     events: u64,
     /// Whether lines are printed.
     pub verbose: bool,
-    pub counts: BTreeMap<String, u64>,
     /// By where the name stands in memory, which is quicker to look up than its letters.
-    fast: HashMap<usize, (&'static str, u64), BuildHasherDefault<crate::random::Mixer>>,
+    counts: QuickMap<(usize, usize), (&'static str, u64)>,
 }
 
 impl Trace {
     /// Mixes an event into the hash.
-    pub fn event(&mut self, parts: [u64; 4]) {
+    pub fn event(&mut self, at: u64, [kind, place]: [usize; 2]) {
         self.events += 1;
-        for part in parts {
+        for part in [at, kind as u64, place as u64] {
             self.hash = (self.hash ^ part).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             self.hash ^= self.hash >> 31;
         }
@@ -41,15 +41,14 @@ impl Trace {
     }
 
     pub fn count(&mut self, what: &'static str) {
-        let place = what.as_ptr() as usize;
-        self.fast.entry(place).or_insert((what, 0)).1 += 1;
+        let place = (what.as_ptr() as usize, what.len());
+        self.counts.entry(place).or_insert((what, 0)).1 += 1;
     }
 
-    pub fn take_counts(&mut self) -> BTreeMap<String, u64> {
-        let fast = std::mem::take(&mut self.fast);
-        let mut counts = std::mem::take(&mut self.counts);
-        for (name, count) in fast.into_values() {
-            *counts.entry(name.to_owned()).or_default() += count;
+    pub fn counts(&self) -> BTreeMap<&'static str, u64> {
+        let mut counts = BTreeMap::new();
+        for (name, count) in self.counts.values() {
+            *counts.entry(*name).or_default() += count;
         }
         counts
     }
@@ -62,107 +61,135 @@ impl Trace {
     }
 }
 
-/// A frame in words.
+/// What a notice is counted as.
+pub const fn label(notice: &Notice) -> &'static str {
+    match notice {
+        Notice::Rejected { rejection, .. } => rejection.label(),
+        Notice::Equivocated { .. } => "notice equivocated",
+        Notice::Differs { .. } => "notice differs",
+        Notice::Outvoted { .. } => "notice outvoted",
+        Notice::ViewEntered(_) => "notice view entered",
+        Notice::Proposed { .. } => "notice proposed",
+        Notice::CaughtUp(_) => "notice caught up",
+        Notice::Resolved { .. } => "notice resolved",
+        Notice::VotesAgain { .. } => "notice votes again",
+        _ => "notice",
+    }
+}
+
+/// A notice in one line.
+pub fn tell(notice: &Notice) -> String {
+    match notice {
+        Notice::Differs {
+            replica, sequence, ..
+        } => format!("differs from r{replica} at s{sequence}"),
+        Notice::Dropped(id, why) => format!("drops {}: {why:?}", short(id.0)),
+        other => format!("{other:?}"),
+    }
+}
+
+/// A frame in one line.
 pub fn describe(frame: &Frame) -> String {
-    match frame {
-        Frame::Envelope { envelope, batches } => {
-            let mut text = envelope
-                .messages
-                .iter()
-                .fold(String::new(), |mut text, bytes| {
-                    let message = borsh::from_slice::<Message>(bytes);
-                    let words = message.map_or_else(|_| "garbage".to_owned(), |it| words(&it));
-                    // Writing to a string cannot fail.
-                    let _ = write!(text, "{words} ");
-                    text
-                });
-            for batch in batches.iter().filter_map(|bytes| Batch::decode(bytes)) {
-                let requests = names(batch.requests.iter());
-                let (sequence, resolved) = (batch.sequence, batch.resolutions.len());
-                let _ = write!(text, "+s{sequence}: [{requests}], {resolved} resolved ");
-            }
-            text
-        }
-        Frame::Relay(messages) => {
-            let mut text = "RELAY ".to_owned();
-            for signed in messages {
-                let message = borsh::from_slice::<Message>(&signed.message);
-                let words = message.map_or_else(|_| "garbage".to_owned(), |it| words(&it));
-                let _ = write!(text, "[{}: {words}] ", signed.sender);
-            }
-            text
-        }
-        Frame::Fetch(Fetch::Batches(names)) => format!("FETCH {} batches", names.len()),
-        Frame::Fetch(Fetch::Requests(ids)) => format!("FETCH requests [{}]", names(ids.iter())),
-        Frame::Fetch(Fetch::Blobs(names)) => format!("FETCH {} blobs", names.len()),
-        Frame::Fetch(Fetch::Proposal(sequence)) => format!("FETCH proposal {sequence}"),
-        Frame::Fetch(Fetch::Entries(first)) => format!("FETCH entries from {first}"),
-        Frame::Fetch(Fetch::Outcome { sequence, index }) => {
-            format!("FETCH outcome {sequence}/{index}")
-        }
-        Frame::Supply(Supply::Batches(items)) => format!("SUPPLY {} batches", items.len()),
-        Frame::Supply(Supply::Requests(items)) => format!("SUPPLY requests [{}]", ids(items)),
-        Frame::Supply(Supply::Entries(items)) => format!("SUPPLY {} entries", items.len()),
-        Frame::Supply(Supply::Outcome {
-            sequence, index, ..
-        }) => {
-            format!("SUPPLY outcome {sequence}/{index}")
-        }
-        Frame::State(_) => "STATE".to_owned(),
-        Frame::Blob(_) => "BLOB".to_owned(),
-    }
+    let said = match frame {
+        Frame::PrePrepare(it, bytes) => format!("{} {}", vote(&it.body), batch(bytes)),
+        Frame::Prepare(it) => vote(&it.body),
+        Frame::Commit(it) => vote(it),
+        Frame::Result(it) => format!("s{} {}", it.body.sequence, leaves(&it.body.leaves)),
+        Frame::Promise(it) => format!("s{} {}", it.body.sequence, leaves(&it.body.leaves)),
+        Frame::Attest(it) => format!("s{} size {} {}", it.sequence, it.size, short(it.root)),
+        Frame::Suspect(it) => format!("v{}", it.body.view),
+        Frame::ViewChange(it) => view_change(&it.body),
+        Frame::NewView(it) => list(&it.body.view_changes, |it| view_change(&it.body)),
+        Frame::Status(it) => status(it),
+        Frame::Requests(it) => requests(it),
+        Frame::Waiting(it) | Frame::Ask(Ask::Requests(it)) => names(it),
+        Frame::Ask(it) => format!("{it:?}"),
+        Frame::Give(it) => given(it),
+        Frame::State(_) | Frame::Blob(_) => String::new(),
+    };
+    format!("{}({said})", frame.kind())
 }
 
-/// A message in words.
-pub fn words(message: &Message) -> String {
-    let kind = message.kind();
-    match message {
-        Message::Requests { as_of, requests } => format!("{kind}(@{as_of} {})", ids(requests)),
-        Message::PrePrepare(vote) | Message::Prepare(vote) | Message::Commit(vote) => {
-            let digest = vote.digest.to_string();
-            format!("{kind}(v{} s{} {})", vote.view, vote.sequence, &digest[..6])
-        }
-        Message::Result(vote) => format!("{kind}(s{} x{})", vote.sequence, vote.leaves.len()),
-        Message::Promise(promise) => {
-            format!("{kind}(s{} x{})", promise.sequence, promise.leaves.len())
-        }
-        Message::Attest(vote) => format!("{kind}(s{} size {})", vote.sequence, vote.size),
-        Message::Suspect(vote) => format!("{kind}(v{} {})", vote.view, subject(vote.subject)),
-        Message::ViewChange(vote) => {
-            format!("{kind}(v{} {} prepared)", vote.view, vote.prepared.len())
-        }
-        Message::NewView(vote) => format!("{kind}(v{})", vote.view),
-        Message::Status(report) => format!(
-            "{kind}(v{}{} stable {} committed {} executed {} certified {})",
-            report.view,
-            if report.changing { "?" } else { "" },
-            report.stable,
-            report.committed,
-            report.executed,
-            report.certified
+fn given(give: &Give) -> String {
+    match give {
+        Give::Requests(it) => format!("requests {}", requests(it)),
+        Give::Batch(bytes) => format!("batch {}", batch(bytes)),
+        Give::Bodies(it) => format!("bodies {}", list(it, |bytes| short(request_id(bytes).0))),
+        Give::Prepared(it) => format!("prepared {}", vote(&it.vote)),
+        Give::Results(sequence, _) => format!("results s{sequence}"),
+        Give::Answers(sequence, it) => format!("{} answers s{sequence}", it.len()),
+        Give::Suspicions(it) => format!("suspicions v{}", it.view),
+        Give::Entries(it) => format!(
+            "{} entries from s{}, certificate s{}",
+            it.entries.len(),
+            it.first,
+            it.checkpoint.sequence()
         ),
-        Message::Admitted { as_of, .. } => format!("{kind}(@{as_of})"),
     }
 }
 
-fn ids(requests: &[Bytes]) -> String {
-    let ids: Vec<RequestId> = requests.iter().map(|bytes| request_id(bytes)).collect();
-    names(ids.iter())
+fn status(at: &Status) -> String {
+    let flags = [
+        (at.changing, "?"),
+        (at.sits_out, " sits out"),
+        (at.suspects, " suspects"),
+    ];
+    let flags: String = flags.iter().filter(|it| it.0).map(|it| it.1).collect();
+    let awaits = at
+        .awaits
+        .map(|it| format!(" awaits {it}"))
+        .unwrap_or_default();
+    format!(
+        "v{}{flags} closed {} committed {} executed {} certified {}{awaits}",
+        at.view, at.closed, at.committed, at.executed, at.certified
+    )
 }
 
-/// The first digits of each name.
-fn names<'a>(ids: impl Iterator<Item = &'a RequestId>) -> String {
-    let short = ids.map(|id| id.to_string()[..6].to_owned());
-    short.collect::<Vec<_>>().join(" ")
-}
-
-fn subject(subject: Subject) -> String {
-    match subject {
-        Subject::Request(id) => format!("request {}", &id.to_string()[..6]),
-        Subject::Sequence(sequence) => format!("sequence {sequence}"),
-        Subject::NewView => "new view".to_owned(),
-        Subject::Slow => "a slow primary".to_owned(),
-        Subject::Answered => "what is answered".to_owned(),
-        Subject::Abstention => "its own silence".to_owned(),
+fn batch(bytes: &[u8]) -> String {
+    let resolution = |it: &Resolution| match it.evidence {
+        Evidence::Results(_) => format!("s{} by results", it.sequence),
+        Evidence::Promises(_) => format!("s{} by promises", it.sequence),
+    };
+    match Batch::decode(bytes).map(|batch| batch.content) {
+        None => "-".to_owned(),
+        Some(Content::Empty) => "empty".to_owned(),
+        Some(Content::Requests { ids, .. }) => names(&ids),
+        Some(Content::Resolve(all)) => format!("RESOLVE {}", list(&all, resolution)),
     }
+}
+
+fn view_change(change: &ViewChange) -> String {
+    let prepared = list(&change.prepared, |it| vote(&it.vote));
+    format!(
+        "v{} certified {} {prepared}",
+        change.view(),
+        change.certified()
+    )
+}
+
+fn vote(vote: &Vote) -> String {
+    format!("v{} s{} {}", vote.view, vote.sequence, short(vote.digest))
+}
+
+fn leaves(leaves: &[Option<Digest>]) -> String {
+    list(leaves, |leaf| leaf.map_or_else(|| "lost".to_owned(), short))
+}
+
+fn requests(requests: &[Submitted]) -> String {
+    list(requests, |it| short(request_id(&it.request).0))
+}
+
+fn names(ids: &[RequestId]) -> String {
+    list(ids, |id| short(id.0))
+}
+
+fn list<T>(items: &[T], show: impl Fn(&T) -> String) -> String {
+    format!(
+        "[{}]",
+        items.iter().map(show).collect::<Vec<_>>().join(", ")
+    )
+}
+
+fn short(digest: Digest) -> String {
+    digest.to_string()[..6].to_owned()
 }

@@ -8,28 +8,33 @@ mod disturb;
 mod finish;
 mod happening;
 mod lie;
-mod limits;
+mod links;
+mod watch;
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
 use std::sync::Arc;
 
-use byzantine_consensus::{Digest, Membership, Notice, ReplicaId, Settlement, Verdict};
+use byzantine_consensus::{Event, Membership, ReplicaId};
 
 use crate::adversary::{Attack, Heard};
 use crate::authority::{Notary, Signer};
 use crate::check::{Checks, Violation};
 use crate::client::Clients;
-use crate::executor::{Accident, Answers};
+use crate::executor::{Accident, Answers, Executor};
 use crate::fault::Fault;
-use crate::member::{keys, membership};
+use crate::ledger::Ledger;
+use crate::log::Log;
+use crate::member::keys;
 use crate::network::Network;
-use crate::node::{Backup, Input, Node, Started, Stopped};
+use crate::node::{Backup, Ended, Node, Started, Turn};
 use crate::plan::{MILLISECOND, Options, Plan, SECOND};
 use crate::random::Random;
 use crate::trace::Trace;
-use happening::Happening;
+use happening::{Happening, Queue};
+use links::{Link, SILENCE};
 
 /// The most events of one run: far more than any that ends.
 const MOST_EVENTS: u64 = 3_000_000;
@@ -41,29 +46,6 @@ const HEALED_LIMIT: u64 = 600 * SECOND;
 /// Later than everything.
 const NEVER: u64 = u64::MAX;
 
-/// An event in the queue; those of one moment keep the order in which they were made.
-struct Queued(u64, u64, Happening);
-
-impl PartialEq for Queued {
-    fn eq(&self, other: &Self) -> bool {
-        (self.0, self.1) == (other.0, other.1)
-    }
-}
-
-impl Eq for Queued {}
-
-impl PartialOrd for Queued {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Queued {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.0, self.1).cmp(&(other.0, other.1))
-    }
-}
-
 /// What a run came to.
 #[derive(Debug, Clone)]
 pub struct Report {
@@ -74,7 +56,7 @@ pub struct Report {
     /// How many events there were.
     pub events: u64,
     /// How often each fault, message, rejection and notice occurred.
-    pub counts: BTreeMap<String, u64>,
+    pub counts: BTreeMap<&'static str, u64>,
     /// Virtual time at the end, in microseconds.
     pub ended: u64,
     /// When everything was answered after the healing, in microseconds since then.
@@ -90,7 +72,6 @@ pub struct Report {
 
 /// Runs one seed. A panic of the core is a violation like any other.
 pub fn run(options: &Options, verbose: bool) -> Report {
-    crate::sabotage::switch(options.bug);
     let mut world = World::new(Plan::of(options), verbose);
     let played = catch_unwind(AssertUnwindSafe(|| world.play()));
     let violation = match played {
@@ -100,7 +81,7 @@ pub fn run(options: &Options, verbose: bool) -> Report {
             let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
             Some(Violation::new(
                 "no-panic",
-                text.unwrap_or("a panic without words"),
+                text.unwrap_or("a panic without a message"),
             ))
         }
     };
@@ -119,13 +100,17 @@ struct Place {
     remains: bool,
     /// When it may lie the next time without being asked.
     injects_at: u64,
+    /// Whether its next process is killed soon after its start.
+    doomed: bool,
+    /// What its clock is ahead even after the healing, in milliseconds.
+    skew: i64,
+    links: Vec<Link>,
 }
 
 struct World {
     plan: Plan,
     now: u64,
-    queue: BinaryHeap<Reverse<Queued>>,
-    queued: u64,
+    queue: Queue,
     places: Vec<Place>,
     /// When each place wakes the next time; beside the queue, since that changes all the time.
     wakes: Vec<u64>,
@@ -135,8 +120,7 @@ struct World {
     trace: Trace,
     notary: Arc<Notary>,
     membership: Membership,
-    /// What every signature covers.
-    origin: Digest,
+    log: Rc<RefCell<Log>>,
     random: Random,
     disk_random: Random,
     attack: Option<Box<dyn Attack>>,
@@ -150,27 +134,17 @@ struct World {
     resting: bool,
     /// How many milliseconds passed at once so far.
     days: i64,
-    /// Frames that they added.
+    /// Whether all clocks are a day ahead.
+    ahead: bool,
+    /// Frames that liars added.
     injected: usize,
 }
 
 impl World {
     fn new(plan: Plan, verbose: bool) -> Self {
         let (members, seed) = (plan.options.members, plan.options.seed);
-        let membership = membership(members, plan.faulty, plan.reply_quorum);
-        let notary = Arc::new(Notary::default());
-        let twin = plan.liars.first().filter(|_| plan.faults.has(Fault::Twin));
-        let owners = (0..members).chain(twin.copied());
-        let answers = Answers::default();
-        let places: Vec<Place> = owners
-            .map(|member| {
-                let id = replica_id(member);
-                let keys = plan.real_keys.then(|| keys(&membership, member));
-                let signer = Arc::new(Signer::new(id, Arc::clone(&notary), keys));
-                let node = Node::new(id, &plan, membership.clone(), signer, answers.clone());
-                Place::new(node)
-            })
-            .collect();
+        let (notary, log) = (Arc::default(), Rc::default());
+        let places = Place::all(&plan, &notary, &log);
         let mut checks = Checks::default();
         checks.faulty = plan.liars.iter().map(|liar| replica_id(*liar)).collect();
         checks.spent.clone_from(&checks.faulty);
@@ -180,8 +154,7 @@ impl World {
         trace.verbose = verbose;
         Self {
             now: 0,
-            queue: BinaryHeap::new(),
-            queued: 0,
+            queue: Queue::default(),
             wakes: vec![NEVER; places.len()],
             network: Network::new(&plan, places.len()),
             clients: Clients::new(&plan),
@@ -195,13 +168,14 @@ impl World {
             view_at_healing: 0,
             resting: false,
             days: 0,
+            ahead: false,
             injected: 0,
             places,
             checks,
             trace,
             notary,
-            origin: crate::member::origin(&membership),
-            membership,
+            log,
+            membership: plan.membership(),
             plan,
         }
     }
@@ -209,9 +183,6 @@ impl World {
     fn play(&mut self) -> Result<(), Violation> {
         self.begin()?;
         while self.advance(u64::MAX)? {
-            if self.trace.events() > MOST_EVENTS {
-                return Err(Violation::new("bounds", "the run never comes to rest"));
-            }
             if self.healed_at.is_some() && self.is_finished()? {
                 return self.finish();
             }
@@ -224,18 +195,19 @@ impl World {
     fn advance(&mut self, until: u64) -> Result<bool, Violation> {
         let wakes = self.wakes.iter().copied().zip(0..);
         let (wake, slot) = wakes.min().unwrap_or((NEVER, 0));
-        let next = self.queue.peek().map_or(NEVER, |next| next.0.0);
+        let next = self.queue.next_time().unwrap_or(NEVER);
         if wake.min(next) > until || wake.min(next) == NEVER {
             return Ok(false);
         }
+        if self.trace.events() > MOST_EVENTS {
+            return Err(Violation::new("bounds", "the run never comes to rest"));
+        }
+        self.now = wake.min(next);
         if wake < next {
-            self.now = wake;
-            self.trace.event([wake, 0, 2, slot as u64]);
+            self.trace.event(wake, [1, slot]);
             self.wake(slot)?;
-        } else if let Some(Reverse(Queued(at, order, happening))) = self.queue.pop() {
-            self.now = at;
-            let (kind, place) = happening.fingerprint();
-            self.trace.event([at, order, kind, place]);
+        } else if let Some(happening) = self.queue.pop() {
+            self.trace.event(next, happening.fingerprint());
             self.happen(happening)?;
         }
         Ok(true)
@@ -247,6 +219,7 @@ impl World {
         for slot in 0..self.places.len() {
             self.start(slot)?;
         }
+        self.links_change(0);
         for client in 0..self.plan.clients {
             let at = self.random.below(100 * MILLISECOND);
             self.at(at, Happening::Invoke(client));
@@ -257,155 +230,68 @@ impl World {
     }
 
     fn at(&mut self, delay: u64, happening: Happening) {
-        self.queued += 1;
-        self.queue
-            .push(Reverse(Queued(self.now + delay, self.queued, happening)));
+        self.queue.push(self.now + delay, happening);
     }
 
     fn happen(&mut self, happening: Happening) -> Result<(), Violation> {
         match happening {
             Happening::Deliver { from, to, frame } => self.deliver(from, to, frame),
-            Happening::RunApp { slot, life } => return self.run_app(slot, life),
-            Happening::Restart(slot) => return self.start(slot),
-            Happening::Connect { slot, peer } => self.connect(slot, peer),
+            Happening::RunApp { slot, instance } | Happening::Kill { slot, instance }
+                if !self.runs(slot, instance) => {}
+            Happening::RunApp { slot, .. } => self.run_app(slot)?,
+            Happening::Kill { slot, .. } => self.crash(slot, false),
+            Happening::Restart(slot) => {
+                self.start(slot)?;
+                self.links_change(0);
+            }
+            Happening::Links(slot) => self.notice_links(slot),
             Happening::Invoke(client) => self.invoke(client),
-            Happening::Submit {
-                client,
-                gateway,
-                request,
-            } => self.submit(client, gateway, *request),
-            Happening::Impatience {
-                client,
-                call,
-                attempt,
-            } => self.grow_impatient(client, call, attempt),
-            Happening::Reply { client, id, proven } => self.reply(client, &id, &proven),
+            Happening::Submit { call, gateway } => self.submit(call, gateway),
+            Happening::Timeout { call } => self.time_out(call),
+            Happening::Reply(reply) => self.reply(&reply),
             Happening::Disturb => self.disturb(),
-            Happening::Heal => return self.heal(),
+            Happening::Heal => self.heal()?,
         }
         Ok(())
     }
 
-    /// One tick of a replica's driver.
+    fn runs(&self, slot: usize, instance: u32) -> bool {
+        let node = &self.places[slot].node;
+        node.is_up() && node.instance == instance
+    }
+
+    /// One turn of a replica.
     fn wake(&mut self, slot: usize) -> Result<(), Violation> {
         self.wakes[slot] = NEVER;
-        let place = &mut self.places[slot];
-        if !place.node.is_up() {
-            return Ok(());
-        }
-        let stepped = place.node.step(self.now);
-        let mut cosigned = self.notary.take_cosigned();
-        // What a correct replica cosigned counts once it leaves; a crash may come before.
-        cosigned.retain(|made| !self.checks.is_correct(made.by));
-        self.checks.cosigned(&cosigned)?;
-        let mut turn = match stepped {
-            Ok(turn) => turn,
-            Err(Stopped::Ledger(how)) if self.is_correct(slot) => {
-                return Err(Violation::new("ledger", how));
-            }
-            Err(Stopped::Ledger(_) | Stopped::Crashed) => {
-                self.crash(slot, true);
-                return Ok(());
-            }
-        };
-        self.check_turn(slot, &turn)?;
-        let busy = if turn.wrote {
+        let mut turn = Turn::default();
+        self.places[slot].node.turn(self.now, &mut turn);
+        self.watch(slot, &turn)?;
+        let busy = if turn.synced {
             self.random.between(20, self.plan.sync)
         } else {
             10
         };
         self.places[slot].busy_until = self.now + busy;
-        let compaction = turn.compaction.take();
-        self.carry_out(slot, turn, busy);
-        let node = &mut self.places[slot].node;
-        if compaction.is_some_and(|compaction| node.compact(&compaction).is_err()) {
-            self.crash(slot, true);
-            return Ok(());
+        self.carry_out(slot, &mut turn, busy);
+        if let Some(ended) = turn.ended {
+            self.crash(slot, ended == Ended::PowerFailed);
         }
         self.start_app(slot);
         self.plan_wake(slot);
         Ok(())
     }
 
-    fn check_turn(&mut self, slot: usize, turn: &crate::node::Turn) -> Result<(), Violation> {
-        let id = self.places[slot].node.id;
-        for (_, messages) in &turn.envelopes {
-            self.checks.signed(id, messages)?;
-            self.checks.attested(id, messages)?;
-            self.checks.ordered(id, messages)?;
-            self.checks.answered(id, messages);
-            for message in messages {
-                self.trace.count(message.kind());
-            }
-        }
-        self.checks.dispatched(id, &turn.dispatched)?;
-        self.checks.settled(id, &turn.settlements)?;
-        self.checks.refused(id, &turn.replies)?;
-        self.count_verdicts(&turn.settlements);
-        self.stays_within_limits(slot, turn)?;
-        for notice in &turn.notices {
-            self.count_notice(slot, notice);
-            self.checks.noticed(id, notice)?;
-            self.needs_few_views(slot, notice)?;
-        }
-        Ok(())
-    }
-
-    fn count_verdicts(&mut self, settlements: &[Settlement]) {
-        for settled in settlements.iter().flat_map(|it| &it.answers) {
-            match settled.verdict {
-                Verdict::Call { .. } => {}
-                Verdict::Reused => self.trace.count("verdict reused"),
-                Verdict::Limit(_) => self.trace.count("verdict limit"),
-            }
-        }
-    }
-
-    fn count_notice(&mut self, slot: usize, notice: &Notice) {
-        let name = match notice {
-            Notice::Rejected { rejection, .. } => rejection.label(),
-            Notice::Equivocated { .. } => "notice equivocated",
-            Notice::Differs { .. } => "notice differs",
-            Notice::Outvoted { .. } => "notice outvoted",
-            Notice::Suspected { .. } => "notice suspected",
-            Notice::ViewChangeStarted { .. } => "notice view change",
-            Notice::ViewEntered(_) => "notice view entered",
-            Notice::CaughtUp(_) => "notice caught up",
-            Notice::Promised { .. } => "notice promised",
-            Notice::Resolved { .. } => "notice resolved",
-            Notice::VotesAgain { .. } => {
-                self.vote_again(slot);
-                "notice votes again"
-            }
-            _ => return,
-        };
-        self.trace.count(name);
-        let id = self.places[slot].node.id;
-        self.trace
-            .line(self.now, || format!("r{id} {}", say(notice)));
-    }
-
-    /// A replica that abstained is whole again, unless it lies or its disk was rolled back.
-    fn vote_again(&mut self, slot: usize) {
-        if self.is_correct(slot) && !self.places[slot].remains {
-            self.checks.spent.remove(&self.places[slot].node.id);
-        }
-    }
-
-    /// Sees to it that a replica's next step comes in time.
+    /// Sees to it that a replica's next turn comes in time.
     fn plan_wake(&mut self, slot: usize) {
-        let place = &self.places[slot];
-        if !place.node.is_up() {
-            return;
-        }
-        let due = if place.node.has_pending() {
-            self.now
-        } else if !place.node.inbox.is_empty() {
-            self.now + self.plan.nap
+        let node = &self.places[slot].node;
+        let woken = if node.inbox.is_empty() {
+            NEVER
         } else {
-            place.node.deadline().unwrap_or(self.now)
+            self.now + self.plan.nap
         };
-        self.wake_at(slot, due);
+        if let Some(deadline) = node.deadline() {
+            self.wake_at(slot, deadline.min(woken));
+        }
     }
 
     fn wake_at(&mut self, slot: usize, at: u64) {
@@ -417,9 +303,9 @@ impl World {
         self.wakes[slot] = self.wakes[slot].min(at);
     }
 
-    fn input(&mut self, slot: usize, input: Input) {
+    fn input(&mut self, slot: usize, event: Event) {
         if self.places[slot].node.is_up() {
-            self.places[slot].node.inbox.push(input);
+            self.places[slot].node.inbox.push(event);
             self.wake_at(slot, self.now + self.plan.nap);
         }
     }
@@ -432,7 +318,7 @@ impl World {
         }
         let started = place.node.start(self.now);
         (place.busy_until, place.running) = (self.now, false);
-        self.wakes[slot] = NEVER;
+        place.links = vec![Link::Unknown; self.plan.options.members];
         let id = place.node.id;
         self.trace
             .line(self.now, || format!("r{id} starts: {started:?}"));
@@ -445,25 +331,16 @@ impl World {
             Started::Abstaining(lost) => self.note_abstaining(slot, lost)?,
             Started::Broken(how) => return Err(Violation::new("journal", how)),
         }
-        self.plan_wake(slot);
-        for peer in 0..self.places.len() {
-            let other = &self.places[peer].node;
-            if other.id != id && other.is_up() {
-                self.at(MILLISECOND, Happening::Connect { slot, peer });
-                self.at(
-                    MILLISECOND,
-                    Happening::Connect {
-                        slot: peer,
-                        peer: slot,
-                    },
-                );
-            }
+        self.wake_at(slot, self.now);
+        if std::mem::take(&mut self.places[slot].doomed) {
+            self.kill_soon(slot);
         }
         Ok(())
     }
 
-    /// Memory is lost: only a broken disk excuses that.
+    /// Votes are lost: only a broken disk excuses that.
     fn note_abstaining(&mut self, slot: usize, lost: String) -> Result<(), Violation> {
+        self.checks.lost_journal(self.places[slot].node.id);
         self.trace.count("abstaining");
         if self.checks.spent.contains(&self.places[slot].node.id) {
             return Ok(());
@@ -471,32 +348,51 @@ impl World {
         Err(Violation::new("journal", lost))
     }
 
-    fn connect(&mut self, slot: usize, peer: usize) {
-        if !self.network.is_cut(peer, slot) && self.places[peer].node.is_up() {
-            let peer = self.places[peer].node.id;
-            self.input(slot, Input::Connected(peer));
-        }
-    }
-
     fn is_correct(&self, slot: usize) -> bool {
         self.checks.is_correct(self.places[slot].node.id)
     }
 
+    /// A process ends, if there is one; `power` when its machine does too.
     fn crash(&mut self, slot: usize, power: bool) {
         let place = &mut self.places[slot];
-        let random = power.then_some(&mut self.disk_random);
-        // What is noted beside the log is not synced; losing it costs answers, not safety.
-        place.node.crash(random, !power);
-        (place.running, place.accident) = (false, None);
-        let id = place.node.id;
-        self.trace
-            .line(self.now, || format!("r{id} crashes, power {}", !power));
-        let down = self.random.between(10 * MILLISECOND, 2 * SECOND);
+        if !place.node.is_up() {
+            return;
+        }
+        place.node.crash(power);
+        (place.running, place.accident, self.wakes[slot]) = (false, None, NEVER);
+        let (id, how) = (
+            place.node.id,
+            if power { "loses power" } else { "is killed" },
+        );
+        self.trace.line(self.now, || format!("r{id} {how}"));
+        let longest = self
+            .random
+            .pick(&[10 * MILLISECOND, 2 * SECOND, 2 * SECOND]);
+        let down = self.random.between(MILLISECOND, longest);
         self.at(down, Happening::Restart(slot));
+        self.links_change(if power { SILENCE } else { 0 });
     }
 }
 
 impl Place {
+    /// One for each member, and a last one for a liar's twin.
+    fn all(plan: &Plan, notary: &Arc<Notary>, log: &Rc<RefCell<Log>>) -> Vec<Self> {
+        let twin = plan.liars.first().filter(|_| plan.faults.has(Fault::Twin));
+        let answers = Rc::new(Answers::new(plan.membership()));
+        let place = |member| {
+            let id = replica_id(member);
+            let keys = plan.real_keys.then(|| keys(&plan.membership(), member));
+            let signer = Arc::new(Signer::new(id, Arc::clone(notary), keys));
+            let ledger = Ledger::new(Rc::clone(log), member % 2 == 1);
+            let executor = Executor::new(plan.app, Rc::clone(&answers));
+            Self::new(Node::new(id, plan, signer, ledger, executor))
+        };
+        (0..plan.options.members)
+            .chain(twin.copied())
+            .map(place)
+            .collect()
+    }
+
     const fn new(node: Node) -> Self {
         Self {
             node,
@@ -507,16 +403,10 @@ impl Place {
             running: false,
             remains: false,
             injects_at: 0,
+            doomed: false,
+            skew: 0,
+            links: Vec::new(),
         }
-    }
-}
-
-fn say(notice: &Notice) -> String {
-    match notice {
-        Notice::Differs {
-            replica, sequence, ..
-        } => format!("differs from r{replica} at s{sequence}"),
-        other => format!("{other:?}"),
     }
 }
 

@@ -4,7 +4,7 @@
 use std::process::{Command, Stdio};
 
 #[test]
-fn whoever_stops_reading_ends_it_without_a_panic() {
+fn a_reader_that_leaves_ends_it_without_a_panic() {
     let mut sim = Command::new(env!("CARGO_BIN_EXE_sim"))
         .args(["run", "--seed", "1", "--n", "4", "--verbose"])
         .stdout(Stdio::piped())

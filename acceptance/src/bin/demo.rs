@@ -38,6 +38,7 @@ async fn main() {
         eprintln!("\nerror: {what}\nThis must never happen: please report it.");
     }));
     println!("A wallet on four replicas, of which any one may crash or lie.");
+    let beginning = Instant::now();
     let mut service = Launch::wallet().beside_others().start().await;
     let mut story = Story::begin(&service).await;
     story.open_accounts().await;
@@ -55,7 +56,9 @@ async fn main() {
     println!(
         "\nOne of four replicas, the primary, died in the middle. No payment was lost or made \
          twice,\nthe total never changed, and every answer carries the signatures of a quorum.\n\
-         \nNext: byz run -- YOUR-PROGRAM, or the tour in README.md."
+         All of this took {:.1} s.\n\
+         \nNext: byz run -- YOUR-PROGRAM, or the tour in README.md.",
+        beginning.elapsed().as_secs_f64()
     );
     if arguments.keep {
         stay(&mut service).await;

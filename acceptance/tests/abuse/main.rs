@@ -11,7 +11,6 @@ mod crowd;
 mod disk;
 mod faulty_replica;
 mod guessing;
-mod keys;
 mod memory;
 mod pages;
 mod reads;

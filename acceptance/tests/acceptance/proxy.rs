@@ -40,22 +40,6 @@ async fn only_the_answer_to_what_was_asked_passes() {
     service.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn one_gateways_quota_is_not_the_answer() {
-    let spec = "  http: {keysPerGateway: 1}\n  proofs: {transport: Link}\n";
-    let mut service = Launch::wallet_with(spec).start().await;
-    let policy = service.policy_file().display().to_string();
-    let (first, second) = (service.gateway(0) + "/total", service.gateway(1));
-    for status in ["200", "200", "429"] {
-        let called = byz(["call", &first, &second, "--include", "--policy", &policy]);
-        assert!(
-            called.output.starts_with(&format!("HTTP/1.1 {status}")),
-            "{called:?}"
-        );
-    }
-    service.stop().await;
-}
-
 async fn changed_fields_are_never_verified(service: &Service) {
     let proxy = Proxy::start(service, &[meddler(service.gateway(0), change_field).await]).await;
     let waves = std::env::var_os("BYZANTINE_FULL").map_or(1, |_| 10);

@@ -57,13 +57,13 @@ async fn nothing_that_an_app_draws_follows_from_the_log() {
 fn public_seeds(service: &Service) -> Vec<[u8; 32]> {
     let path = service.data().join("replica-0/ledger/ledger.redb");
     let ledger = Ledger::open(&path, Arc::new(service.membership()), ReplicaId(0)).unwrap();
-    let entries = ledger.supply(Sequence(1)).unwrap();
+    let entries = ledger.entries(Sequence(1)).unwrap().unwrap().entries;
     let batches = entries
         .iter()
         .map(|entry| Batch::decode(&entry.batch).unwrap());
     let seeds = batches.flat_map(|batch| {
         let digest = batch.digest();
-        let places = 0..u32::try_from(batch.requests.len()).unwrap();
+        let places = 0..u32::try_from(batch.requests().len()).unwrap();
         places.map(move |place| {
             let parts = [digest.as_bytes().as_slice(), &place.to_be_bytes()];
             *Digest::tagged("byzantine-seed/v1", &parts).as_bytes()

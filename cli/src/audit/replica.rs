@@ -29,11 +29,12 @@ impl Audited {
         replica: usize,
         membership: &Arc<Membership>,
     ) -> Result<Option<Self>, CliError> {
-        let place = ReplicaDirectory(directory.join(format!("replica-{replica}")));
+        let place = ReplicaDirectory::of(directory, replica);
         let file = place.ledger().join("ledger.redb");
         if !file.exists() {
             return Ok(None);
         }
+        byzantine_sidecar::data::check(&place.ledger())?;
         let id = ReplicaId(u8::try_from(replica).unwrap_or(u8::MAX));
         let ledger = Ledger::open(&file, Arc::clone(membership), id)?;
         Ok(Some(Self { replica, ledger }))

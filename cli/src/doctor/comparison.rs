@@ -1,7 +1,7 @@
 //! All differences between two instances' answers, after what a sidecar leaves out.
 
 use bytes::Bytes;
-use byzantine_consensus::{Answer, KeySource, Request, Sequence, UnixMillis};
+use byzantine_consensus::{Answer, Request, Sequence, UnixMillis};
 use byzantine_proof::{FieldNames, ServiceName};
 use byzantine_sidecar::canonical::RequestRules;
 use byzantine_sidecar::difference::differences;
@@ -68,7 +68,7 @@ impl Comparison {
             sequence: Sequence(1),
             index: 0,
             time: UnixMillis(0),
-            expires: UnixMillis(0),
+            until: UnixMillis(0),
         };
         let request = Request {
             method: exchange.method.clone(),
@@ -76,7 +76,6 @@ impl Comparison {
             headers: Vec::new(),
             body: Bytes::from(exchange.body.clone()).into(),
             key: "doctor".to_owned(),
-            key_source: KeySource::Client,
         };
         self.0.answer(place, &request, response)
     }

@@ -13,7 +13,7 @@ use http::Request;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
 
-use crate::client::{Client, Failure, Key};
+use crate::client::{Client, Failure, Key, fresh_key};
 
 /// The most that any service takes.
 const MAX_BODY_BYTES: usize = 8 << 20;
@@ -60,7 +60,9 @@ impl Relay {
             request = request.header(name, value);
         }
         let fresh = !head.headers.contains_key("idempotency-key");
-        let value = IdempotencyKey::new(&canonical.key).expect("a canonical request has a key");
+        // A gateway's key would name an end, and this machine's clock need not be the service's.
+        let given = || IdempotencyKey::new(&canonical.key).expect("a canonical request has a key");
+        let value = if fresh { fresh_key() } else { given() };
         let request = request.body(body).expect("its parts were HTTP");
         Ok((request, Key { value, fresh }))
     }

@@ -46,6 +46,9 @@ impl Claim {
         create(&path)?;
         let lock = lock(&path)?;
         if !plan.fresh && path.join(SERVICE_FILE).exists() {
+            for replica in 0..plan.replicas() {
+                byzantine_sidecar::data::check(&ReplicaDirectory::of(&path, replica).ledger())?;
+            }
             let theirs = ServiceRecord::read(&path)?.identity;
             check_same(&path, &theirs, &identity(plan))?;
         }
@@ -68,7 +71,7 @@ impl Claim {
         // Also those that somebody took away: a replica that lost its data is no reason for the
         // others not to run.
         for replica in 0..plan.replicas() {
-            let directory = ReplicaDirectory(path.join(format!("replica-{replica}")));
+            let directory = ReplicaDirectory::of(&path, replica);
             create(&directory.0)?;
             close(&directory.0)?;
             create(&directory.app())?;
@@ -121,7 +124,7 @@ impl RunDirectory {
     }
 
     pub(super) fn replica(&self, replica: usize) -> ReplicaDirectory {
-        ReplicaDirectory(self.path.join(format!("replica-{replica}")))
+        ReplicaDirectory::of(&self.path, replica)
     }
 }
 
@@ -130,6 +133,10 @@ impl RunDirectory {
 pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);
 
 impl ReplicaDirectory {
+    pub(crate) fn of(service: &Path, replica: usize) -> Self {
+        Self(service.join(format!("replica-{replica}")))
+    }
+
     pub(super) fn keys(&self) -> PathBuf {
         self.0.join("keys")
     }

@@ -13,7 +13,6 @@ const KINDS = {
   verdict: 'the replicas found no common answer of the app, and say',
   reused: 'the key was used for another request, so the replicas say',
   late: 'the request came too late, so the replicas say',
-  limit: 'a quota is used up, so the replicas say',
 }
 
 const OBSERVATIONS = {

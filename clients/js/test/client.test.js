@@ -14,7 +14,7 @@ const scene = (name, play) =>
   test(name, { timeout: 60_000 }, async (t) => play(await Puppets.start(t), t))
 const textOf = async (call) => (await call).text()
 const liarsOf = (client) => client.noticed().flatMap(({ lies, gateway }) => (lies ? [gateway] : []))
-const limit = (service, request) => certify(service.log, request, { kind: 'limit', status: 429 })
+const late = (service, request) => certify(service.log, request, { kind: 'late', status: 408 })
 const withFields = (request, fields) => ({ ...request, headers: { ...request.headers, ...fields } })
 
 function flood(outgoing) {
@@ -132,12 +132,12 @@ describe('one faulty gateway', () => {
     'wants a year': () => ({ status: 503, fields: [['retry-after', '31536000']] }),
     'points elsewhere': () => ({ status: 307, fields: [['location', '/elsewhere']] }),
     'has no proof': () => ({ body: 'other' }),
-    'has used up its quota': (_, service, request) => limit(service, request),
+    'says that the key has ended': () => ({ status: 410 }),
   }
   for (const [name, fail] of Object.entries(failures)) {
     scene(`that ${name} is passed over`, async (service) => {
       const client = service.client({ timeoutMs: 200 })
-      service.corruptNext((request, outgoing) => fail(outgoing, service, request))
+      service.corruptNext((_, outgoing) => fail(outgoing))
       assert.equal(await textOf(client.fetch('/', POST)), 'POST / abc')
       assert.deepEqual([liarsOf(client), service.ran.length], [[], 1])
     })
@@ -204,10 +204,15 @@ describe('all gateways', () => {
     await assert.rejects(service.client({ maxBodyBytes: 9 }).fetch('/'), { code: 'E_TOO_LARGE' })
   })
 
-  scene('out of quota: the certified 429 is the answer', async (service) => {
+  scene('too late: the certified 408 is the answer', async (service) => {
     service.act = (request) =>
-      isAboutLog(request) ? service.honest(request) : limit(service, request)
-    assert.equal((await service.client().fetch('/')).status, 429)
+      isAboutLog(request) ? service.honest(request) : late(service, request)
+    assert.equal((await service.client().fetch('/')).status, 408)
+  })
+
+  scene('have forgotten the key: the call ends, and may have run', async (service) => {
+    service.act = () => ({ status: 410 })
+    await assert.rejects(service.client().fetch('/'), { status: 410, message: /may have run/ })
   })
 
   scene('are innocent of a wrong policy', async (service) => {

@@ -124,7 +124,7 @@ FAULTS = {
     "floods": (endless(bytes(1 << 20), 0), None),
     "puts off": (says(503, headers={"retry-after": "86400"}), None),
     "blames the request": (says(400), None),
-    "exhausts its quota": (certifies("limit", 429), None),
+    "says that the key has ended": (says(410), None),
     "withholds pages": (on_pages(silent), None),
     "denies pages": (on_pages(says(404)), None),
     "invents": (says(200, text="trust me"), "E_NO_PROOF"),
@@ -191,6 +191,7 @@ async def test_no_timeout_is_no_way_to_hang():
     ("fault", "reason"),
     [
         (says(413, text="too long\x1b"), r"413 without proof: 'too long\\x1b'"),
+        (says(410), "410 without proof"),
         (drops_the_tenant, "`x-tenant` was sent, but did not reach the app"),
         (delivers(gzip.compress(bytes(1 << 20)), "gzip"), "longer than certified"),
         (delivers(b"no gzip", "gzip"), "not in gzip"),
@@ -201,6 +202,12 @@ async def test_when_all_refuse_the_call_ends_soon_and_blames_nobody(fault, reaso
     with anyio.fail_after(1), pytest.raises(byzantine.NoAnswer, match=reason):
         await stage.call()
     assert not stage.transport.lies
+
+
+async def test_a_certified_408_is_the_answer():
+    stage = Stage(*[certifies("late", 408)] * 4)
+    response = await stage.client.post("/", headers={"idempotency-key": "until-1795000000000-a"})
+    assert (response.status_code, len(stage.asked)) == (408, 1)
 
 
 async def test_a_taken_key_is_an_error_unless_the_caller_chose_it():

@@ -1,66 +1,99 @@
-//! A member that lost its memory says so, for as long as it keeps silent.
+//! A member that lost its disk sends no vote where it may have sent one before.
 
-use std::time::Duration;
+use byzantine_consensus::limits::EMPTY_WINDOWS;
+use byzantine_consensus::{Abstention, Event, Frame, Sequence, Status, View};
 
-use crate::group::Group;
-use byzantine_consensus::{Abstention, Message, Sequence, StatusReport, View};
+use crate::group::{ALL, Group, TIMEOUT};
 
-fn abstention(group: &Group, id: usize) -> Option<Abstention> {
-    group.nodes[id].replica.as_ref().unwrap().abstention()
-}
-
-#[test]
-fn it_is_told_until_when_and_that_it_is_over() {
-    let mut group = Group::new(4, 1, 4);
-    group.stabilize();
-    group.request(0, "a", "/");
-    group.stabilize();
-    group.forget(2);
-    group.isolate(2);
-    group.start(2);
-    assert_eq!(abstention(&group, 2), Some(Abstention::Unbounded));
-    assert_eq!(abstention(&group, 1), None);
-    // The others stand at 1; two intervals of four are the window above that.
-    group.heal();
-    group.latency.0 = Duration::from_millis(10);
-    group.advance_by(Duration::from_millis(300), Duration::from_millis(10));
-    let until = Abstention::Until {
-        sequence: Sequence(9),
-        view: View(0),
-    };
-    assert_eq!(abstention(&group, 2), Some(until));
-    group.advance_by(Duration::from_secs(5), Duration::from_millis(10));
-    assert_eq!(abstention(&group, 2), None);
-}
-
-#[test]
-fn one_that_is_behind_lowers_nothing() {
+/// Member 2 has lost its disk after three sequences, and hears nobody yet.
+fn wiped() -> Group {
     let mut group = Group::new(4, 1, 8);
-    group.stabilize();
-    group.isolate(3);
-    for key in ["a", "b", "c"] {
-        group.request(0, key, "/");
-        group.stabilize();
-    }
-    group.forget(2);
+    group.serve(0, 3);
+    group.wipe(2);
+    group.network.isolate(2);
+    group.network.sent.clear();
     group.start(2);
-    group.heal();
-    group.isolate(2);
-    group.cut.retain(|(from, to)| (*from, *to) != (3, 2));
-    group.latency.0 = Duration::from_millis(10);
-    for (id, behind) in [(0, false), (1, false), (3, true)] {
-        let known = Sequence(if behind { 0 } else { 3 });
-        let report = StatusReport {
-            committed: known,
-            certified: known,
-            ..StatusReport::default()
-        };
-        group.forge_to(&[2], id, &[Message::Status(report)]);
+    group
+}
+
+#[test]
+fn its_bound_comes_from_a_quorum_and_one_report_moves_it_neither_way() {
+    for lie in [0, u64::MAX] {
+        let mut group = wiped();
+        for (id, known) in [(0, 3), (1, 3), (3, lie)] {
+            assert_eq!(group.standing(2).abstention, Some(Abstention::Unbounded));
+            let status = Status {
+                committed: Sequence(known),
+                certified: Sequence(known),
+                ..Status::default()
+            };
+            group.forge(id, &[2], &Frame::Status(status));
+        }
+        group.handle(2, Event::Renew);
+        group.reboot(&[2]);
+        assert_eq!(
+            group.standing(2).abstention,
+            Some(Abstention::Until {
+                sequence: Sequence(3 + 8),
+                view: View(0)
+            })
+        );
     }
-    group.advance_by(Duration::from_millis(300), Duration::from_millis(10));
-    let until = Abstention::Until {
-        sequence: Sequence(3 + 16),
-        view: View(0),
-    };
-    assert_eq!(abstention(&group, 2), Some(until));
+}
+
+#[test]
+fn it_sends_no_vote_meanwhile() {
+    let mut group = wiped();
+    group.network.heal();
+    group.network.withhold("STATUS", &[2]);
+    group.advance(TIMEOUT);
+    group.serve(2, 1);
+    group.odd(ALL, true);
+    group.serve(2, 1);
+    (0..2).for_each(|view| group.end_view(view, ALL));
+    assert_eq!(group.calls(), [5; 4]);
+    for kind in [
+        "PRE-PREPARE",
+        "PREPARE",
+        "COMMIT",
+        "RESULT",
+        "PROMISE",
+        "ATTEST",
+        "VIEW-CHANGE",
+        "NEW-VIEW",
+    ] {
+        assert_eq!(group.said(2, kind), []);
+    }
+}
+
+#[test]
+fn a_view_that_it_alone_knows_to_have_ended_ends_for_all() {
+    let mut group = wiped();
+    group.end_view(0, &[2]);
+    group.network.heal();
+    group.advance(5 * TIMEOUT);
+    assert_eq!(group.standing(2).abstention, None);
+    group.assert_at_rest();
+}
+
+#[test]
+fn a_liar_that_tells_the_primary_alone_that_it_abstains_evicts_nobody() {
+    let mut group = Group::new(4, 1, 8);
+    group.crash(3);
+    for _ in 0..200 {
+        let certified = group.replica(0).certified();
+        let status = Status {
+            awaits: Some(certified + 8),
+            certified,
+            ..Status::default()
+        };
+        group.forge(3, &[0], &Frame::Status(status));
+        group.advance(250);
+    }
+    let empty = group.certified()[1];
+    assert!(
+        (8..=EMPTY_WINDOWS * 8).contains(&empty),
+        "{empty} empty batches"
+    );
+    assert_eq!([0, 1, 2].map(|id| group.reasons(id)).concat(), []);
 }

@@ -1,180 +1,182 @@
-//! A replica follows entries without bodies: the same tree, the same keys, and nothing that was
-//! not certified.
+//! A replica that is behind takes what a certificate proves, and nothing else: rule 32.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use crate::group::{self, Group};
+use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
-    Bare, BareAnswer, Batch, Certificate, Follower, LedgerState, Message, Rejection, Request,
-    Retention, Sequence, Settlement, UnixMillis, Verdict, View, Vote,
+    Entries, Follower, Frame, Give, LedgerState, Rejection, Sequence, Settled,
 };
 
-const INTERVAL: u64 = 4;
+use crate::group::forge::digest;
+use crate::group::{ALL, Group, TIMEOUT, post};
+use crate::proofs::CERTIFICATE_FLAWS;
 
-/// So few that some requests meet the limit.
-const GATEWAY_KEYS: u32 = 1;
-
-/// A faulty primary has everyone order a request that was answered once more.
-fn order_again(group: &mut Group, request: &Request) {
-    let sequence = Sequence(2);
-    let batch = Batch {
-        sequence,
-        time: Some(UnixMillis(group.time().unix.0)),
-        requests: vec![request.id()],
-        admissions: vec![group::words::word(1)],
-        resolutions: vec![],
-    };
-    let vote = Vote {
-        view: View(0),
-        sequence,
-        digest: batch.digest(),
-    };
-    group.forge(0, &[Message::PrePrepare(vote)], &[batch.encode()]);
-    group.stabilize();
-}
-
-/// Requests with keys of their own, with keys that were used before, and with keys for which there
-/// is no room, over two checkpoints; and one that was ordered twice.
-fn history() -> (Group, Vec<Settlement>) {
-    let mut group = Group::with_quota(4, 1, INTERVAL, GATEWAY_KEYS);
-    group.stabilize();
-    let first = group.request(1, "key-0", "/0");
-    group.stabilize();
-    group.crash(0);
-    order_again(&mut group, &first);
-    // The next one makes them leave that primary.
-    group.request(2, "key-1", "/1");
-    group.advance(Duration::from_secs(10));
-    for number in 2..12 {
-        let key = format!("key-{}", number % 5);
-        let target = format!("/{}", number % 3);
-        group.request(1 + number % 3, &key, &target);
+/// Six sequences with each kind of leaf, certified at 3 and 6. Replica 3 has missed them.
+fn history() -> Group {
+    let mut group = Group::of_four();
+    group.network.isolate(3);
+    group
+        .network
+        .lose(|it| matches!(it.frame, Frame::Attest(it) if it.sequence.0 % 3 != 0));
+    let late = format!("until-{}-a", group.time().unix.0 - 1);
+    group.odd(ALL, true);
+    for (key, target) in [
+        ("a", "/even"),
+        ("a", "/"),
+        (&late, "/"),
+        ("b", "/"),
+        ("c", "/even"),
+    ] {
+        group.submit(0, &post(key, target));
         group.stabilize();
-        group.advance(Duration::from_millis(300));
     }
-    let settlements = group.nodes[1].ledger.clone();
-    assert!(settlements.len() as u64 >= 2 * INTERVAL);
-    let answers = || settlements.iter().flat_map(|it| &it.answers);
-    let reused = answers().any(|it| it.verdict == Verdict::Reused);
-    let limited = answers().any(|it| matches!(it.verdict, Verdict::Limit(_)));
-    assert!(reused && limited, "keys are used twice, and used up");
-    assert!(settlements[1].answers.is_empty(), "it was answered before");
-    (group, settlements)
+    assert_eq!(group.statuses(0), [200, 422, 408, 502, 200]);
+    group
 }
 
-fn bare(settlement: &Settlement) -> Bare {
-    let answers = settlement.answers.iter().map(|settled| BareAnswer {
-        leaf: settled.answer.leaf.clone(),
-        expires: settled.expires,
-    });
-    Bare {
-        batch: settlement.batch.clone(),
-        answers: answers.collect(),
-    }
+fn entries(group: &Group, first: u64, count: u64) -> Entries {
+    group.nodes[0].host.ledger.entries(first, count).unwrap()
 }
 
-fn follower(group: &Group) -> Follower {
-    Follower::new(
-        Arc::new(group.membership().clone()),
-        group.authority(3),
-        INTERVAL,
-        Retention {
-            client: Duration::from_hours(24),
-            gateway: Duration::from_mins(10),
-            gateway_keys: GATEWAY_KEYS,
-        },
-        LedgerState::default(),
-    )
-}
-
-fn interval(group: &Group, settlements: &[Settlement], number: u64) -> (Vec<Bare>, Certificate) {
-    let (first, last) = (number * INTERVAL + 1, (number + 1) * INTERVAL);
-    let within = settlements
-        .iter()
-        .filter(|it| (first..=last).contains(&it.sequence.0));
-    let certificate = group.certificate(1, last);
-    (
-        within.map(bare).collect(),
-        certificate.expect("a stable checkpoint has a certificate"),
-    )
-}
-
-fn expiries(settlement: &Settlement) -> impl Iterator<Item = UnixMillis> + '_ {
-    settlement.answers.iter().map(|settled| settled.expires)
-}
-
-#[test]
-fn tree_and_keys_follow_without_a_body() {
-    let (group, settlements) = history();
-    let mut follower = follower(&group);
-    let mut taken = Vec::new();
-    for number in 0..2 {
-        let (entries, certificate) = interval(&group, &settlements, number);
-        let (moved, settled) = follower.follow(&entries, &certificate).unwrap();
-        taken.extend(settled);
-        follower = moved;
-    }
-    assert_eq!(follower.sequence(), Sequence(2 * INTERVAL));
-    for (found, expected) in taken.iter().zip(&settlements) {
-        assert_eq!((found.size, found.root), (expected.size, expected.root));
-        assert_eq!(
-            (found.time, found.ordinal),
-            (expected.time, expected.ordinal)
-        );
-        assert_eq!(found.batch_leaf, expected.batch_leaf);
-        let names = |settlement: &Settlement| -> Vec<_> {
-            let answers = settlement.answers.iter();
-            let names = answers.map(|it| (it.request_id, it.key_hash, it.verdict, it.gateway));
-            names.zip(expiries(settlement)).collect()
+/// Follows a whole ledger in pieces of `count` entries.
+fn follow(group: &Group, count: u64, prune: fn(&mut Entries)) -> Vec<Settled> {
+    let (mut follower, mut taken) = (Follower::new(&LedgerState::default()), Vec::new());
+    for _ in 0..6 {
+        let Some(mut piece) = group.nodes[0].host.ledger.entries(follower.next().0, count) else {
+            break;
         };
-        assert_eq!(names(found), names(expected));
+        prune(&mut piece);
+        let certified = follower.follow(piece, &group.members(3)).unwrap();
+        taken.extend(certified.into_iter().flat_map(|it| it.sequences));
+    }
+    taken
+}
+
+fn drop_bodies(piece: &mut Entries) {
+    for entry in &mut piece.entries {
+        entry.requests.clear();
+        entry.answers.iter_mut().for_each(|it| it.content.clear());
     }
 }
 
 #[test]
-fn whatever_is_altered_is_noticed_before_anything_is_kept() {
-    let (group, settlements) = history();
-    let (entries, certificate) = interval(&group, &settlements, 0);
-    let place = entries
-        .iter()
-        .position(|it| !it.answers.is_empty())
-        .unwrap();
-    let refused = |entries: &[Bare], certificate: &Certificate| {
-        follower(&group).follow(entries, certificate).err()
+fn pieces_of_any_length_give_the_same_log() {
+    let group = history();
+    for count in 1..=6 {
+        assert_eq!(
+            follow(&group, count, |_| ()),
+            group.nodes[0].host.ledger.sequences
+        );
+    }
+}
+
+#[test]
+fn tree_time_calls_and_keys_follow_without_a_body() {
+    let group = history();
+    let state = |it: &Settled| {
+        let keys = it
+            .answers
+            .iter()
+            .map(|it| (it.request_id, it.key_hash, it.call, it.until));
+        (it.root, it.time, it.ordinal, keys.collect::<Vec<_>>())
     };
-    assert_eq!(refused(&entries, &certificate), None);
-    // Another gateway is charged, which the batch's digest and the key table's tell.
-    let mut charged = Batch::decode(&entries[place].batch).unwrap();
-    charged.admissions[0].gateway.0 ^= 1;
-    let mut altered = entries.clone();
-    altered[place].batch = charged.encode();
-    assert_eq!(refused(&altered, &certificate), Some(Rejection::Supply));
-    // A key that is remembered for the other time, which only the key table's digest tells.
-    let mut altered = entries.clone();
-    let expires = &mut altered[place].answers[0].expires;
-    *expires = UnixMillis(expires.0 - 24 * 3_600_000 + 600_000);
-    assert_eq!(refused(&altered, &certificate), Some(Rejection::Supply));
-    // One that is remembered for no time that this service knows.
-    let mut altered = entries.clone();
-    altered[place].answers[0].expires.0 += 1;
-    assert_eq!(refused(&altered, &certificate), Some(Rejection::Supply));
-    let mut altered = entries.clone();
-    altered[place].answers.clear();
-    assert_eq!(refused(&altered, &certificate), Some(Rejection::Supply));
-    let mut altered = entries.clone();
-    let answer = altered[place].answers[0].clone();
-    altered[place].answers.push(answer);
-    assert_eq!(refused(&altered, &certificate), Some(Rejection::Supply));
-    assert_eq!(
-        refused(&entries[..entries.len() - 1], &certificate),
-        Some(Rejection::Supply)
+    let expected = group.nodes[0].host.ledger.sequences.iter().map(state);
+    assert!(
+        follow(&group, 2, drop_bodies)
+            .iter()
+            .map(state)
+            .eq(expected)
     );
+}
+
+#[test]
+fn whatever_is_altered_is_refused_and_changes_nothing() {
+    let flaws: [fn(&mut Entries); 8] = [
+        |it| it.entries.swap(0, 1),
+        |it| it.entries.truncate(1),
+        |it| it.entries[0].answers.clear(),
+        |it| it.entries[0].answers = it.entries[1].answers.clone(),
+        |it| it.entries[0].batch = it.entries[1].batch.clone(),
+        |it| it.entries[1].batch_leaf.clear(),
+        |it| it.rest[0] = digest(1),
+        |it| it.rest.clear(),
+    ];
+    let (group, mut follower) = (history(), Follower::new(&LedgerState::default()));
+    let mut refuses = |flaw: &dyn Fn(&mut Entries)| {
+        let mut piece = entries(&group, 1, 2);
+        flaw(&mut piece);
+        follower.follow(piece, &group.members(3)).is_err() && follower.next() == Sequence(1)
+    };
+    assert_eq!(flaws.map(|flaw| refuses(&flaw)), [true; 8]);
     assert_eq!(
-        refused(&entries[1..], &certificate),
-        Some(Rejection::Supply)
+        CERTIFICATE_FLAWS.map(|flaw| refuses(&|it| flaw(&mut it.checkpoint))),
+        [true; 13]
     );
-    let mut thin = certificate;
-    thin.cosignatures.truncate(2);
-    assert!(refused(&entries, &thin).is_some());
+    assert!(!refuses(&|_| ()));
+}
+
+#[test]
+fn a_gap_is_ignored_what_is_known_is_skipped_and_the_nearest_certificate_counts() {
+    let (group, mut follower) = (history(), Follower::new(&LedgerState::default()));
+    let ends = [(2, 2), (1, 1), (1, 6), (1, 3), (1, 6)].map(|(first, count)| {
+        let certified = follower.follow(entries(&group, first, count), &group.members(3));
+        certified.unwrap().map(|it| it.end().sequence.0)
+    });
+    assert_eq!(ends, [None, None, Some(3), None, Some(6)]);
+}
+
+#[test]
+fn a_certificate_more_than_a_window_ahead_is_refused() {
+    let mut group = Group::of_four();
+    group.serve(0, WINDOW + 1);
+    let follow = |count| {
+        Follower::new(&LedgerState::default())
+            .follow(entries(&group, 1, count), &group.members(3))
+            .err()
+    };
+    assert_eq!(
+        [WINDOW, WINDOW + 1].map(follow),
+        [None, Some(Rejection::Supply)]
+    );
+}
+
+#[test]
+fn bodies_that_a_liar_altered_are_not_kept_and_spoil_nothing_of_others() {
+    let flaws: [fn(&mut Entries); 4] = [
+        drop_bodies,
+        |it| it.entries[0].requests = it.entries[1].requests.clone(),
+        |it| it.entries[0].answers[0].content = "2".into(),
+        |it| it.entries[0].answers[0].fields.clear(),
+    ];
+    for flaw in flaws {
+        let mut group = history();
+        let mut piece = entries(&group, 1, 2);
+        flaw(&mut piece);
+        assert_eq!(
+            group.rejection(2, 3, &Frame::Give(Give::Entries(Box::new(piece)))),
+            Some(Rejection::Supply)
+        );
+        group.network.heal();
+        group.advance(TIMEOUT);
+        assert_eq!(
+            group.nodes[3].host.ledger.sequences,
+            group.nodes[0].host.ledger.sequences
+        );
+    }
+}
+
+#[test]
+fn votes_that_arrive_for_what_was_followed_make_nothing_run_again() {
+    let mut group = Group::of_four();
+    group.network.isolate(2);
+    group.serve(0, 100);
+    group.pause(&[2], true);
+    group.network.heal();
+    group.advance(TIMEOUT);
+    assert!(group.certified()[2] > 0);
+    for kind in ["REQUESTS", "PRE-PREPARE", "PREPARE", "COMMIT"] {
+        group.handle_all(2, group.replay(2, kind));
+    }
+    group.pause(&[2], false);
+    group.advance(TIMEOUT);
+    assert_eq!(group.calls(), [100; 4]);
+    group.assert_at_rest();
 }

@@ -4,23 +4,18 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod abstaining;
-mod admissions;
-mod certificates;
-mod disputes;
+mod answers;
+mod attacks;
+mod cost;
 mod following;
 mod group;
-mod kept_bodies;
-mod late_news;
-mod long_bodies;
-mod promises;
-mod proposing;
-mod refusals;
+mod ordering;
+mod proofs;
+mod recorded;
+mod requests;
+mod resolving;
 mod restarts;
 mod scenarios;
 mod slow;
-mod standing;
-mod supplies;
-mod unlooked_at;
-mod view_changes;
-mod windows_end;
+mod views;
 mod wire;

@@ -1,248 +1,210 @@
-//! Scenarios as readable text, with recorded output: `tests/scenarios/*.txt`.
+//! Scenarios as readable text: `tests/scenarios/*.txt`.
 //!
-//! A line is a command; what follows `----` up to an empty line is what it must print.
-//! `BYZANTINE_REWRITE=1 cargo test -p byzantine-consensus` records the output anew.
-#![allow(clippy::disallowed_methods, reason = "what is recorded lies in files")]
+//! A line is a command, and the indented lines below it are what it must print. The first command
+//! is `group N F WINDOW`; `run` and `act` have all others. Times are milliseconds.
 
-use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use crate::group::Group;
-use byzantine_consensus::limits::GATEWAY_KEYS;
-use byzantine_consensus::{Notice, Rejection, ReplicaId};
-use byzantine_proof::ResponseLeaf;
+use byzantine_consensus::{Answer, Frame, Notice, Rejection};
+
+use crate::group::{Group, app, millis, post};
+use crate::recorded;
 
 #[test]
 fn every_scenario_prints_what_it_printed_before() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
-    let mut files: Vec<PathBuf> = std::fs::read_dir(directory)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
-    files.sort();
-    assert!(files.len() >= 8, "scenarios are missing");
-    let rewrite = std::env::var_os("BYZANTINE_REWRITE").is_some();
+    let files: Vec<_> = recorded::path("scenarios").read_dir().unwrap().collect();
+    assert!(files.len() >= 30, "scenarios are missing");
     for file in files {
-        let recorded = std::fs::read_to_string(&file).unwrap();
-        let printed = Scenario::default().play(&recorded);
-        if rewrite {
-            std::fs::write(&file, printed).unwrap();
-        } else {
-            assert_eq!(
-                printed,
-                recorded,
-                "{}: see CONTRIBUTING.md on recording",
-                file.display()
-            );
+        recorded::compare(&file.unwrap().path(), play);
+    }
+}
+
+/// Runs every command of a script, and returns the script with its output filled in.
+fn play(script: &str) -> String {
+    let (mut group, mut printed) = (Group::of_four(), Vec::new());
+    for line in script.lines().filter(|line| !line.starts_with(' ')) {
+        printed.push(format!("{line}\n"));
+        let words: Vec<&str> = line.split_whitespace().collect();
+        printed.extend(
+            run(&mut group, &words)
+                .iter()
+                .map(|it| format!("    {it}\n")),
+        );
+    }
+    printed.concat()
+}
+
+fn run(group: &mut Group, words: &[&str]) -> Vec<String> {
+    match words {
+        [] | ["#", ..] => vec![],
+        ["talk"] => talk(group),
+        ["standing"] => merged((0..group.nodes.len()).map(|id| (id, standing(group, id)))),
+        ["answers", id] => answers(group, id.parse().unwrap()),
+        _ => {
+            act(group, words);
+            merged(
+                group
+                    .notices
+                    .drain(..)
+                    .filter_map(|(id, it)| Some((id, notice(it)?))),
+            )
         }
     }
 }
 
-#[derive(Default)]
-struct Scenario {
-    group: Option<Group>,
-}
-
-impl Scenario {
-    /// Runs every command of a script and returns the script with its output filled in.
-    fn play(&mut self, script: &str) -> String {
-        let mut printed = String::new();
-        let mut skipping = false;
-        for line in script.lines() {
-            match line {
-                "----" => skipping = true,
-                "" if skipping => skipping = false,
-                _ if skipping => {}
-                "" => printed.push('\n'),
-                comment if comment.starts_with('#') => writeln!(printed, "{comment}").unwrap(),
-                command => {
-                    let output = self.run(command);
-                    writeln!(printed, "{command}\n----\n{output}").unwrap();
-                }
-            }
-        }
-        printed
-    }
-
-    fn run(&mut self, command: &str) -> String {
-        let words: Vec<&str> = command.split_whitespace().collect();
-        let number = |place: usize| words[place].parse::<usize>().unwrap();
-        if words[0] == "group" {
-            let interval = u64::try_from(number(3)).unwrap();
-            let quota = words
-                .get(4)
-                .map_or(GATEWAY_KEYS, |word| word.parse().unwrap());
-            let group = Group::with_quota(number(1), number(2), interval, quota);
-            self.group = Some(group);
-        }
-        let group = self
-            .group
-            .as_mut()
-            .expect("a scenario starts with `group n f interval [quota]`");
-        match words[0] {
-            "request" => drop(group.request(number(1), words[2], words[3])),
-            "stabilize" | "group" => group.stabilize(),
-            "advance" => group.advance(Duration::from_millis(number(1) as u64)),
-            "jump" => group.tick(number(1) as u64),
-            "latency" => group.latency.0 = Duration::from_millis(number(1) as u64),
-            "crash" => group.crash(number(1)),
-            "forget" => group.forget(number(1)),
-            "start" => group.start(number(1)),
-            "isolate" => group.isolate(number(1)),
-            "cut" => drop(group.cut.insert((number(1), number(2)))),
-            "heal" => group.heal(),
-            "withhold" => drop(group.withheld.insert((number(1), kind(words[2])))),
-            "lie" => group.nodes[number(1)].lying_app = true,
-            "odd" => group.nodes[number(1)].odd_app = true,
-            "even" => group.nodes[number(1)].odd_app = false,
-            "pause" => group.nodes[number(1)].paused_app = true,
-            "resume" => group.nodes[number(1)].paused_app = false,
-            "talk" => return group.talk.take(),
-            "standing" => return standing(group),
-            "answers" => return answers(group, number(1)),
-            other => panic!("no command {other}"),
-        }
-        notices(group)
+fn act(group: &mut Group, words: &[&str]) {
+    let ids: Vec<usize> = words.iter().filter_map(|word| word.parse().ok()).collect();
+    let last = || words[words.len() - 1].parse().unwrap();
+    match words[0] {
+        "group" => *group = Group::new(ids[0], ids[1], last()),
+        "request" => group.submit(ids[0], &post(words[2], words[3])),
+        "serve" => group.serve(ids[0], last()),
+        "stabilize" => group.stabilize(),
+        "advance" => group.advance(last()),
+        "latency" => group.network.latency = millis(last()),
+        "isolate" => group.network.isolate(ids[0]),
+        "cut" => group.network.cut(ids[0], ids[1]),
+        "withhold" => group.network.withhold(words[1], &ids),
+        "heal" => group.network.heal(),
+        "kill" => ids.iter().for_each(|id| group.kill(*id)),
+        "crash" => ids.iter().for_each(|id| group.crash(*id)),
+        "wipe" => ids.iter().for_each(|id| group.wipe(*id)),
+        "start" => ids.iter().for_each(|id| group.start(*id)),
+        "odd" | "even" => group.odd(&ids, words[0] == "odd"),
+        "pause" | "resume" => group.pause(&ids, words[0] == "pause"),
+        other => panic!("no command {other}"),
     }
 }
 
-fn kind(word: &str) -> &'static str {
-    let kinds = [
-        "PRE-PREPARE",
-        "PREPARE",
-        "COMMIT",
-        "RESULT",
-        "ATTEST",
-        "NEW-VIEW",
-        "REQUESTS",
-        "PROMISE",
+/// Each line once, behind the members that it is true of.
+fn merged(lines: impl Iterator<Item = (usize, String)>) -> Vec<String> {
+    let mut merged: Vec<(Vec<String>, String)> = Vec::new();
+    for (id, line) in lines {
+        match merged.iter_mut().find(|(_, before)| *before == line) {
+            Some((ids, _)) => ids.push(id.to_string()),
+            None => merged.push((vec![id.to_string()], line)),
+        }
+    }
+    let print = |(mut ids, line): (Vec<String>, String)| {
+        ids.sort();
+        format!("{}: {line}", ids.join(" "))
+    };
+    merged.into_iter().map(print).collect()
+}
+
+/// Where a member stands. Equal roots mean equal ledgers.
+fn standing(group: &Group, id: usize) -> String {
+    let Some(replica) = &group.nodes[id].replica else {
+        return "down".to_owned();
+    };
+    let (at, calls) = (replica.standing(), group.nodes[id].host.app.calls.len());
+    let marks = [
+        (at.changing, " changing"),
+        (at.sits_out, " sits out"),
+        (at.abstention.is_some(), " abstains"),
     ];
-    kinds
-        .into_iter()
-        .find(|kind| *kind == word)
-        .expect("a kind of message")
+    let marks: String = marks.iter().filter(|it| it.0).map(|it| it.1).collect();
+    format!(
+        "view {}{marks} committed {} executed {} certified {} calls {calls} leaves {} root {:?}",
+        at.view, at.committed, at.executed, at.certified, at.size, at.root,
+    )
 }
 
-/// A line a member: where it stands. Equal roots mean equal ledgers.
-fn standing(group: &Group) -> String {
-    let mut lines = String::new();
-    for (id, node) in group.nodes.iter().enumerate() {
-        let Some(replica) = &node.replica else {
-            writeln!(lines, "{id}: down").unwrap();
-            continue;
-        };
-        let at = replica.standing();
-        let changing = if at.changing { " changing" } else { "" };
-        writeln!(
-            lines,
-            "{id}: view {}{changing} stable {} committed {} executed {} certified {} calls {} \
-             leaves {} root {:?}",
-            at.view,
-            at.stable,
-            at.committed,
-            at.executed,
-            at.certified,
-            group.calls(id),
-            at.size,
-            at.root,
+/// A line for each answer in one member's ledger.
+fn answers(group: &Group, id: usize) -> Vec<String> {
+    let line = |answer: &Answer| {
+        let (leaf, content) = (app::leaf(answer), answer.content.escape_ascii());
+        format!(
+            "{}/{}: {} {:?} {content}",
+            leaf.sequence, leaf.index, leaf.status, leaf.kind
         )
-        .unwrap();
-    }
-    lines
+    };
+    let sequences = group.nodes[id].host.ledger.sequences.iter();
+    sequences
+        .flat_map(|it| &it.answers)
+        .map(|it| line(&it.answer))
+        .collect()
 }
 
-/// A line a leaf of one member's ledger: its place, its kind, and what it says.
-fn answers(group: &Group, id: usize) -> String {
-    let mut lines = String::new();
-    for entry in &group.nodes[id].ledger {
-        for (index, settled) in entry.answers.iter().enumerate() {
-            let leaf = std::str::from_utf8(&settled.answer.leaf).unwrap();
-            let leaf = ResponseLeaf::parse(leaf).unwrap();
-            let content = String::from_utf8_lossy(&settled.answer.content);
-            let place = format!("{}/{index}", entry.sequence);
-            writeln!(lines, "{place}: {} {:?} {content}", leaf.status, leaf.kind).unwrap();
+/// Frames and syncs since the last `talk`, with a column for each member.
+fn talk(group: &mut Group) -> Vec<String> {
+    let syncs = group
+        .nodes
+        .iter_mut()
+        .map(|it| std::mem::take(&mut it.host.syncs));
+    let mut rows = BTreeMap::from([("syncs".to_owned(), syncs.collect())]);
+    for sent in group.network.sent.drain(..) {
+        let row = rows.entry(label(&sent.frame));
+        row.or_insert_with(|| vec![0; group.nodes.len()])[sent.from] += 1;
+    }
+    rows.iter()
+        .map(|(label, counts)| format!("{counts:3?} {label}"))
+        .collect()
+}
+
+fn label(frame: &Frame) -> String {
+    let variant = |value: String| value.split('(').next().unwrap().to_lowercase();
+    match frame {
+        Frame::Ask(ask) => format!("ASK {}", variant(format!("{ask:?}"))),
+        Frame::Give(give) => format!("GIVE {}", variant(format!("{give:?}"))),
+        Frame::Promise(it) => format!(
+            "PROMISE that shows {} of {}",
+            it.body.answers.len(),
+            it.body.leaves.len()
+        ),
+        Frame::ViewChange(it) => {
+            let votes = it.body.prepared.iter().map(|it| it.vote);
+            let proofs: Vec<_> = votes
+                .map(|it| format!(", proves {} in view {}", it.sequence, it.view))
+                .collect();
+            format!("VIEW-CHANGE to {}{}", it.body.view(), proofs.concat())
         }
+        _ => frame.kind().to_owned(),
     }
-    lines
 }
 
-/// What an observer would be told, a line each, repeated ones counted.
-fn notices(group: &mut Group) -> String {
-    let told = std::mem::take(&mut group.notices);
-    let mut lines: Vec<(String, usize)> = Vec::new();
-    for line in told
-        .iter()
-        .filter_map(|(id, notice)| notice_line(*id, notice))
-    {
-        match lines.iter_mut().find(|(before, _)| *before == line) {
-            Some((_, count)) => *count += 1,
-            None => lines.push((line, 1)),
-        }
-    }
-    let counted = lines.into_iter().map(|(line, count)| match count {
-        1 => format!("{line}\n"),
-        _ => format!("{line} ({count} times)\n"),
-    });
-    counted.collect()
-}
-
-fn notice_line(id: usize, notice: &Notice) -> Option<String> {
+/// What an observer would be told. Late votes are no news.
+fn notice(notice: Notice) -> Option<String> {
+    use Rejection::{OutsideWindow, WrongView};
     Some(match notice {
         Notice::Phase {
             phase: "attest",
             sequence,
-        } => format!("{id}: certified {sequence}"),
-        Notice::Phase { .. } => return None,
+        } => format!("certified {sequence}"),
+        Notice::Phase { .. }
+        | Notice::Rejected {
+            rejection: WrongView | OutsideWindow,
+            ..
+        } => return None,
         Notice::Rejected {
             replica,
             rejection,
             kind,
-        } => return rejected(id, *replica, *rejection, kind),
-        Notice::Equivocated { replica, sequence } => {
-            format!("{id}: {replica} equivocated at {sequence}")
-        }
+        } => format!("rejects {kind} of {replica}: {rejection}"),
+        Notice::Dropped(_, why) => format!("drops a request: {why:?}"),
+        Notice::Equivocated { replica, sequence } => format!("{replica} equivocated at {sequence}"),
         Notice::Differs {
             replica,
-            sequence,
-            index,
             request,
-            ours,
             theirs,
-        } => {
-            let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-            format!(
-                "{id}: {replica} answered {request} at {sequence}/{index} with {:?}, not {:?}",
-                text(&theirs.content),
-                text(&ours.content)
-            )
-        }
+            ..
+        } => format!("{replica} answered {request} with {:?}", theirs.content),
         Notice::Outvoted {
             replica,
             sequence,
             index,
-        } => {
-            format!("{id}: {replica} is outvoted at {sequence}/{index}")
-        }
-        Notice::Suspected { view, reason } => format!("{id}: suspects view {view}: {reason}"),
+        } => format!("{replica} is outvoted at {sequence}/{index}"),
+        Notice::Suspected { view, reason } => format!("suspects view {view}: {}", reason.label()),
         Notice::ViewChangeStarted { view, reason } => {
-            format!("{id}: leaves for view {view}: {reason}")
+            format!("leaves for view {view}: {}", reason.label())
         }
-        Notice::ViewEntered(view) => format!("{id}: enters view {view}"),
-        Notice::Proposed { sequence, requests } => {
-            format!("{id}: proposes {requests} at {sequence}")
-        }
-        Notice::Promised { sequence } => format!("{id}: promises {sequence}"),
+        Notice::ViewEntered(view) => format!("enters view {view}"),
+        Notice::Proposed { sequence, requests } => format!("proposes {requests} at {sequence}"),
+        Notice::Promised { sequence } => format!("promises {sequence}"),
         Notice::Resolved { sequence, verdicts } => {
-            format!("{id}: resolves {sequence} with {verdicts} verdicts")
+            format!("resolves {sequence}, {verdicts} by a 502")
         }
-        Notice::VotesAgain { sequence } => format!("{id}: votes again above {sequence}"),
-        Notice::CaughtUp(sequence) => format!("{id}: caught up to {sequence}"),
+        Notice::VotesAgain { sequence } => format!("votes again above {sequence}"),
+        Notice::CaughtUp(sequence) => format!("caught up to {sequence}"),
     })
-}
-
-/// Late votes are no news.
-fn rejected(id: usize, replica: ReplicaId, rejection: Rejection, kind: &str) -> Option<String> {
-    let late = matches!(rejection, Rejection::WrongView | Rejection::OutsideWindow);
-    (!late).then(|| format!("{id}: rejects {kind} of {replica}: {rejection}"))
 }

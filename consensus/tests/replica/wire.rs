@@ -1,337 +1,447 @@
-//! The bytes between peers and in the log, recorded: a change of them is a change of version.
-//!
-//! `BYZANTINE_REWRITE=1 cargo test -p byzantine-consensus` records them anew.
-#![allow(clippy::disallowed_methods, reason = "what is recorded lies in files")]
+//! The bytes between peers and in the journal: recorded, since a change of them is a new version,
+//! and at their longest, since a frame that a correct replica may send has to be read.
 
-use std::fmt::Write as _;
-use std::path::Path;
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use byzantine_consensus::{
-    Abstention, Admission, Answer, Attestation, Batch, Blob, Body, Certificate,
-    CheckpointCertificate, CommitCertificate, Entry, Envelope, Evidence, Fetch, Frame, KeySource,
-    Message, NewView, Outcome, PreparedCertificate, Promise, PromisedAnswer, Record, ReplicaId,
-    Request, RequestId, Resolution, ResultVote, Sequence, SettledAnswer, SignedMessage,
-    StatusReport, Subject, Supply, Suspicion, UnixMillis, Verdict, View, ViewChange, Vote,
+use byzantine_consensus::limits::{
+    BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, GATEWAY_BYTES, GIVE_BYTES, INLINE_BYTES, NAMES,
+    PROMISE_BYTES, PROMISE_FRAME, SEQUENCES, frame_bytes, operation_bytes,
 };
-use byzantine_proof::{Cosignature, Digest, Signature};
+use byzantine_consensus::{
+    Abstention, Answer, Ask, Attestation, Batch, Blob, Body, Certificate, CheckpointCertificate,
+    Content, Entries, Entry, Evidence, Frame, Give, NewView, Outcome, Prepared, Promise,
+    PromisedAnswer, Record, ReplicaId, Request, RequestId, Resolution, ResultVote, Results,
+    Sequence, Signed, Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
+};
+use byzantine_proof::{Cosignature, MAX_MEMBERS, Signature};
 use proptest::prelude::*;
+
+use crate::group::forge::digest;
+use crate::group::{Group, post};
+use crate::recorded;
 
 #[test]
 fn every_kind_has_its_recorded_bytes() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/wire.txt");
-    let mut printed = String::new();
-    for (name, bytes) in samples() {
-        let hex: String = bytes.iter().fold(String::new(), |mut hex, byte| {
-            write!(hex, "{byte:02x}").unwrap();
-            hex
-        });
-        writeln!(printed, "{name} {hex}").unwrap();
-    }
-    if std::env::var_os("BYZANTINE_REWRITE").is_some() {
-        std::fs::write(&path, &printed).unwrap();
-    }
-    let recorded = std::fs::read_to_string(&path).unwrap();
-    assert_eq!(
-        printed, recorded,
-        "the wire changed: raise its version, then record it anew"
-    );
+    let frames = SHORT
+        .frames()
+        .into_iter()
+        .map(|it| (it.kind(), it.encode()));
+    let records = SHORT
+        .records()
+        .into_iter()
+        .map(|it| ("record", it.encode()));
+    let batches = SHORT.batches().map(|it| ("batch", it.encode()));
+    let line = |(name, bytes): (&str, Bytes)| format!("{name} {bytes:x}\n");
+    let all = frames
+        .chain(records)
+        .chain(batches)
+        .chain(requests())
+        .chain(digests());
+    recorded::compare(&recorded::path("golden/wire.txt"), |_| {
+        all.map(line).collect()
+    });
 }
 
 #[test]
-fn frames_and_records_return_what_went_in() {
-    for frame in frames() {
-        assert_eq!(Frame::decode(&frame.encode()), Some(frame));
+fn the_longest_form_of_each_frame_and_record_is_read_among_32_members() {
+    for frame in LONGEST.frames() {
+        let (kind, bytes) = (frame.kind(), frame.encode());
+        println!("{:9} {kind}", bytes.len());
+        assert!(bytes.len() <= frame_bytes(MAX_MEMBERS, 0), "{kind}");
+        assert!(Frame::decode(&bytes) == Some(frame), "{kind}");
     }
-    for record in records() {
-        assert_eq!(Record::decode(&record.encode()), Some(record));
+    for record in LONGEST.records() {
+        assert!(record.encode().len() <= frame_bytes(MAX_MEMBERS, 0));
+        assert!(Record::decode(&record.encode()) == Some(record));
     }
+    for batch in LONGEST.batches() {
+        assert!(batch.encode().len() <= operation_bytes(MAX_MEMBERS));
+        assert!(Batch::decode(&batch.encode()) == Some(batch));
+    }
+}
+
+#[test]
+fn the_longest_entry_fits_a_frame_of_the_smallest_group() {
+    let frame = Frame::Give(LONGEST.entries(LONGEST.entry()));
+    assert!(frame.encode().len() <= frame_bytes(4, 0));
+}
+
+#[test]
+fn a_list_with_one_item_too_many_is_refused() {
+    let lists = Form {
+        excess: 1,
+        ..LONGEST
+    }
+    .frames();
+    let read = lists
+        .iter()
+        .filter(|it| Frame::decode(&it.encode()).is_some());
+    let kinds: BTreeSet<_> = read.map(Frame::kind).collect();
+    for kind in [
+        "RESULT",
+        "PROMISE",
+        "WAITING",
+        "REQUESTS",
+        "VIEW-CHANGE",
+        "NEW-VIEW",
+    ] {
+        assert!(!kinds.contains(kind), "{kind}");
+    }
+}
+
+#[test]
+fn a_frame_that_is_longer_than_its_kind_allows_is_refused() {
+    let mut promise = SHORT.promise();
+    promise.body.answers[0].leaf = LONGEST.text(PROMISE_FRAME);
+    assert_eq!(Frame::decode(&Frame::Promise(promise).encode()), None);
 }
 
 #[test]
 fn cut_or_longer_bytes_are_refused() {
-    for frame in frames() {
-        let bytes = frame.encode();
-        for end in 0..bytes.len() {
-            assert_eq!(Frame::decode(&bytes[..end]), None);
-        }
+    for bytes in SHORT.frames().iter().map(Frame::encode) {
+        assert!((0..bytes.len()).all(|end| Frame::decode(&bytes[..end]).is_none()));
         assert_eq!(Frame::decode(&[&bytes[..], b"\0"].concat()), None);
     }
 }
 
 proptest! {
-    /// Whatever a peer sends is read or refused; nothing else happens.
     #[test]
-    fn any_bytes_are_harmless(bytes in proptest::collection::vec(any::<u8>(), 0..256)) {
-        let _ = Frame::decode(&bytes);
-        let _ = Record::decode(&bytes);
-        let _ = Batch::decode(&bytes);
-        let _ = Request::decode(&bytes);
+    fn any_bytes_are_read_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..256)) {
+        let _ = (Frame::decode(&bytes), Record::decode(&bytes));
+        let _ = (Batch::decode(&bytes), Request::decode(&bytes));
     }
 
-    /// One flipped byte never decodes to the same value: there is one encoding each.
     #[test]
     fn no_two_encodings_mean_the_same(place in any::<proptest::sample::Index>(), flip in 1_u8..) {
-        for frame in frames() {
+        for frame in SHORT.frames() {
             let mut bytes = frame.encode().to_vec();
-            let place = place.index(bytes.len());
-            bytes[place] ^= flip;
+            *place.get_mut(&mut bytes) ^= flip;
             prop_assert_ne!(Frame::decode(&bytes), Some(frame));
         }
     }
 }
 
-fn samples() -> Vec<(String, Bytes)> {
-    let messages = messages()
-        .into_iter()
-        .map(|it| (it.kind().to_owned(), it.encode()));
-    let numbered = |name: &'static str| move |place: usize| format!("{name}-{place}");
-    let frames = frames().into_iter().enumerate();
-    let frames = frames.map(|(place, it)| (numbered("frame")(place), it.encode()));
-    let records = records().into_iter().enumerate();
-    let records = records.map(|(place, it)| (numbered("record")(place), it.encode()));
+const SEQUENCE: Sequence = Sequence(70);
+const VOTE: Vote = Vote {
+    view: View(3),
+    sequence: SEQUENCE,
+    digest: digest(4),
+};
+const BLOB: Blob = Blob {
+    digest: digest(3),
+    length: 9000,
+};
+const SIGNATURE: Signature = Signature::from_bytes([6; 64]);
+const COSIGNATURE: Cosignature = Cosignature {
+    time_seconds: 9,
+    signature: SIGNATURE,
+};
+const ATTESTATION: Attestation = Attestation {
+    sequence: SEQUENCE,
+    size: 120,
+    root: digest(8),
+    cosignature: COSIGNATURE,
+};
+const STATUS: Status = Status {
+    view: View(3),
+    changing: true,
+    sits_out: false,
+    suspects: true,
+    closed: Sequence(6),
+    committed: Sequence(7),
+    executed: Sequence(5),
+    certified: Sequence(4),
+    awaits: Some(Sequence(9)),
+};
+/// The largest q: of 32 members, 7 may be faulty.
+const QUORUM: usize = 20;
+const LEAF_BYTES: usize = 1 << 10;
+
+const fn signed<T>(body: T) -> Signed<T> {
+    Signed {
+        sender: ReplicaId(2),
+        body,
+        signature: SIGNATURE,
+    }
+}
+
+fn requests() -> [(&'static str, Bytes); 2] {
+    let headers = vec![("accept".into(), b"*/*".to_vec())];
+    let request = Request {
+        headers,
+        ..post("key", "/a?b=c")
+    };
     let upload = Request {
-        body: Body::Blob(blob()),
-        ..request()
+        body: Body::Blob(BLOB),
+        ..request.clone()
     };
-    let rest = [
-        ("request", request().encode()),
-        ("upload", upload.encode()),
-        ("batch", batch().encode()),
+    [("request", request.encode()), ("upload", upload.encode())]
+}
+
+/// Names, and what each kind of message has a key sign: a test's signature begins with that.
+fn digests() -> impl Iterator<Item = (&'static str, Bytes)> {
+    let group = Group::of_four();
+    let signatures = [
+        group.sign(2, VOTE).signature,
+        group.sign(2, SHORT.result().body).signature,
+        group.sign(2, SHORT.promise().body).signature,
+        group.sign(2, Suspicion { view: View(3) }).signature,
+        group.sign(2, SHORT.view_change().body).signature,
+        group.sign(2, SHORT.new_view().body).signature,
     ];
-    let rest = rest
+    let signed = signatures.map(|it| ("signed", Bytes::copy_from_slice(&it.as_bytes()[..32])));
+    let names = [post("key", "/").id().0, Batch::empty(SEQUENCE).digest()];
+    signed
         .into_iter()
-        .map(|(name, bytes)| (name.to_owned(), bytes));
-    messages.chain(frames).chain(records).chain(rest).collect()
+        .chain(names.map(|it| ("name", Bytes::copy_from_slice(it.as_bytes()))))
 }
 
-fn digest(byte: u8) -> Digest {
-    Digest::from_bytes([byte; 32])
+/// How long the lists and texts of a sample are.
+#[derive(Clone, Copy)]
+struct Form {
+    longest: bool,
+    /// Items that each list has beyond that.
+    excess: usize,
 }
 
-fn request() -> Request {
-    Request {
-        method: "POST".into(),
-        target: "/a?b=c".into(),
-        headers: vec![("accept".into(), b"*/*".to_vec())],
-        body: Bytes::from_static(b"body").into(),
-        key: "key".into(),
-        key_source: KeySource::Gateway,
+const SHORT: Form = Form {
+    longest: false,
+    excess: 0,
+};
+const LONGEST: Form = Form {
+    longest: true,
+    excess: 0,
+};
+
+impl Form {
+    fn frames(self) -> Vec<Frame> {
+        let [.., resolve] = self.batches().map(|it| it.encode());
+        let messages = [
+            Frame::Prepare(signed(VOTE)),
+            Frame::Commit(VOTE),
+            Frame::Attest(ATTESTATION),
+            Frame::Suspect(signed(Suspicion { view: View(3) })),
+            Frame::Status(STATUS),
+            Frame::Result(self.result()),
+            Frame::Waiting(self.ids()),
+            Frame::Promise(self.promise()),
+            Frame::ViewChange(Box::new(self.view_change())),
+            Frame::NewView(self.new_view()),
+            Frame::Requests(self.submitted(GATEWAY_BYTES)),
+            Frame::PrePrepare(signed(VOTE), resolve.clone()),
+            Frame::State(self.text(GIVE_BYTES)),
+            Frame::Blob(self.text(BLOB_BYTES)),
+        ];
+        [
+            &messages[..],
+            &self.asks().map(Frame::Ask),
+            &self.gives(resolve).map(Frame::Give),
+        ]
+        .concat()
     }
-}
 
-fn blob() -> Blob {
-    Blob {
-        digest: digest(3),
-        length: 9000,
+    fn asks(self) -> [Ask; 8] {
+        [
+            Ask::Requests(self.ids()),
+            Ask::Batch(VOTE.batch()),
+            Ask::Bodies(VOTE.batch(), self.list(1, NAMES)),
+            Ask::Order(SEQUENCE),
+            Ask::Results(SEQUENCE),
+            Ask::Answers(SEQUENCE, self.list(1, NAMES)),
+            Ask::Entries(SEQUENCE),
+            Ask::Blobs(self.list(BLOB, NAMES)),
+        ]
     }
-}
 
-fn word((gateway, as_of): (u8, u64)) -> Admission {
-    Admission {
-        gateway: ReplicaId(gateway),
-        as_of: Sequence(as_of),
+    fn gives(self, batch: Bytes) -> [Give; 9] {
+        [
+            Give::Requests(self.submitted(GIVE_BYTES)),
+            Give::Batch(batch.clone()),
+            Give::Bodies(self.entry().requests),
+            Give::Prepared(self.prepared()),
+            Give::Results(SEQUENCE, self.results()),
+            Give::Answers(SEQUENCE, self.entry().answers),
+            Give::Suspicions(self.suspicions()),
+            self.entries(self.entry()),
+            self.entries(Entry {
+                batch,
+                requests: vec![],
+                answers: vec![],
+                ..self.entry()
+            }),
+        ]
     }
-}
 
-fn batch() -> Batch {
-    let requests = vec![RequestId(digest(1)), RequestId(digest(2))];
-    Batch {
-        sequence: Sequence(7),
-        time: Some(UnixMillis(1000)),
-        requests,
-        admissions: [(0, 3), (2, 5)].map(word).to_vec(),
-        resolutions: vec![Resolution {
-            sequence: Sequence(6),
-            leaves: 2,
-            evidence: Evidence::Promises(vec![signed()]),
-        }],
+    fn records(self) -> Vec<Record> {
+        let entry = self.entry();
+        let outcomes = entry.answers.iter().cloned().map(Outcome::Answer);
+        vec![
+            Record::Base(SEQUENCE),
+            Record::View(None),
+            Record::View(Some(self.suspicions())),
+            Record::Batch(entry.batch.clone(), entry.requests.clone()),
+            Record::Prepared(self.prepared()),
+            Record::Committed(VOTE.batch()),
+            Record::Ran(SEQUENCE, outcomes.collect()),
+            Record::Ran(SEQUENCE, vec![Outcome::Lost]),
+            Record::Results(SEQUENCE, self.results()),
+            Record::Promised(self.promise()),
+            Record::Attested(ATTESTATION),
+            Record::Entry(SEQUENCE, entry),
+            Record::Certified(self.checkpoint()),
+            Record::Abstaining(None),
+            Record::Abstaining(Some(Abstention::Unbounded)),
+            Record::Abstaining(Some(Abstention::Until {
+                sequence: SEQUENCE,
+                view: View(4),
+            })),
+        ]
     }
-}
 
-fn vote() -> Vote {
-    Vote {
-        view: View(3),
-        sequence: Sequence(7),
-        digest: digest(4),
+    fn batches(self) -> [Batch; 4] {
+        let resolve = |evidence| {
+            let all = (1..).map(Sequence).zip(self.list(evidence, SEQUENCES));
+            Content::Resolve(
+                all.map(|(sequence, evidence)| Resolution { sequence, evidence })
+                    .collect(),
+            )
+        };
+        let contents = [
+            Content::Empty,
+            Content::Requests {
+                time: UnixMillis(1000),
+                ids: self.ids(),
+            },
+            resolve(Evidence::Results(self.results())),
+            resolve(Evidence::Promises(self.list(self.promise(), MAX_MEMBERS))),
+        ];
+        contents.map(|content| Batch {
+            sequence: SEQUENCE,
+            content,
+        })
     }
-}
 
-fn signed() -> SignedMessage {
-    SignedMessage {
-        sender: ReplicaId(2),
-        digests: vec![digest(5)],
-        message: Message::Prepare(vote()).encode(),
-        signature: Signature::from_bytes([6; 64]),
+    fn entries(self, entry: Entry) -> Give {
+        let rest = self.list(digest(5), (SEQUENCES - 1) * (BATCH_REQUESTS + 1));
+        Give::Entries(Box::new(Entries {
+            first: SEQUENCE,
+            entries: vec![entry],
+            rest,
+            checkpoint: self.checkpoint(),
+        }))
     }
-}
 
-fn cosignature() -> Cosignature {
-    Cosignature {
-        time_seconds: 9,
-        signature: Signature::from_bytes([7; 64]),
+    fn entry(self) -> Entry {
+        let answer = Answer {
+            leaf: self.text(LEAF_BYTES),
+            fields: self.text(4 << 10),
+            content: self.text(INLINE_BYTES),
+        };
+        Entry {
+            batch: self.text(9 << 10),
+            requests: self.list(self.text(BATCH_BYTES / BATCH_REQUESTS), BATCH_REQUESTS),
+            answers: self.list(answer, BATCH_REQUESTS),
+            batch_leaf: self.text(LEAF_BYTES),
+        }
     }
-}
 
-fn certificate() -> Certificate {
-    Certificate {
-        sequence: Sequence(7),
-        size: 12,
-        root: digest(8),
-        cosignatures: vec![(ReplicaId(1), cosignature())],
-    }
-}
-
-fn stable() -> CheckpointCertificate {
-    CheckpointCertificate {
-        certificate: certificate(),
-        batch_leaf: "leaf".into(),
-        path: vec![digest(9)],
-    }
-}
-
-fn prepared() -> PreparedCertificate {
-    PreparedCertificate {
-        pre_prepare: signed(),
-        prepares: vec![signed()],
-    }
-}
-
-fn answer() -> Answer {
-    Answer {
-        leaf: Bytes::from_static(b"leaf"),
-        fields: Bytes::from_static(b"fields"),
-        content: Bytes::from_static(b"content"),
-    }
-}
-
-fn messages() -> Vec<Message> {
-    let view_change = ViewChange {
-        view: View(4),
-        suspicions: vec![signed()],
-        stable: Some(stable()),
-        prepared: vec![prepared()],
-    };
-    let attestation = Attestation {
-        sequence: Sequence(7),
-        size: 12,
-        root: digest(8),
-        cosignature: cosignature(),
-    };
-    let subject = Subject::Request(RequestId(digest(1)));
-    let leaves = vec![Some(digest(3)), None];
-    vec![
-        Message::Requests {
-            as_of: Sequence(7),
-            requests: vec![request().encode()],
-        },
-        Message::PrePrepare(vote()),
-        Message::Prepare(vote()),
-        Message::Commit(vote()),
-        Message::Result(ResultVote {
-            sequence: Sequence(7),
-            leaves,
-        }),
-        Message::Attest(attestation),
-        Message::Suspect(Suspicion {
-            view: View(3),
-            subject,
-        }),
-        Message::ViewChange(view_change),
-        Message::NewView(NewView {
+    fn new_view(self) -> Signed<NewView> {
+        signed(NewView {
             view: View(4),
-            view_changes: vec![signed()],
-        }),
-        Message::Status(StatusReport {
-            view: View(3),
-            changing: true,
-            ..Default::default()
-        }),
-        Message::Promise(Promise {
-            sequence: Sequence(7),
-            leaves: vec![Some(digest(3)), None],
-            answers: vec![PromisedAnswer {
-                index: 0,
-                leaf: Bytes::from_static(b"leaf"),
-                fields: Bytes::from_static(b"fields"),
-            }],
-        }),
-        Message::Admitted {
-            as_of: Sequence(7),
-            names: vec![RequestId(digest(1))],
-        },
-    ]
-}
-
-fn envelope() -> Envelope {
-    Envelope {
-        sender: ReplicaId(2),
-        messages: vec![Message::Prepare(vote()).encode()],
-        signature: Signature::from_bytes([6; 64]),
+            view_changes: self.list(self.view_change(), QUORUM),
+        })
     }
-}
 
-fn frames() -> Vec<Frame> {
-    let (sequence, index) = (Sequence(7), 1);
-    let settled = SettledAnswer {
-        request_id: RequestId(digest(1)),
-        key_hash: digest(2),
-        verdict: Verdict::Call { ordinal: 5 },
-        gateway: ReplicaId(2),
-        expires: UnixMillis(2000),
-        answer: answer(),
-    };
-    let entry = Entry {
-        batch: batch().encode(),
-        requests: vec![request().encode()],
-        commit: CommitCertificate {
-            vote: vote(),
-            commits: vec![signed()],
-        },
-        answers: vec![settled],
-        certificate: certificate(),
-    };
-    vec![
-        Frame::Envelope {
-            envelope: envelope(),
-            batches: vec![batch().encode()],
-        },
-        Frame::Relay(vec![signed()]),
-        Frame::Fetch(Fetch::Batches(vec![digest(1)])),
-        Frame::Fetch(Fetch::Requests(vec![RequestId(digest(1))])),
-        Frame::Fetch(Fetch::Entries(sequence)),
-        Frame::Fetch(Fetch::Outcome { sequence, index }),
-        Frame::Fetch(Fetch::Proposal(sequence)),
-        Frame::Supply(Supply::Batches(vec![batch().encode()])),
-        Frame::Supply(Supply::Requests(vec![request().encode()])),
-        Frame::Supply(Supply::Entries(vec![entry])),
-        Frame::Supply(Supply::Outcome {
-            sequence,
-            index,
-            answer: answer(),
-        }),
-        Frame::Blob(Bytes::from_static(b"body")),
-        Frame::Fetch(Fetch::Blobs(vec![blob()])),
-    ]
-}
+    fn view_change(self) -> Signed<ViewChange> {
+        signed(ViewChange {
+            suspicions: self.suspicions(),
+            checkpoint: Some(self.checkpoint()),
+            prepared: self.list(self.prepared(), SEQUENCES),
+        })
+    }
 
-fn records() -> Vec<Record> {
-    vec![
-        Record::Requests(2, vec![request().encode()]),
-        Record::Batch(batch().encode()),
-        Record::Own(envelope()),
-        Record::Accepted(signed()),
-        Record::Prepared(prepared()),
-        Record::Committed(CommitCertificate {
-            vote: vote(),
-            commits: vec![signed()],
-        }),
-        Record::Executed(Sequence(7), vec![Outcome::Answer(answer()), Outcome::Lost]),
-        Record::Stable(Box::new(stable())),
-        Record::Abstaining(Abstention::Unbounded),
-        Record::Abstaining(Abstention::Until {
-            sequence: Sequence(300),
-            view: View(4),
-        }),
-    ]
+    fn checkpoint(self) -> CheckpointCertificate {
+        let cosignatures = self.list((ReplicaId(1), COSIGNATURE), MAX_MEMBERS);
+        CheckpointCertificate {
+            certificate: Certificate {
+                sequence: SEQUENCE,
+                size: 120,
+                root: digest(8),
+                cosignatures,
+            },
+            batch_leaf: self.list("x", LEAF_BYTES).concat(),
+            path: self.list(digest(9), 64),
+        }
+    }
+
+    fn prepared(self) -> Prepared {
+        Prepared {
+            vote: VOTE,
+            signatures: self.suspicions().signatures,
+        }
+    }
+
+    fn suspicions(self) -> Suspicions {
+        Suspicions {
+            view: View(3),
+            signatures: self.list((ReplicaId(1), SIGNATURE), QUORUM),
+        }
+    }
+
+    fn results(self) -> Results {
+        Results(self.list(self.result(), MAX_MEMBERS))
+    }
+
+    fn result(self) -> Signed<ResultVote> {
+        signed(ResultVote {
+            sequence: SEQUENCE,
+            leaves: self.list(Some(digest(3)), BATCH_REQUESTS),
+        })
+    }
+
+    fn promise(self) -> Signed<Promise> {
+        let answer = PromisedAnswer {
+            index: 1,
+            leaf: self.text(LEAF_BYTES),
+            fields: self.text(PROMISE_BYTES - LEAF_BYTES),
+        };
+        signed(Promise {
+            sequence: SEQUENCE,
+            leaves: self.result().body.leaves,
+            answers: vec![answer],
+        })
+    }
+
+    fn submitted(self, bytes: usize) -> Vec<Submitted> {
+        self.list(
+            Submitted {
+                since: UnixMillis(1000),
+                request: self.text(bytes / NAMES),
+            },
+            NAMES,
+        )
+    }
+
+    fn ids(self) -> Vec<RequestId> {
+        let ids = (0..=u8::MAX).cycle().map(|byte| RequestId(digest(byte)));
+        ids.take(self.count(NAMES)).collect()
+    }
+
+    /// A short text names its limit, so that two fields cannot change places unnoticed.
+    fn text(self, most: usize) -> Bytes {
+        if self.longest {
+            vec![b'x'; most].into()
+        } else {
+            most.to_string().into()
+        }
+    }
+
+    fn list<T: Clone>(self, item: T, most: usize) -> Vec<T> {
+        vec![item; self.count(most)]
+    }
+
+    const fn count(self, most: usize) -> usize {
+        self.excess + if self.longest { most } else { 1 }
+    }
 }

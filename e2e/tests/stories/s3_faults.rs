@@ -10,7 +10,7 @@ use byzantine_proof::Policy;
 /// Requests that must be answered while something is broken.
 const MEANWHILE: usize = 10;
 
-/// More requests than there are sequences between two checkpoints.
+/// More requests than `checkpointInterval` has sequences.
 const CHECKPOINT_INTERVAL: usize = 130;
 
 /// A service under faults, and a customer who does not notice.

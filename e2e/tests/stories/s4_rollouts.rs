@@ -83,8 +83,8 @@ fn rolls(service: &Service, what: &str, change: &Value) {
     service.full_strength();
 }
 
-/// The replacement of a replica, when it was first seen in the status. A busy node may elect
-/// another primary meanwhile, so each is judged by the primary of its own time.
+/// The replacement of a replica, when it was first seen in the status. Restarts end views, and
+/// so each is judged by the primary of its own time.
 #[derive(Debug)]
 struct Turn {
     replica: u64,

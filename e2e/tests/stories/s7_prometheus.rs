@@ -101,20 +101,7 @@ async fn a_dead_primary_shows(prometheus: &Prometheus, service: &Service) {
     let primary = service.primary();
     let mut customer = byzantine_e2e::Customer::start(service.door(), service.policy(), "watched");
     customer.more(2).await;
-    let cluster = byzantine_e2e::Cluster::find();
-    let pod = service.pod(primary);
-    // Held back long enough for the others to lose patience, whatever the machine's speed.
-    for _ in 0..3 {
-        let arguments = [
-            "delete",
-            "pod",
-            &pod,
-            "--namespace",
-            service.namespace(),
-            "--now",
-        ];
-        cluster.try_kubectl(&arguments);
-    }
+    service.delete_pod(primary);
     customer.more(5).await;
     customer.satisfied().await;
     prometheus.until(query, |series| series.iter().any(|value| *value > before));

@@ -51,8 +51,7 @@ groups:
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has no primary'
           description: >-
-            No replica says that it is primary: a view change does not finish, or the primary is gone and
-            no request came that would make the others replace it.
+            No replica says that it is primary: a view change does not finish, or too few are left to begin one.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinenoprimary
       - alert: ByzantinePrimaryReplaced
         expr: |
@@ -64,9 +63,10 @@ groups:
           description: The replicas left a view in the last ten minutes. That is what they are for.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineprimaryreplaced
       - alert: ByzantineViewChangesFrequent
+        # Every rollout ends some views, since a restarted replica sits out the one that it was in.
         expr: |
           quantile by (namespace, byzantine_dev_service) (0.5,
-            sum without (reason) (increase(byzantine_view_changes_total[15m]))) >= 4
+            sum without (reason) (increase(byzantine_view_changes_total{reason!="restart"}[15m]))) >= 4
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} keeps replacing its primary'
@@ -82,7 +82,7 @@ groups:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} agrees slowly'
           description: >-
             The slowest hundredth of batches takes {{ $value | humanizeDuration }} from proposal to certificate,
-            a quarter of the default viewChangeTimeout or more.
+            half of the default requestTimeout or more.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlatencyhigh
       - alert: ByzantineRequestsRefused
         expr: |
@@ -143,12 +143,13 @@ groups:
       - alert: ByzantineCheckpointsStalled
         expr: |
           quantile by (namespace, byzantine_dev_service) (0.5,
-            byzantine_executed_sequence - byzantine_stable_checkpoint_sequence) > 512
-        for: 10m
+            (byzantine_executed_sequence - byzantine_certified_sequence)
+              * (changes(byzantine_certified_sequence[5m]) == bool 0)) > 0
+        for: 2m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} makes no stable checkpoints'
-          description: '{{ $value }} sequences were executed since the last one. Journals cannot be trimmed.'
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} certifies nothing'
+          description: '{{ $value }} executed sequences wait for a certificate, and their clients with them.'
           runbook_url: https://byzantine.dev/docs/runbook#byzantinecheckpointsstalled
       - alert: ByzantineJournalSlow
         expr: |
@@ -159,7 +160,7 @@ groups:
         annotations:
           summary: 'the disk of {{ $labels.pod }} is slow'
           description: >-
-            The slowest hundredth of syncs takes {{ $value | humanizeDuration }}. Nothing is sent before it is durable,
+            The slowest hundredth of syncs takes {{ $value | humanizeDuration }}. Each answer waits for three in a row,
             so the replica answers no faster than that.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinejournalslow
   - name: byzantine-operator

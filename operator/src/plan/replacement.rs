@@ -4,6 +4,9 @@
 //! only while all others are ready and caught up. A replacement that was written to the status is
 //! never abandoned: whoever comes next goes on with the same replica, so that two operators or one
 //! that was asleep cannot have two replicas down.
+//!
+//! A restarted replica sits out its view, which nothing here waits for: that view may last for
+//! ever, and ends at once when too few are left in it. So the primary may change during a rollout.
 
 use byzantine_resource::OnFailure;
 

@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-8a189e4694.yaml: |
+  sidecar-8f37996ba1.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: true
@@ -18,7 +18,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -34,7 +33,6 @@ data:
       dropResponseHeaders:
       - x-trace
       keyRetention: 24h
-      keysPerGateway: 100000
       maxBodyBytes: 65536
       unorderedPaths:
       - /events
@@ -76,7 +74,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -92,7 +89,6 @@ data:
       dropResponseHeaders:
       - x-trace
       keyRetention: 24h
-      keysPerGateway: 100000
       maxBodyBytes: 65536
       unorderedPaths:
       - /events
@@ -122,7 +118,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: 8ab631ae08
+    byzantine.dev/applied: 627f27f5b1
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -192,7 +188,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -208,7 +203,6 @@ data:
       dropResponseHeaders:
       - x-trace
       keyRetention: 24h
-      keysPerGateway: 100000
       maxBodyBytes: 65536
       unorderedPaths:
       - /events
@@ -243,7 +237,6 @@ data:
     dropResponseHeaders:
     - x-trace
     keyRetention: 24h
-    keysPerGateway: 100000
     maxBodyBytes: 65536
     unorderedPaths:
     - /events
@@ -410,7 +403,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8a189e4694.yaml
+          - key: sidecar-8f37996ba1.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -444,14 +437,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 458bf1dc94
+    byzantine.dev/applied: f74a73734a
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-0d0b9675f8
+  name: wallet-0-30b27c76e5
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -500,7 +493,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -516,7 +508,6 @@ data:
       dropResponseHeaders:
       - x-trace
       keyRetention: 24h
-      keysPerGateway: 100000
       maxBodyBytes: 65536
       unorderedPaths:
       - /events
@@ -551,7 +542,6 @@ data:
     dropResponseHeaders:
     - x-trace
     keyRetention: 24h
-    keysPerGateway: 100000
     maxBodyBytes: 65536
     unorderedPaths:
     - /events
@@ -720,7 +710,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8a189e4694.yaml
+          - key: sidecar-8f37996ba1.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -754,14 +744,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 764ffec5f3
+    byzantine.dev/applied: 4c32a25a21
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-7f39128689
+  name: wallet-3-4a534ee46a
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -972,7 +962,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 7df5944b35
+    byzantine.dev/applied: 2062ff2b67
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -998,7 +988,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 0d0b9675f8
+        byzantine.dev/revision: 30b27c76e5
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1159,7 +1149,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8a189e4694.yaml
+          - key: sidecar-8f37996ba1.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1197,7 +1187,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: f1696ec974
+    byzantine.dev/applied: c5fed713f8
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1223,7 +1213,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 7f39128689
+        byzantine.dev/revision: 4a534ee46a
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1386,7 +1376,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8a189e4694.yaml
+          - key: sidecar-8f37996ba1.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

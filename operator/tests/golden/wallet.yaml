@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-27900345bf.yaml: |
+  sidecar-05477e0dc9.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: false
@@ -18,7 +18,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -30,7 +29,6 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      keysPerGateway: 50000
       maxBodyBytes: 1048576
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
@@ -66,7 +64,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -78,7 +75,6 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      keysPerGateway: 50000
       maxBodyBytes: 1048576
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
@@ -102,7 +98,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: 958df2f473
+    byzantine.dev/applied: f608461202
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -153,7 +149,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -165,7 +160,6 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      keysPerGateway: 50000
       maxBodyBytes: 1048576
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
@@ -192,7 +186,6 @@ data:
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
-    keysPerGateway: 50000
     maxBodyBytes: 1048576
     unorderedPaths: []
   template:
@@ -335,7 +328,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-27900345bf.yaml
+          - key: sidecar-05477e0dc9.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -366,14 +359,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 5d3a7466fb
+    byzantine.dev/applied: 78d4c4b5bf
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-b857929f96
+  name: wallet-0-b301d24498
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -405,7 +398,6 @@ data:
       checkpointInterval: 128
       clockBound: 1s
       requestTimeout: 2s
-      viewChangeTimeout: 4s
     data: /var/lib/byzantine/data
     enrolment:
       caFile: /etc/byzantine/ca.crt
@@ -417,7 +409,6 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      keysPerGateway: 50000
       maxBodyBytes: 1048576
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
@@ -444,7 +435,6 @@ data:
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
-    keysPerGateway: 50000
     maxBodyBytes: 1048576
     unorderedPaths: []
   template:
@@ -587,7 +577,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-27900345bf.yaml
+          - key: sidecar-05477e0dc9.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -618,14 +608,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: cdaf1350ba
+    byzantine.dev/applied: 8f293a84f0
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-8e75b5b571
+  name: wallet-3-da3ea043ea
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -813,7 +803,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 5f71993973
+    byzantine.dev/applied: 0d7487eb79
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -839,7 +829,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: b857929f96
+        byzantine.dev/revision: b301d24498
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -977,7 +967,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-27900345bf.yaml
+          - key: sidecar-05477e0dc9.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1012,7 +1002,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: a449e25ce8
+    byzantine.dev/applied: b8be7c496f
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1038,7 +1028,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 8e75b5b571
+        byzantine.dev/revision: da3ea043ea
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1176,7 +1166,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-27900345bf.yaml
+          - key: sidecar-05477e0dc9.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

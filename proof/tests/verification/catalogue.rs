@@ -153,10 +153,10 @@ fn good(vectors: &mut BTreeMap<&'static str, Vector>) {
         "reused",
         answered("A key used twice: a certified 422.", &reused),
     );
-    let limit = problem(LeafKind::Limit, 429, "too many requests");
+    let late = problem(LeafKind::Late, 408, "ordered too late to run");
     vectors.insert(
-        "limit",
-        answered("A quota is exhausted: a certified 429.", &limit),
+        "late",
+        answered("Ordered too late: a certified 408.", &late),
     );
     let client = Client::Signer(secret("client", 0).public_key());
     let signed = Exchange {

@@ -206,7 +206,6 @@ impl Log {
             duplicates: 0,
             calls: 17,
             resolved: Vec::new(),
-            middleware: None,
         }
     }
 }

@@ -29,7 +29,7 @@ pub struct Reporter {
     pub health: watch::Receiver<AppHealth>,
     /// What its app keeps.
     pub state: StateKind,
-    /// K: a replica that lags by more is not ready.
+    /// A replica that lags by more sequences is not ready.
     pub checkpoint_interval: u64,
     /// What the answers said that differed.
     pub excerpts: Excerpts,
@@ -55,7 +55,10 @@ impl Reporter {
         let mut reasons = Vec::new();
         reasons.extend(self.app_trouble());
         reasons.extend(standing.abstention.map(abstains));
-        reasons.extend(self.lag(standing, snapshot));
+        let catching_up = snapshot
+            .catching_up
+            .then(|| "catching up with the others; wait".to_owned());
+        reasons.extend(self.lag(standing, snapshot).or(catching_up));
         let ready = reasons.is_empty();
         reasons.extend(self.missing_quorum(snapshot));
         (ready, reasons)
@@ -90,9 +93,9 @@ impl Reporter {
         if let Some(standing) = &snapshot.standing {
             status.view = standing.view.0;
             status.primary = standing.primary.0;
-            status.in_view_change = standing.changing;
+            status.in_view_change = standing.changing && !standing.sits_out;
             status.executed_sequence = standing.executed.0;
-            status.stable_checkpoint_sequence = standing.stable.0;
+            status.sits_out = standing.sits_out;
         }
         status
     }
@@ -186,7 +189,7 @@ fn abstains(abstention: Abstention) -> String {
     let until = match abstention {
         Abstention::Unbounded => "it waits to hear from a quorum of others".to_owned(),
         Abstention::Until { sequence, .. } => {
-            format!("it votes again once the stable checkpoint has passed sequence {sequence}")
+            format!("it votes again once sequence {sequence} is certified")
         }
     };
     format!("this replica lost its votes and abstains; {until}")

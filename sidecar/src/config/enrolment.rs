@@ -16,7 +16,7 @@ const HTTPS_PORT: u16 = 443;
 pub struct Enrolment {
     /// The operator's enrolment server: `https://host[:port]`, without a path.
     pub url: String,
-    /// The certificates, PEM, of the authority that vouches for that server.
+    /// The certificates, PEM, of the authority that certifies that server.
     pub ca_file: PathBuf,
     /// The token, bound to this pod, that says who asks; it is read again for each try.
     pub token_file: PathBuf,

@@ -6,21 +6,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::limits::{FETCH_ENTRIES, FETCH_NAMES};
-use byzantine_consensus::{Blob, Fetch, Frame, Request};
+use byzantine_consensus::limits::{NAMES, SEQUENCES};
+use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
 
-use super::Driver;
+use super::world::Surroundings;
+use crate::limits::OFFERED_BYTES;
 
 /// What one question asks for: a link takes it at once.
-const QUESTION_BYTES: u64 = 4 << 20;
+const QUESTION_BYTES: u64 = OFFERED_BYTES as u64;
 
 /// After this long a question counts as unanswered.
-const PATIENCE: Duration = Duration::from_secs(2);
+const ASK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Names that are remembered of one peer: what it gives in one answer names no more.
-#[allow(clippy::cast_possible_truncation, reason = "it is 32")]
-const WANTED: usize = 2 * FETCH_NAMES * FETCH_ENTRIES as usize;
+const WANTED: usize = 2 * NAMES * SEQUENCES;
 
 /// What is lacking here, by the peer that named it.
 #[derive(Debug, Default)]
@@ -34,35 +34,51 @@ struct Lack {
 }
 
 impl Lacking {
-    /// What to ask a peer for next; nothing while it still answers.
-    fn question(&mut self, peer: ReplicaId, named: Vec<Blob>) -> Vec<Blob> {
-        let lack = self.0.entry(peer).or_default();
-        let room = WANTED.saturating_sub(lack.wanted.len());
-        lack.wanted.extend(named.into_iter().take(room));
-        let late = lack.since.is_none_or(|since| since.elapsed() > PATIENCE);
-        if lack.wanted.is_empty() || !(lack.asked.is_empty() || late) {
-            return Vec::new();
+    pub(super) fn want(&mut self, peer: ReplicaId, blob: Blob) {
+        let wanted = &mut self.0.entry(peer).or_default().wanted;
+        if wanted.len() < WANTED {
+            wanted.insert(blob);
         }
-        let mut bytes = 0;
-        let next = lack.wanted.iter().take(FETCH_NAMES);
-        let next = next.take_while(|blob| {
-            bytes += blob.length;
-            bytes <= QUESTION_BYTES || bytes == blob.length
-        });
-        lack.asked = next.copied().collect();
-        lack.wanted = lack.wanted.difference(&lack.asked).copied().collect();
-        lack.since = Some(Instant::now());
-        lack.asked.iter().copied().collect()
     }
 
-    /// Notes what came; whether it was asked for.
+    /// What to ask each peer for next.
+    fn questions(&mut self) -> Vec<(ReplicaId, Vec<Blob>)> {
+        self.0
+            .iter_mut()
+            .filter_map(|(peer, lack)| Some((*peer, lack.question()?)))
+            .collect()
+    }
+
+    /// Notes what came; whether its sender was asked for it.
     fn came(&mut self, from: ReplicaId, blob: &Blob) -> bool {
+        for lack in self.0.values_mut() {
+            lack.wanted.remove(blob);
+        }
         let lack = self.0.get_mut(&from);
         lack.is_some_and(|lack| lack.asked.remove(blob))
     }
 }
 
-impl Driver {
+impl Lack {
+    /// The next question; none while the peer still answers.
+    fn question(&mut self) -> Option<Vec<Blob>> {
+        let late = || self.since.is_none_or(|since| since.elapsed() > ASK_TIMEOUT);
+        if self.wanted.is_empty() || !(self.asked.is_empty() || late()) {
+            return None;
+        }
+        let mut bytes = 0;
+        let next = self.wanted.iter().take(NAMES).take_while(|blob| {
+            bytes += blob.length;
+            bytes <= QUESTION_BYTES || bytes == blob.length
+        });
+        self.asked = next.copied().collect();
+        self.wanted.retain(|blob| !self.asked.contains(blob));
+        self.since = Some(Instant::now());
+        Some(self.asked.iter().copied().collect())
+    }
+}
+
+impl Surroundings {
     /// Sends the long bodies of requests that all others are about to hear of.
     pub(super) fn send_bodies(&self, requests: &[Request]) {
         for blob in requests.iter().filter_map(|request| request.body.blob()) {
@@ -70,17 +86,23 @@ impl Driver {
                 continue;
             };
             for peer in &self.others {
-                self.peers.offer(*peer, frame.clone());
+                self.parts.peers.offer(*peer, frame.clone());
             }
         }
     }
 
-    /// Answers a peer that lacks long bodies, as far as its link has room.
-    pub(super) fn supply_blobs(&self, to: ReplicaId, names: &[Blob]) {
-        let frames = names.iter().filter_map(|blob| self.blob_frame(blob));
-        for frame in frames {
-            if !self.peers.offer(to, frame) {
-                return;
+    /// Notes a peer's question. Only its last one before a turn counts, since reading is work.
+    pub(super) fn owe_blobs(&mut self, to: ReplicaId, names: Vec<Blob>) {
+        self.owed.insert(to, names);
+    }
+
+    /// Answers the peers that lack long bodies, as far as their links have room.
+    pub(super) fn give_blobs(&mut self) {
+        while let Some((to, names)) = self.owed.pop_first() {
+            for frame in names.iter().filter_map(|blob| self.blob_frame(blob)) {
+                if !self.parts.peers.offer(to, frame) {
+                    break;
+                }
             }
         }
     }
@@ -88,23 +110,21 @@ impl Driver {
     pub(super) fn take_blob(&mut self, from: ReplicaId, bytes: &[u8]) {
         let blob = Blob::of(bytes);
         let asked = self.lacking.came(from, &blob);
-        if let Err(error) = self.blobs.arrived((from, asked), &blob, bytes) {
+        if let Err(error) = self.parts.blobs.arrived((from, asked), &blob, bytes) {
             tracing::warn!(%error, "a long body cannot be kept; make room on the disk");
         }
     }
 
-    /// Asks the peer that named long bodies for those that are not here.
-    pub(super) fn ask_for_missing(&mut self, from: ReplicaId) {
-        let names = self.lacking.question(from, self.blobs.take_missing());
-        if !names.is_empty() {
-            let fetch = Frame::Fetch(Fetch::Blobs(names));
-            self.send(&[], &[], &[], &[(from, fetch)]);
+    /// Asks the peers that named long bodies for those that are not here.
+    pub(super) fn ask_for_blobs(&mut self) {
+        for (peer, names) in self.lacking.questions() {
+            self.queue(Recipients::One(peer), &Frame::Ask(Ask::Blobs(names)));
         }
     }
 
     fn blob_frame(&self, blob: &Blob) -> Option<bytes::Bytes> {
         // Its receiver looks whether these are the bytes.
-        let read = self.blobs.read_unchecked(blob);
+        let read = self.parts.blobs.read_unchecked(blob);
         let told = |error| tracing::debug!(%error, "a long body that is asked for is not here");
         let bytes = read.map_err(told).ok()?;
         Some(Frame::Blob(bytes).encode())
@@ -126,17 +146,19 @@ mod tests {
             digest: Digest::of(&[number]),
             length: QUESTION_BYTES / 4,
         });
-        let first = lacking.question(PEER, blobs.collect());
+        blobs.for_each(|blob| lacking.want(PEER, blob));
+        let (_, first) = lacking.questions().remove(0);
         assert_eq!(first.len(), 4);
-        assert_eq!(lacking.question(PEER, vec![]), [], "it still answers");
+        assert_eq!(lacking.questions(), [], "it still answers");
         assert!(first.iter().all(|blob| lacking.came(PEER, blob)));
         assert!(!lacking.came(PEER, &first[0]), "once");
-        let second = lacking.question(PEER, vec![]);
+        let (_, second) = lacking.questions().remove(0);
         assert!(second.len() == 4 && !second.contains(&first[0]));
         let huge = Blob {
             digest: Digest::of(b"huge"),
             length: 2 * QUESTION_BYTES,
         };
-        assert_eq!(lacking.question(ReplicaId(1), vec![huge]), [huge]);
+        lacking.want(ReplicaId(1), huge);
+        assert_eq!(lacking.questions(), [(ReplicaId(1), vec![huge])]);
     }
 }

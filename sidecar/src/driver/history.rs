@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use byzantine_consensus::{Execution, Sequence, Verdict};
+use byzantine_consensus::{Execution, Judgement, Sequence};
 
 use crate::ledger::{Ledger, LedgerError};
 use crate::submission::History;
@@ -23,17 +23,17 @@ impl CallHistory {
     }
 
     /// Notes what is handed to the executor.
-    pub(super) fn dispatched(&self, execution: &Execution) {
+    pub(super) fn started(&self, execution: &Execution) {
         let mut calls = execution.clone();
-        let called = |verdict: &Verdict| matches!(verdict, Verdict::Call { .. });
-        calls.items.retain(|item| called(&item.verdict));
+        let called = |it: &Judgement| matches!(it, Judgement::Call { .. });
+        calls.items.retain(|item| called(&item.judgement));
         if !calls.items.is_empty() {
             self.lock().push_back(calls);
         }
     }
 
     /// Forgets what the ledger has now.
-    pub(super) fn settled(&self, sequence: Sequence) {
+    pub(super) fn certified(&self, sequence: Sequence) {
         let mut recent = self.lock();
         while recent
             .front()
@@ -49,7 +49,7 @@ impl CallHistory {
     }
 
     /// Calls handed over and not in the ledger yet.
-    pub(super) fn unsettled(&self) -> usize {
+    pub(super) fn uncertified(&self) -> usize {
         self.lock().len()
     }
 

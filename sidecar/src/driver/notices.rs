@@ -38,6 +38,7 @@ impl Notices {
     /// Takes one notice; tells the sequence when it was this replica's answer that was wrong.
     pub(super) fn take(&mut self, notice: Notice) -> Option<Sequence> {
         match notice {
+            Notice::Dropped(id, why) => tracing::debug!(%id, ?why, "a request ends without a leaf"),
             Notice::Rejected {
                 replica,
                 rejection,
@@ -65,9 +66,9 @@ impl Notices {
                 return (replica == self.own).then_some(sequence);
             }
             Notice::Suspected { view, reason } => {
-                tracing::info!(%view, reason, "suspecting the primary: a clock ran out");
+                tracing::info!(%view, reason = reason.label(), "suspecting the primary");
             }
-            Notice::ViewChangeStarted { view, reason } => self.leaving(view, reason),
+            Notice::ViewChangeStarted { view, reason } => self.leaving(view, reason.label()),
             Notice::ViewEntered(view) => self.entered(view),
             Notice::Proposed { sequence, requests } => {
                 let size = u32::try_from(requests).unwrap_or(u32::MAX);
@@ -87,6 +88,16 @@ impl Notices {
             }
         }
         None
+    }
+
+    pub(super) fn malformed(&self, from: ReplicaId) {
+        self.telemetry.observe(Sighting {
+            kind: ObservationKind::InvalidMessage,
+            replica: Some(from.0),
+            sequence: None,
+            detail: format!("replica {from} sent bytes that are no frame"),
+            next_step: "no correct replica does this: inspect that replica's host and program",
+        });
     }
 
     fn rejected(&self, replica: ReplicaId, rejection: Rejection, message: &'static str) {

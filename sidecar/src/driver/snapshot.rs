@@ -1,14 +1,14 @@
-//! Where the replica stands, for the admin server: renewed some twenty times a second at most.
+//! Where the replica stands, for the admin server: renewed fifty times a second at most.
 
 use std::time::Instant;
 
-use byzantine_consensus::{Standing, StatusReport};
+use byzantine_consensus::{Standing, Status};
 use byzantine_proof::ReplicaId;
 
-use super::Driver;
+use super::{Driver, SNAPSHOT_INTERVAL};
 use crate::telemetry::integer;
 
-/// One look at the replica.
+/// The replica at one moment.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
     /// The core's own account; `None` before it has recovered.
@@ -17,6 +17,8 @@ pub struct Snapshot {
     pub peers: Vec<Neighbour>,
     /// Requests for which a client of this gateway waits.
     pub awaited: usize,
+    /// Whether the gateway sends clients elsewhere until this replica has caught up.
+    pub catching_up: bool,
     /// When this was taken; `None` before the first time.
     pub taken: Option<Instant>,
 }
@@ -29,23 +31,34 @@ pub struct Neighbour {
     /// Whether frames reach it.
     pub connected: bool,
     /// What it last said of itself.
-    pub report: StatusReport,
+    pub report: Status,
 }
 
 impl Driver {
+    pub(super) fn publish_if_due(&mut self) {
+        if self.suspended
+            || self
+                .unpublished
+                .is_some_and(|since| since.elapsed() >= SNAPSHOT_INTERVAL)
+        {
+            self.publish();
+        }
+    }
+
     pub(super) fn publish(&mut self) {
-        self.published = Instant::now();
+        self.unpublished = None;
         let standing = self.replica.standing();
-        let others = self.others.iter();
+        let others = self.world.others.iter();
         let peers: Vec<Neighbour> = others.map(|peer| self.neighbour(*peer)).collect();
         let connected = peers.iter().filter(|peer| peer.connected).count();
-        let awaited = self.admission.awaited();
+        let awaited = self.world.clients.awaited();
         self.gauge(&standing, connected);
         self.snapshot.send_replace(Snapshot {
             standing: Some(standing),
             peers,
             awaited,
-            taken: Some(self.published),
+            catching_up: self.suspended || self.returning,
+            taken: Some(Instant::now()),
         });
     }
 
@@ -53,33 +66,35 @@ impl Driver {
         let report = self.replica.peers().get(&replica);
         Neighbour {
             replica,
-            connected: self.peers.is_connected(replica),
+            connected: self.world.parts.peers.is_connected(replica),
             report: report.copied().unwrap_or_default(),
         }
     }
 
     fn gauge(&self, standing: &Standing, connected: usize) {
-        let metrics = self.telemetry.metrics();
+        let metrics = self.world.parts.telemetry.metrics();
         metrics.view.set(integer(standing.view.0));
         metrics.is_primary.set(i64::from(
-            standing.primary == self.own && !standing.changing,
+            standing.primary == self.config.replica && !standing.changing,
         ));
         metrics.peers_connected.set(integer(connected));
         metrics.executed_sequence.set(integer(standing.executed.0));
         metrics
-            .stable_checkpoint_sequence
-            .set(integer(standing.stable.0));
+            .certified_sequence
+            .set(integer(standing.certified.0));
         let depths = [
-            ("waiting", self.admission.waiting()),
-            ("abroad", self.admission.abroad()),
-            ("executions", self.history.unsettled()),
+            ("waiting", self.world.clients.waiting()),
+            ("in_flight", self.world.clients.in_flight()),
+            ("executions", self.world.parts.history.uncertified()),
         ];
         for (queue, depth) in depths {
             let gauge = metrics.queue_depth.with_label_values(&[queue]);
             gauge.set(integer(depth));
         }
-        let dropped = self.peers.dropped_links();
-        self.telemetry
+        let dropped = self.world.parts.peers.dropped_links();
+        self.world
+            .parts
+            .telemetry
             .count(|counters| counters.dropped_links = dropped);
     }
 }

@@ -1,4 +1,4 @@
-//! The operator as a sidecar sees it: an HTTPS server that one authority vouches for.
+//! The operator as a sidecar sees it: an HTTPS server that one authority certifies.
 //!
 //! Certificates and token are read again for each exchange, since both are renewed.
 

@@ -14,7 +14,7 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::client::AppClient;
 use super::failure::CallFailure;
-use super::life::{Life, Lives};
+use super::instance::{Instance, Instances};
 use crate::respond::stated_digest;
 use crate::snapshots::{SnapshotError, SnapshotWriter};
 
@@ -36,16 +36,19 @@ pub(super) enum BulkFailure {
 }
 
 impl AppClient {
-    /// Asks this life of the app for its state.
+    /// Asks this instance of the app for its state.
     pub(super) async fn download(
         &self,
         path: &str,
         writer: &mut SnapshotWriter,
-        (lives, life): (&Lives, &Life),
+        (instances, instance): (&Instances, &Instance),
     ) -> Result<(), BulkFailure> {
         let request = self.bulk(Method::GET, path, Empty::<Bytes>::new());
         let exchange = async {
-            let mut body = self.exchange_bulk(request, lives, life).await?.into_body();
+            let mut body = self
+                .exchange_bulk(request, instances, instance)
+                .await?
+                .into_body();
             while let Some(frame) = body.frame().await {
                 let frame = frame.map_err(CallFailure::Broken)?;
                 if let Ok(data) = frame.into_data() {
@@ -58,18 +61,18 @@ impl AppClient {
         timed.unwrap_or(Err(CallFailure::TimedOut.into()))
     }
 
-    /// Gives this life of the app a state; tells what it says its state is then.
+    /// Gives this instance of the app a state; tells what it says its state is then.
     pub(super) async fn upload(
         &self,
         path: &str,
         (file, length): (File, u64),
-        (lives, life): (&Lives, &Life),
+        (instances, instance): (&Instances, &Instance),
     ) -> Result<Option<Digest>, BulkFailure> {
         let mut request = self.bulk(Method::PUT, path, FileBody { file, left: length });
         let binary = HeaderValue::from_static("application/octet-stream");
         request.headers_mut().insert(header::CONTENT_TYPE, binary);
         let exchange = async {
-            let response = self.exchange_bulk(request, lives, life).await?;
+            let response = self.exchange_bulk(request, instances, instance).await?;
             let state = stated_digest(response.headers());
             // What it says is of no interest; that it has said it is.
             let mut body = response.into_body();
@@ -98,8 +101,8 @@ impl AppClient {
     async fn exchange_bulk<B>(
         &self,
         request: http::Request<B>,
-        lives: &Lives,
-        life: &Life,
+        instances: &Instances,
+        instance: &Instance,
     ) -> Result<hyper::Response<Incoming>, BulkFailure>
     where
         B: Body<Data = Bytes> + Send + 'static,
@@ -107,8 +110,8 @@ impl AppClient {
     {
         let method = request.method().clone();
         let mut connection = self.connect().await?;
-        if lives.current().as_ref() != Some(life) {
-            return Err(CallFailure::LifeChanged.into());
+        if instances.current().as_ref() != Some(instance) {
+            return Err(CallFailure::InstanceChanged.into());
         }
         let response = connection.send_request(request).await;
         let response = response.map_err(CallFailure::Broken)?;

@@ -1,6 +1,6 @@
 //! Calls the app over HTTP/1.1 on loopback, with a few connections kept open.
 //!
-//! A connection belongs to one life of the app; a call says whether it may have been executed.
+//! A connection belongs to one instance of the app; a call says whether it may have been executed.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -14,8 +14,8 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 use super::failure::CallFailure;
+use super::instance::{Instance, Instances};
 use super::leftovers;
-use super::life::{Life, Lives};
 use super::stream::AppStream;
 use crate::respond::{AppBody, AppResponse};
 use crate::tasks::lock;
@@ -56,12 +56,12 @@ pub(super) struct AppClient {
     max_body_bytes: usize,
     idle: Mutex<Vec<Idle>>,
     /// The start of the app that was found to skip what it did not read of a body.
-    skipping: Mutex<Option<Life>>,
+    skipping: Mutex<Option<Instance>>,
 }
 
 struct Idle {
     connection: Connection,
-    life: Life,
+    instance: Instance,
     since: Instant,
 }
 
@@ -82,35 +82,35 @@ impl AppClient {
         &self.host
     }
 
-    /// Finds out whether a connection to this life can be used again behind a body.
-    pub(super) async fn try_leftovers(&self, life: &Life, health_path: &str) {
-        if !self.skips_leftovers(life) {
+    /// Finds out whether a connection to this instance can be used again behind a body.
+    pub(super) async fn try_leftovers(&self, instance: &Instance, health_path: &str) {
+        if !self.skips_leftovers(instance) {
             let skipped = leftovers::are_skipped(&self.address, &self.host, health_path).await;
-            *lock(&self.skipping) = skipped.then(|| life.clone());
+            *lock(&self.skipping) = skipped.then(|| instance.clone());
         }
     }
 
     /// Whether the app is asked to close the connection behind this body.
-    fn is_last(&self, body: &Full<Bytes>, life: &Life) -> bool {
+    fn is_last(&self, body: &Full<Bytes>, instance: &Instance) -> bool {
         match body.size_hint().exact() {
             Some(0) => false,
-            Some(..=SKIPPED_BYTES) => !self.skips_leftovers(life),
+            Some(..=SKIPPED_BYTES) => !self.skips_leftovers(instance),
             _ => true,
         }
     }
 
-    fn skips_leftovers(&self, life: &Life) -> bool {
-        lock(&self.skipping).as_ref() == Some(life)
+    fn skips_leftovers(&self, instance: &Instance) -> bool {
+        lock(&self.skipping).as_ref() == Some(instance)
     }
 
-    /// Sends a request to this life of the app and reads the whole response.
+    /// Sends a request to this instance of the app and reads the whole response.
     pub(super) async fn call(
         &self,
         request: http::Request<Full<Bytes>>,
-        (lives, life): (&Lives, &Life),
+        (instances, instance): (&Instances, &Instance),
         limit: Duration,
     ) -> Result<AppResponse, CallFailure> {
-        let exchange = self.exchange(request, lives, life);
+        let exchange = self.exchange(request, instances, instance);
         tokio::time::timeout(limit, exchange)
             .await
             .map_err(|_| CallFailure::TimedOut)?
@@ -140,21 +140,21 @@ impl AppClient {
     async fn exchange(
         &self,
         mut request: http::Request<Full<Bytes>>,
-        lives: &Lives,
-        life: &Life,
+        instances: &Instances,
+        instance: &Instance,
     ) -> Result<AppResponse, CallFailure> {
-        let last = self.is_last(request.body(), life);
+        let last = self.is_last(request.body(), instance);
         if last {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
         }
         loop {
-            let (mut connection, kept) = self.connection(lives, life).await?;
+            let (mut connection, kept) = self.connection(instances, instance).await?;
             match connection.try_send_request(request).await {
                 Ok(response) => {
                     let response = read(response, self.max_body_bytes).await.map_err(broken)?;
                     if !last {
-                        self.keep(connection, life, &response);
+                        self.keep(connection, instance, &response);
                     }
                     return Ok(response);
                 }
@@ -168,25 +168,25 @@ impl AppClient {
         }
     }
 
-    /// A connection to this life of the app, and whether it was used before.
+    /// A connection to this instance of the app, and whether it was used before.
     async fn connection(
         &self,
-        lives: &Lives,
-        life: &Life,
+        instances: &Instances,
+        instance: &Instance,
     ) -> Result<(Connection, bool), CallFailure> {
         while let Some(mut idle) = self.take_idle() {
-            let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.life == life;
+            let fresh = idle.since.elapsed() < MAX_IDLE_TIME && &idle.instance == instance;
             // Its last response was read to the end, so it is ready at once, or closed.
             if fresh && idle.connection.ready().await.is_ok() {
                 return Ok((idle.connection, true));
             }
         }
         let connection = self.connect().await?;
-        // The number is written before a process starts, so whoever accepted is of this life.
-        if lives.current().as_ref() == Some(life) {
+        // The number is written before a process starts, so the one that accepted is this instance.
+        if instances.current().as_ref() == Some(instance) {
             Ok((connection, false))
         } else {
-            Err(CallFailure::LifeChanged)
+            Err(CallFailure::InstanceChanged)
         }
     }
 
@@ -210,7 +210,7 @@ impl AppClient {
         let (sender, connection) = http1::Builder::new()
             .max_buf_size(MAX_BUFFER_BYTES)
             .max_headers(MAX_FIELDS)
-            .handshake(TokioIo::new(AppStream(stream)))
+            .handshake(TokioIo::new(AppStream::new(stream)))
             .await
             .map_err(CallFailure::NotSent)?;
         tokio::spawn(async move {
@@ -221,12 +221,12 @@ impl AppClient {
     }
 
     /// Keeps a connection for the next call, unless bytes of this response are left on it.
-    fn keep(&self, connection: Connection, life: &Life, response: &AppResponse) {
+    fn keep(&self, connection: Connection, instance: &Instance, response: &AppResponse) {
         let mut idle = lock(&self.idle);
         if idle.len() < MAX_IDLE && matches!(response.body, AppBody::Whole(_)) {
             idle.push(Idle {
                 connection,
-                life: life.clone(),
+                instance: instance.clone(),
                 since: Instant::now(),
             });
         }

@@ -12,7 +12,7 @@ pub(super) enum CallFailure {
     Unreachable { address: String, source: io::Error },
     /// The app was started anew before anything was sent.
     #[error("the app was started anew")]
-    LifeChanged,
+    InstanceChanged,
     /// The app closed the connection before anything was sent.
     #[error("the app closed the connection: {0}")]
     NotSent(#[source] hyper::Error),
@@ -35,7 +35,7 @@ impl CallFailure {
     pub(super) fn may_have_run(&self) -> bool {
         !matches!(
             self,
-            Self::Unreachable { .. } | Self::LifeChanged | Self::NotSent(_)
+            Self::Unreachable { .. } | Self::InstanceChanged | Self::NotSent(_)
         )
     }
 }

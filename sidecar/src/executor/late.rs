@@ -12,14 +12,14 @@ use tokio::task::JoinHandle;
 
 use super::Executor;
 use super::failure::CallFailure;
-use super::life::Life;
+use super::instance::Instance;
 use crate::canonical::is_safe;
 use crate::config::StateKind;
 use crate::respond::AppResponse;
 
 /// How long an app may take for one call before its state counts as unknown, and so how long one
 /// call can keep all others waiting. Rather long: that an app is rebuilt costs everybody more.
-pub const PATIENCE: Duration = Duration::from_mins(5);
+pub const LATE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Before an app that is busy is asked again whether it answers others.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ type Answer = Result<AppResponse, CallFailure>;
 
 /// The one call that the app still works on.
 pub(super) struct LateCall {
-    life: Life,
+    instance: Instance,
     ordinal: u64,
     /// Whether the app's state is the same with and without it.
     harmless: bool,
@@ -46,19 +46,23 @@ impl Executor {
     pub(super) async fn call(
         &mut self,
         request: http::Request<Full<Bytes>>,
-        life: &Life,
+        instance: &Instance,
         ordinal: u64,
     ) -> Answer {
         let harmless = self.is_harmless(request.method());
-        let (client, lives) = (Arc::clone(&self.client), Arc::clone(&self.lives));
-        let (sent_to, patience) = (life.clone(), self.patience);
-        let exchange = async move { client.call(request, (&lives, &sent_to), patience).await };
+        let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
+        let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
+        let exchange = async move {
+            client
+                .call(request, (&instances, &sent_to), late_timeout)
+                .await
+        };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
         let answer = tokio::time::timeout(self.app.timeout, &mut exchange).await;
         (self.observer)(started.elapsed());
         answer.unwrap_or_else(|_| {
             self.late = Some(LateCall {
-                life: life.clone(),
+                instance: instance.clone(),
                 ordinal,
                 harmless,
                 answer: tokio::spawn(exchange),
@@ -74,13 +78,13 @@ impl Executor {
     /// Waits until the late call is done, if there is one, and notes what that says of the app.
     pub(super) async fn settle_late_call(&mut self) {
         let Some(late) = &self.late else { return };
-        let (life, ordinal) = (late.life.clone(), late.ordinal);
+        let (instance, ordinal) = (late.instance.clone(), late.ordinal);
         match self.late_call_done().await {
             Ok(()) => self.skip(ordinal),
             Err(failure) => {
                 tracing::warn!(ordinal, %failure, "the app is not done with a late call");
                 let harmless = matches!(failure, CallFailure::Late);
-                self.doubt(life, ordinal, harmless, &failure).await;
+                self.doubt(instance, ordinal, harmless, &failure).await;
             }
         }
     }

@@ -11,14 +11,14 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 /// How long the trial may take; an app that takes longer is asked to close behind each body.
-const PATIENCE: Duration = Duration::from_secs(5);
+const LATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the answers may come to.
 const MAX_BYTES: u64 = 128 * 1024;
 
 /// Whether it certainly does not, and goes on with the same connection.
 pub(super) async fn are_skipped(address: &str, host: &str, path: &str) -> bool {
-    let tried = tokio::time::timeout(PATIENCE, answers(address, host, path)).await;
+    let tried = tokio::time::timeout(LATE_TIMEOUT, answers(address, host, path)).await;
     tried.is_ok_and(|answers| answers.is_ok_and(|answers| is_harmless(&answers)))
 }
 

@@ -1,7 +1,7 @@
 //! Which socket takes the connections to the app's port, as the kernel tells it.
 //!
 //! Sidecar and app share a network namespace. A process that is started anew must listen anew, and
-//! the kernel gives each socket an inode of its own: another inode is another life of the app. The
+//! the kernel gives each socket an inode of its own: another inode is another instance of the app. The
 //! tables are `/proc/net/tcp` and `/proc/net/tcp6` (proc(5)).
 
 mod sock_diag;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 /// `TCP_LISTEN` as the tables write it.
 const LISTENS: &str = "0A";
 
-/// Lines of one table that are looked at; whoever has more connections listens further up.
+/// Lines of one table that are looked at; a host with more connections listens further up.
 const MAX_LINES: usize = 65_536;
 
 /// The sockets that take connections to one address.

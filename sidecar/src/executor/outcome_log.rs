@@ -3,18 +3,21 @@
 //! A durable app returns its last response again, but no earlier one; so each outcome is written
 //! before the next call is sent. There is no fsync: after a power failure the outcomes of one
 //! batch are `Lost` on this replica, and settled by the others. Whole batches are in the journal.
+//!
+//! Each batch overwrites the one before, which spares the file system a change of length for each
+//! call. Checksums cover the sequence, so what is left of another batch reads as the end.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, Read as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use bytes::Bytes;
 use byzantine_consensus::{Outcome, Sequence};
 
-/// The file, and which batch it is about: at most 256 answers of `http.maxBodyBytes`, 256 MiB by
-/// default, until the next batch begins.
+/// The file, and which batch it is about.
 pub(super) struct OutcomeLog {
     file: File,
+    end: u64,
     sequence: Option<Sequence>,
     saved: Vec<Outcome>,
 }
@@ -34,6 +37,7 @@ impl OutcomeLog {
         let (sequence, saved) = read(&bytes);
         Ok(Self {
             file,
+            end: 0,
             sequence,
             saved,
         })
@@ -47,50 +51,64 @@ impl OutcomeLog {
         } else {
             Vec::new()
         };
-        // Written anew in any case, so that a torn end is not followed by anything.
-        let mut bytes = frame(&sequence.0.to_be_bytes());
-        bytes.extend(resumed.iter().flat_map(|outcome| frame(&outcome.encode())));
-        self.file.seek(SeekFrom::Start(0))?;
-        self.file.set_len(0)?;
-        self.file.write_all(&bytes)?;
-        self.sequence = Some(sequence);
+        let mut bytes = frame(None, &sequence.0.to_be_bytes());
+        bytes.extend(
+            resumed
+                .iter()
+                .flat_map(|it| frame(Some(sequence), &it.encode())),
+        );
+        (self.sequence, self.end) = (Some(sequence), 0);
+        self.write(&bytes)?;
         Ok(resumed)
     }
 
     /// Notes the next outcome of the batch.
     pub(super) fn note(&mut self, outcome: &Outcome) -> io::Result<()> {
-        self.file.write_all(&frame(&outcome.encode()))
+        self.write(&frame(self.sequence, &outcome.encode()))
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_all_at(bytes, self.end)?;
+        self.end += bytes.len() as u64;
+        Ok(())
     }
 }
 
 /// Length, checksum, bytes.
-fn frame(bytes: &[u8]) -> Vec<u8> {
+fn frame(batch: Option<Sequence>, bytes: &[u8]) -> Vec<u8> {
     let length = u32::try_from(bytes.len()).expect("an outcome is far below 4 GiB");
-    let checksum = crc32c::crc32c(bytes);
+    let checksum = checksum_in(batch, bytes);
     [&length.to_be_bytes()[..], &checksum.to_be_bytes(), bytes].concat()
+}
+
+fn checksum_in(batch: Option<Sequence>, bytes: &[u8]) -> u32 {
+    crc32c::crc32c_append(
+        crc32c::crc32c(&batch.unwrap_or_default().0.to_be_bytes()),
+        bytes,
+    )
 }
 
 /// Everything up to the first frame that is cut off or damaged.
 fn read(mut bytes: &[u8]) -> (Option<Sequence>, Vec<Outcome>) {
-    let header = next_frame(&mut bytes).and_then(|header| header.try_into().ok());
+    let header = next_frame(None, &mut bytes).and_then(|header| header.try_into().ok());
     let sequence = header.map(|header| Sequence(u64::from_be_bytes(header)));
-    let outcomes = std::iter::from_fn(|| {
-        next_frame(&mut bytes).and_then(|frame| Outcome::decode(&Bytes::copy_from_slice(frame)))
-    });
+    let outcomes =
+        std::iter::from_fn(|| next_frame(sequence, &mut bytes).and_then(Outcome::decode));
     (sequence, outcomes.collect())
 }
 
-fn next_frame<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn next_frame<'a>(batch: Option<Sequence>, bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     let (checksum, rest) = rest.split_first_chunk::<4>()?;
     let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
     let (frame, rest) = rest.split_at_checked(length)?;
     *bytes = rest;
-    (crc32c::crc32c(frame) == u32::from_be_bytes(*checksum)).then_some(frame)
+    (checksum_in(batch, frame) == u32::from_be_bytes(*checksum)).then_some(frame)
 }
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use byzantine_consensus::Answer;
 
     use super::*;
@@ -130,8 +148,10 @@ mod tests {
         let mut log = OutcomeLog::open(&path).unwrap();
         log.begin(Sequence(5)).unwrap();
         log.note(&outcome(b"one")).unwrap();
-        let mut log = OutcomeLog::open(&path).unwrap();
-        assert_eq!(log.begin(Sequence(6)).unwrap(), []);
+        for _ in 0..2 {
+            let mut log = OutcomeLog::open(&path).unwrap();
+            assert_eq!(log.begin(Sequence(6)).unwrap(), []);
+        }
     }
 
     #[test]

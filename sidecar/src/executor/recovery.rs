@@ -11,7 +11,7 @@ use byzantine_consensus::{Execution, Sequence};
 use serde::Deserialize;
 
 use super::failure::{CallFailure, Setback};
-use super::life::Life;
+use super::instance::Instance;
 use super::{Executor, MAX_ATTEMPTS, ordinal};
 use crate::config::StateKind;
 use crate::ledger::LedgerError;
@@ -34,32 +34,32 @@ const MAX_AHEAD: u64 = 64 * 1024;
 
 /// What is known of the app's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum AppState {
     /// Nothing.
     Unknown,
-    /// This life has executed the calls up to `applied`.
+    /// This instance has executed the calls up to `applied`.
     Current {
         /// Which start of the app.
-        life: Life,
+        instance: Instance,
         /// The last call executed.
         applied: u64,
     },
-    /// This life may or may not have executed a call. If it is dead, the next one is fresh.
+    /// This instance may or may not have executed a call. If it is dead, the next one is fresh.
     Doubtful {
         /// Which start of the app.
-        life: Life,
+        instance: Instance,
     },
-    /// The state of this life is wrong or unknowable: only another one can be used.
-    Spoiled {
+    /// The state of this instance is wrong or unknowable: only another one can be used.
+    Invalid {
         /// Which start of the app.
-        life: Life,
+        instance: Instance,
     },
 }
 
 /// Whether a call may be sent.
 pub(super) enum Readiness {
-    /// Yes, to this life.
-    Send(Life),
+    /// Yes, to this instance.
+    Send(Instance),
     /// No: this replica cannot know the answer.
     Lost,
 }
@@ -72,16 +72,16 @@ struct Applied {
 
 impl Executor {
     /// A call was executed.
-    pub(super) fn applied(&mut self, life: Life, ordinal: u64) {
-        self.standing = Standing::Current {
-            life,
+    pub(super) fn applied(&mut self, instance: Instance, ordinal: u64) {
+        self.state = AppState::Current {
+            instance,
             applied: ordinal,
         };
     }
 
     /// A call number that is not sent counts as executed.
     pub(super) fn skip(&mut self, ordinal: u64) {
-        if let Standing::Current { applied, .. } = &mut self.standing
+        if let AppState::Current { applied, .. } = &mut self.state
             && *applied + 1 == ordinal
         {
             *applied = ordinal;
@@ -90,13 +90,13 @@ impl Executor {
 
     /// Whether the last call may or may not have been executed.
     pub(super) fn is_in_doubt(&self) -> bool {
-        matches!(self.standing, Standing::Doubtful { .. } | Standing::Unknown)
+        matches!(self.state, AppState::Doubtful { .. } | AppState::Unknown)
     }
 
     /// A call failed: what that says about the app. Waits for one that is down.
     pub(super) async fn doubt(
         &mut self,
-        life: Life,
+        instance: Instance,
         ordinal: u64,
         safe: bool,
         failure: &CallFailure,
@@ -109,16 +109,18 @@ impl Executor {
         self.note_stumble(ordinal, failure);
         let timed_out = matches!(failure, CallFailure::Late | CallFailure::TimedOut);
         match self.app.state.kind {
-            StateKind::None | StateKind::Memory if safe && timed_out => self.applied(life, ordinal),
-            StateKind::Memory if !safe => self.standing = Standing::Doubtful { life },
-            _ => self.standing = Standing::Unknown,
+            StateKind::None | StateKind::Memory if safe && timed_out => {
+                self.applied(instance, ordinal);
+            }
+            StateKind::Memory if !safe => self.state = AppState::Doubtful { instance },
+            _ => self.state = AppState::Unknown,
         }
     }
 
     /// Without an instance file an app that is down will be another one.
     fn note_down(&self, failure: &CallFailure) {
         if matches!(failure, CallFailure::Unreachable { .. }) {
-            self.lives.note_outage();
+            self.instances.note_down();
         }
     }
 
@@ -126,15 +128,17 @@ impl Executor {
     pub(super) async fn bring_to(&mut self, ordinal: u64) -> Readiness {
         self.settle_late_call().await;
         loop {
-            let present = self.lives.recent();
-            match &self.standing {
-                Standing::Current { life, applied } if Some(life) == present.as_ref() => {
-                    let (life, applied) = (life.clone(), *applied);
-                    if let Some(readiness) = self.step_to(life, applied, ordinal).await {
+            let present = self.instances.recent();
+            match &self.state {
+                AppState::Current { instance, applied } if Some(instance) == present.as_ref() => {
+                    let (instance, applied) = (instance.clone(), *applied);
+                    if let Some(readiness) = self.step_to(instance, applied, ordinal).await {
                         return readiness;
                     }
                 }
-                Standing::Spoiled { life } if present.as_ref().is_none_or(|now| now == life) => {
+                AppState::Invalid { instance }
+                    if self.instances.current().is_none_or(|now| now == *instance) =>
+                {
                     return Readiness::Lost;
                 }
                 _ => self.reconcile(ordinal).await,
@@ -142,21 +146,26 @@ impl Executor {
         }
     }
 
-    /// From a known standing to just before `ordinal`; `None` when there is more to do.
-    async fn step_to(&mut self, life: Life, applied: u64, ordinal: u64) -> Option<Readiness> {
+    /// From a known state to just before `ordinal`; `None` when there is more to do.
+    async fn step_to(
+        &mut self,
+        instance: Instance,
+        applied: u64,
+        ordinal: u64,
+    ) -> Option<Readiness> {
         let kind = self.app.state.kind;
         let sent_again = kind == StateKind::Durable && applied == ordinal;
         if kind == StateKind::None || applied + 1 == ordinal || sent_again {
             self.announce(true, false, "");
-            return Some(Readiness::Send(life));
+            return Some(Readiness::Send(instance));
         }
         if applied < ordinal {
-            self.replay(&life, applied + 1, ordinal).await;
+            self.replay(&instance, applied + 1, ordinal).await;
             return None;
         }
-        // It was executed in an earlier life of this sidecar, and the answer went with that.
+        // It was executed in an earlier instance of this sidecar, and the answer went with that.
         if applied - ordinal > MAX_AHEAD && !self.is_state_of_others(applied) {
-            self.refuse_foreign(life, applied, ordinal);
+            self.refuse_foreign(instance, applied, ordinal);
         }
         Some(Readiness::Lost)
     }
@@ -172,43 +181,45 @@ impl Executor {
         self.reconcile(u64::MAX).await;
     }
 
-    /// From whatever is known to `Current`, with the calls before `end` executed, or `Spoiled`.
+    /// From whatever is known to `Current`, with the calls before `end` executed, or `Invalid`.
     async fn reconcile(&mut self, end: u64) {
-        self.welcome_new_life();
-        let life = self.wait_until_up().await;
+        self.welcome_new_instance();
+        let instance = self.wait_until_up().await;
         match self.app.state.kind {
-            StateKind::None => self.applied(life, 0),
-            StateKind::Memory => self.reconcile_memory(life, end).await,
-            StateKind::Durable => self.reconcile_durable(life, end).await,
+            StateKind::None => self.applied(instance, 0),
+            StateKind::Memory => self.reconcile_memory(instance, end).await,
+            StateKind::Durable => self.reconcile_durable(instance, end).await,
         }
-        if matches!(self.standing, Standing::Current { .. }) {
+        if matches!(self.state, AppState::Current { .. }) {
             self.announce(true, false, "");
         }
     }
 
-    async fn reconcile_memory(&mut self, life: Life, end: u64) {
-        let used = match &self.standing {
-            Standing::Doubtful { life: old } | Standing::Spoiled { life: old } => *old == life,
-            Standing::Current { life: old, .. } if *old == life => return,
-            Standing::Current { .. } => false,
-            Standing::Unknown => self.lives.may_have_been_used(&life),
+    async fn reconcile_memory(&mut self, instance: Instance, end: u64) {
+        let used = match &self.state {
+            AppState::Doubtful { instance: old } | AppState::Invalid { instance: old } => {
+                *old == instance
+            }
+            AppState::Current { instance: old, .. } if *old == instance => return,
+            AppState::Current { .. } => false,
+            AppState::Unknown => self.instances.may_have_been_used(&instance),
         };
         if used {
-            self.spoil(
-                life,
+            self.invalidate(
+                instance,
                 "This start of the app may have executed calls whose answers are unknown here. \
                  Restart the app: it is rebuilt by replay.",
             );
             return;
         }
         tracing::info!("a new start of the app: it is rebuilt");
-        self.lives.mark_used(&life);
+        self.instances.mark_used(&instance);
         self.rebuilt_from = self.executing;
-        self.applied(life.clone(), 0);
-        self.rebuild(&life, end).await;
+        self.applied(instance.clone(), 0);
+        self.rebuild(&instance, end).await;
     }
 
-    async fn reconcile_durable(&mut self, life: Life, end: u64) {
+    async fn reconcile_durable(&mut self, instance: Instance, end: u64) {
         let applied = match self.ask_applied().await {
             Ok(applied) => applied,
             Err(detail) => {
@@ -224,7 +235,7 @@ impl Executor {
                     Take its data away and start it again: it is rebuilt by replay."
                 );
                 tracing::error!(detail, "the app cannot be used with these data");
-                self.standing = Standing::Spoiled { life };
+                self.state = AppState::Invalid { instance };
                 self.publish(AppHealth {
                     diverged: Some(Diverged::Data),
                     detail,
@@ -233,19 +244,19 @@ impl Executor {
             }
             _ => {
                 self.diverged_at = None;
-                self.applied(life.clone(), applied);
-                self.rebuild(&life, end).await;
+                self.applied(instance.clone(), applied);
+                self.rebuild(&instance, end).await;
             }
         }
     }
 
     /// From a snapshot, if one is ahead of the app, and by replaying what came after.
-    async fn rebuild(&mut self, life: &Life, end: u64) {
-        if let Standing::Current { applied, .. } = self.standing {
-            self.restore(life, applied).await;
+    async fn rebuild(&mut self, instance: &Instance, end: u64) {
+        if let AppState::Current { applied, .. } = self.state {
+            self.restore(instance, applied).await;
         }
-        if let Standing::Current { applied, .. } = self.standing {
-            self.replay(life, applied + 1, end).await;
+        if let AppState::Current { applied, .. } = self.state {
+            self.replay(instance, applied + 1, end).await;
         }
     }
 
@@ -271,15 +282,14 @@ impl Executor {
     }
 
     /// Sends the calls from `first` up to, without, `end`, and notes how far that went.
-    async fn replay(&mut self, life: &Life, first: u64, end: u64) {
-        if let Err(setback) = self.try_replay(life, first, end).await {
+    async fn replay(&mut self, instance: &Instance, first: u64, end: u64) {
+        if let Err(setback) = self.try_replay(instance, first, end).await {
             if let Setback::History(LedgerError::Pruned { first, .. }) = setback {
-                return self.await_snapshot(life, Sequence(first)).await;
+                return self.await_snapshot(instance, Sequence(first)).await;
             }
             tracing::warn!(%setback, "bringing the app up to date failed");
-            self.fall_back(life.clone(), &setback).await;
-        } else if let (Standing::Current { applied, .. }, true) =
-            (&mut self.standing, end < u64::MAX)
+            self.fall_back(instance.clone(), &setback).await;
+        } else if let (AppState::Current { applied, .. }, true) = (&mut self.state, end < u64::MAX)
         {
             // Numbers without a call to send count as executed.
             *applied = (*applied).max(end - 1);
@@ -288,7 +298,7 @@ impl Executor {
 
     /// The calls before `first` are not kept any more: the others have snapshots. Waits for one, or
     /// for another start of the app.
-    async fn await_snapshot(&mut self, life: &Life, first: Sequence) {
+    async fn await_snapshot(&mut self, instance: &Instance, first: Sequence) {
         let mut changes = self.snapshots.changes();
         let detail = if self.app.state.snapshot_path.is_some() {
             "It is rebuilt from a snapshot, which comes from the other replicas."
@@ -296,16 +306,16 @@ impl Executor {
             "Earlier calls are not kept any more, and without app.state.snapshotPath there is \
              nothing else to rebuild it from. Give this replica a copy of the others' app data."
         };
-        while let Standing::Current { applied, .. } = self.standing {
+        while let AppState::Current { applied, .. } = self.state {
             changes.mark_unchanged();
-            self.restore(life, applied).await;
-            let now = &self.standing;
-            if matches!(now, Standing::Current { applied: now, .. } if *now > applied) {
+            self.restore(instance, applied).await;
+            let now = &self.state;
+            if matches!(now, AppState::Current { applied: now, .. } if *now > applied) {
                 self.snapshots.satisfied();
                 return;
             }
-            if self.lives.current().as_ref() != Some(life) {
-                self.standing = Standing::Unknown;
+            if self.instances.current().as_ref() != Some(instance) {
+                self.state = AppState::Unknown;
                 return;
             }
             self.announce(false, true, detail);
@@ -315,7 +325,7 @@ impl Executor {
         }
     }
 
-    async fn fall_back(&mut self, life: Life, setback: &Setback) {
+    async fn fall_back(&mut self, instance: Instance, setback: &Setback) {
         self.announce(
             false,
             false,
@@ -327,16 +337,21 @@ impl Executor {
                 self.wait_until_up().await;
             }
             _ if self.app.state.kind == StateKind::Memory => {
-                self.standing = Standing::Doubtful { life };
+                self.state = AppState::Doubtful { instance };
             }
             _ => {
-                self.standing = Standing::Unknown;
+                self.state = AppState::Unknown;
                 tokio::time::sleep(LONGEST_PAUSE).await;
             }
         }
     }
 
-    async fn try_replay(&mut self, life: &Life, first: u64, end: u64) -> Result<(), Setback> {
+    async fn try_replay(
+        &mut self,
+        instance: &Instance,
+        first: u64,
+        end: u64,
+    ) -> Result<(), Setback> {
         if first >= end {
             return Ok(());
         }
@@ -348,7 +363,7 @@ impl Executor {
             let Some(last) = batches.last() else { break };
             sequence = last.sequence.next();
             for batch in &batches {
-                self.replay_batch(life, batch, first, end).await?;
+                self.replay_batch(instance, batch, first, end).await?;
             }
         }
         Ok(())
@@ -356,7 +371,7 @@ impl Executor {
 
     async fn replay_batch(
         &mut self,
-        life: &Life,
+        instance: &Instance,
         batch: &Execution,
         first: u64,
         end: u64,
@@ -368,13 +383,11 @@ impl Executor {
                 continue;
             };
             let admitted = self.responder.admit(batch.place(item), &item.request);
-            let request = admitted
-                .ok()
-                .and_then(|()| self.begun(batch, item, ordinal));
+            let request = admitted.ok().and_then(|_| self.begun(batch, item, ordinal));
             let Some(request) = request else { continue };
             self.announce(false, true, "");
             self.snapshots.note_replayed();
-            let called = match self.call(request, life, ordinal).await {
+            let called = match self.call(request, instance, ordinal).await {
                 Err(CallFailure::Late) => self.late_call_done().await,
                 called => called.map(drop),
             };
@@ -385,7 +398,7 @@ impl Executor {
                     return Err(failure.into());
                 }
             }
-            self.applied(life.clone(), ordinal);
+            self.applied(instance.clone(), ordinal);
         }
         Ok(())
     }
@@ -421,19 +434,21 @@ impl Executor {
         Ok(beside(move || history.batch_of_call(ordinal)).await?)
     }
 
-    /// Waits for the app to answer its health path; tells which life does.
-    async fn wait_until_up(&mut self) -> Life {
+    /// Waits for the app to answer its health path; tells which instance does.
+    async fn wait_until_up(&mut self) -> Instance {
         let mut pause = FIRST_PAUSE;
         loop {
-            let before = self.lives.current();
+            let before = self.instances.current();
             let detail = match (self.check_health().await, before) {
-                (Ok(()), Some(life)) if self.lives.current().as_ref() == Some(&life) => {
+                (Ok(()), Some(instance))
+                    if self.instances.current().as_ref() == Some(&instance) =>
+                {
                     let path = self.app.health_path.as_deref().unwrap_or("/");
-                    self.client.try_leftovers(&life, path).await;
-                    return life;
+                    self.client.try_leftovers(&instance, path).await;
+                    return instance;
                 }
                 (Ok(()), Some(_)) => "The app was just started anew.".to_owned(),
-                (Ok(()), None) => self.lives.unknown().to_owned(),
+                (Ok(()), None) => self.instances.unknown().to_owned(),
                 (Err(detail), _) => detail,
             };
             self.announce(false, false, &detail);
@@ -462,16 +477,17 @@ impl Executor {
     }
 
     /// An idle app: is it well, was it started anew, can it be used again?
-    pub(super) async fn look_at_app(&mut self) {
+    pub(super) async fn check_app(&mut self) {
         self.client.close_idle();
         if self.works_on_late_call().await {
             return;
         }
         self.settle_late_call().await;
-        let present = self.lives.current();
-        match &self.standing {
-            Standing::Spoiled { life } if present.as_ref().is_none_or(|now| now == life) => {}
-            Standing::Current { life, .. } if present.as_ref() == Some(life) => {
+        let present = self.instances.current();
+        match &self.state {
+            AppState::Invalid { instance }
+                if present.as_ref().is_none_or(|now| now == instance) => {}
+            AppState::Current { instance, .. } if present.as_ref() == Some(instance) => {
                 if self.health_checked.elapsed() < HEALTH_INTERVAL {
                     return;
                 }
@@ -482,7 +498,7 @@ impl Executor {
                 self.health_checked = Instant::now();
             }
             _ => {
-                self.welcome_new_life();
+                self.welcome_new_instance();
                 match self.check_health().await {
                     Ok(()) => self.reconcile(u64::MAX).await,
                     Err(detail) => self.announce(false, false, &detail),
@@ -492,8 +508,8 @@ impl Executor {
     }
 
     /// The restart that was asked for has happened: nobody shall restart the app once more.
-    fn welcome_new_life(&self) {
-        if matches!(self.standing, Standing::Spoiled { .. }) {
+    fn welcome_new_instance(&self) {
+        if matches!(self.state, AppState::Invalid { .. }) {
             self.announce(
                 false,
                 false,
@@ -509,13 +525,13 @@ impl Executor {
         };
         // What was left out here may have been executed by the others.
         self.left_out.clear();
-        match (self.app.state.kind, &self.standing) {
-            (StateKind::Memory, Standing::Current { life, .. })
+        match (self.app.state.kind, &self.state) {
+            (StateKind::Memory, AppState::Current { instance, .. })
                 if sequence >= self.rebuilt_from =>
             {
                 self.snapshots.give_up();
-                self.spoil(
-                    life.clone(),
+                self.invalidate(
+                    instance.clone(),
                     "An answer of this app was not the one that the other replicas agreed on. \
                      Restart the app: it is rebuilt by replay.",
                 );
@@ -525,7 +541,7 @@ impl Executor {
                 let ordinal = self.first_ordinal(sequence).await;
                 let first = self.diverged_at.map_or(ordinal, |first| first.min(ordinal));
                 self.diverged_at = Some(first);
-                self.standing = Standing::Unknown;
+                self.state = AppState::Unknown;
             }
             _ => {}
         }
@@ -540,10 +556,10 @@ impl Executor {
             .unwrap_or(1)
     }
 
-    fn spoil(&mut self, life: Life, detail: &str) {
+    fn invalidate(&mut self, instance: Instance, detail: &str) {
         tracing::warn!(detail, "the app cannot be used until it is started anew");
         self.late = None;
-        self.standing = Standing::Spoiled { life };
+        self.state = AppState::Invalid { instance };
         let detail = detail.to_owned();
         self.publish(AppHealth {
             diverged: Some(Diverged::Memory),
@@ -552,13 +568,13 @@ impl Executor {
         });
     }
 
-    fn refuse_foreign(&mut self, life: Life, applied: u64, ordinal: u64) {
+    fn refuse_foreign(&mut self, instance: Instance, applied: u64, ordinal: u64) {
         let detail = format!(
             "The app says it applied call {applied}, but call {ordinal} is next: \
             its data belong to another service. Give this replica its own app data."
         );
         tracing::error!(detail, "the app's data are foreign");
-        self.standing = Standing::Spoiled { life };
+        self.state = AppState::Invalid { instance };
         self.announce(false, false, &detail);
     }
 

@@ -1,7 +1,7 @@
 //! Snapshots of the app's state: when one is made, and how an app is rebuilt from one.
 //!
 //! All replicas make theirs of the same states, or nobody could compare them: at fixed multiples
-//! of K. The app is asked between the last call up to there and the next one, so that it is asked
+//! of an interval. The app is asked between the last call up to there and the next one, so that it is asked
 //! for nothing else meanwhile; writing to disk and syncing go on beside the next calls.
 
 use std::fs::File;
@@ -11,15 +11,15 @@ use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Digest;
 
 use super::bulk::BulkFailure;
-use super::life::Life;
-use super::recovery::{Readiness, Standing};
+use super::instance::Instance;
+use super::recovery::{AppState, Readiness};
 use super::{Executor, ordinal};
 use crate::config::StateKind;
 use crate::snapshots::{SnapshotWriter, Stored};
 use crate::tasks::beside;
 
 /// A snapshot is made once in so many checkpoint intervals: the whole state is much more work than
-/// a checkpoint, and replaying some intervals is little.
+/// a renewal of the journal, and replaying some intervals is little.
 pub const SNAPSHOT_CHECKPOINTS: u64 = 16;
 
 impl Executor {
@@ -40,7 +40,7 @@ impl Executor {
     /// Makes one of the last state while the disk is nearly full, so that the bodies of all calls up
     /// to there can go. Nothing new is ordered then, and all replicas come to rest at one state.
     pub(super) async fn snapshot_at_rest(&mut self) {
-        let Standing::Current { applied, .. } = self.standing else {
+        let AppState::Current { applied, .. } = self.state else {
             return;
         };
         let last = self.last_called;
@@ -52,16 +52,16 @@ impl Executor {
     }
 
     async fn make_snapshot(&mut self, sequence: Sequence, next: u64) {
-        let Readiness::Send(life) = self.bring_to(next).await else {
+        let Readiness::Send(instance) = self.bring_to(next).await else {
             return;
         };
-        let Standing::Current { applied, .. } = self.standing else {
+        let AppState::Current { applied, .. } = self.state else {
             return;
         };
         if applied + 1 != next {
             return;
         }
-        match self.ask_for_state(sequence, applied, &life).await {
+        match self.ask_for_state(sequence, applied, &instance).await {
             Ok(writer) => self.store(writer),
             Err(failure) => {
                 let path = self.snapshot_path();
@@ -76,12 +76,12 @@ impl Executor {
         &self,
         sequence: Sequence,
         ordinal: u64,
-        life: &Life,
+        instance: &Instance,
     ) -> Result<SnapshotWriter, BulkFailure> {
         let mut writer = self.snapshots.begin(sequence, ordinal)?;
         let (path, client) = (self.snapshot_path(), &self.client);
         client
-            .download(path, &mut writer, (&self.lives, life))
+            .download(path, &mut writer, (&self.instances, instance))
             .await?;
         Ok(writer)
     }
@@ -102,7 +102,7 @@ impl Executor {
     }
 
     /// Gives the app the newest snapshot that is ahead of it, if there is one.
-    pub(super) async fn restore(&mut self, life: &Life, applied: u64) {
+    pub(super) async fn restore(&mut self, instance: &Instance, applied: u64) {
         if self.app.state.snapshot_path.is_none() {
             return;
         }
@@ -110,7 +110,7 @@ impl Executor {
             if stored.manifest.ordinal <= applied {
                 return;
             }
-            let Err((why, useless)) = self.put(life, &stored).await else {
+            let Err((why, useless)) = self.put(instance, &stored).await else {
                 return;
             };
             let sequence = stored.manifest.sequence.0;
@@ -119,19 +119,22 @@ impl Executor {
                 self.snapshots.discard(&stored, &why);
             } else {
                 // The app may hold half of it.
-                self.standing = Standing::Unknown;
+                self.state = AppState::Unknown;
                 return;
             }
         }
     }
 
     /// Why the app did not take it, and whether it never will.
-    async fn put(&mut self, life: &Life, stored: &Stored) -> Result<(), (String, bool)> {
+    async fn put(&mut self, instance: &Instance, stored: &Stored) -> Result<(), (String, bool)> {
         self.announce(false, true, "It is given a snapshot of its state.");
         let (manifest, path) = (&stored.manifest, self.snapshot_path());
         let file = self.checked(stored).await?;
         let body = (file, manifest.bytes);
-        let uploaded = self.client.upload(path, body, (&self.lives, life)).await;
+        let uploaded = self
+            .client
+            .upload(path, body, (&self.instances, instance))
+            .await;
         let state = uploaded.map_err(|failure| {
             let refused = matches!(failure, BulkFailure::Refused { .. });
             (failure.to_string(), refused)
@@ -147,7 +150,7 @@ impl Executor {
         let (sequence, ordinal) = (manifest.sequence.0, manifest.ordinal);
         tracing::info!(sequence, ordinal, "the app was rebuilt from a snapshot");
         self.snapshots.note_restored(manifest.sequence);
-        self.applied(life.clone(), ordinal);
+        self.applied(instance.clone(), ordinal);
         Ok(())
     }
 

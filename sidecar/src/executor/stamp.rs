@@ -65,7 +65,7 @@ impl Stamp {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::{KeySource, Sequence};
+    use byzantine_consensus::Sequence;
 
     use super::*;
 
@@ -84,7 +84,6 @@ mod tests {
             headers: vec![("x-a".into(), b"1".to_vec())],
             body: Bytes::from_static(b"body").into(),
             key: "a\"b".into(),
-            key_source: KeySource::Client,
         };
         let stamp = Stamp::new(&execution, 1, 9);
         let (inputs, body) = (Inputs::headers_alone(), Bytes::from_static(b"body"));

@@ -1,56 +1,86 @@
 //! A connection to the app, which may answer and hang up before it has taken the whole request.
 //!
-//! The answer is there then, but whoever goes on writing is told that the connection is broken, and
+//! The answer is there then, but a writer that goes on is told that the connection is broken, and
 //! would not read it. So what the app does not take any more counts as written.
+//!
+//! An app may also write its answer in pieces, each of which its system holds back until the one
+//! before is acknowledged (RFC 896). Ours waits 40 ms with that, unless it is told not to.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 /// The stream. That it is broken is told by reading.
-pub(super) struct AppStream(pub(super) TcpStream);
+pub(super) struct AppStream {
+    stream: TcpStream,
+    /// Whether anything was read since the last write.
+    answering: bool,
+    /// Whether an answer has come in several pieces.
+    in_pieces: bool,
+}
 
 impl AppStream {
+    pub(super) const fn new(stream: TcpStream) -> Self {
+        Self {
+            stream,
+            answering: false,
+            in_pieces: false,
+        }
+    }
+
+    /// Acknowledges a piece at once, for an app that needs it: that costs a packet.
+    fn acknowledge(&mut self) {
+        self.in_pieces |= std::mem::replace(&mut self.answering, true);
+        if self.in_pieces {
+            // Without it the answer comes all the same.
+            let _ = SockRef::from(&self.stream).set_tcp_quickack(true);
+        }
+    }
+
     fn inner(self: Pin<&mut Self>) -> Pin<&mut TcpStream> {
-        Pin::new(&mut self.get_mut().0)
+        Pin::new(&mut self.get_mut().stream)
     }
 }
 
 impl AsyncRead for AppStream {
     fn poll_read(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.inner().poll_read(context, buffer)
+        let read = self.as_mut().inner().poll_read(context, buffer);
+        read.map_ok(|()| self.acknowledge())
     }
 }
 
 impl AsyncWrite for AppStream {
     fn poll_write(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        self.answering = false;
         let written = self.inner().poll_write(context, bytes);
         written.map(|written| or_hung_up(written, bytes.len()))
     }
 
     fn poll_write_vectored(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let length = parts.iter().map(|part| part.len()).sum();
+        self.answering = false;
         let written = self.inner().poll_write_vectored(context, parts);
         written.map(|written| or_hung_up(written, length))
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
+        self.stream.is_write_vectored()
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -73,5 +103,35 @@ fn or_hung_up(written: io::Result<usize>, length: usize) -> io::Result<usize> {
             Ok(length)
         }
         written => written,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, Instant};
+
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_answer_in_pieces_does_not_wait_for_a_delayed_acknowledgement() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
+        let mut stream = AppStream::new(stream.unwrap());
+        let (mut app, _) = listener.accept().await.unwrap();
+        let mut times = Vec::new();
+        for _ in 0..41 {
+            let started = Instant::now();
+            stream.write_u8(0).await.unwrap();
+            app.read_u8().await.unwrap();
+            app.write_u8(1).await.unwrap();
+            app.write_u8(2).await.unwrap();
+            stream.read_u16().await.unwrap();
+            times.push(started.elapsed());
+        }
+        times.sort_unstable();
+        assert!(times[20] < Duration::from_millis(35), "{times:?}");
     }
 }

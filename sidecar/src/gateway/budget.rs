@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_comes_finds_half_of_what_is_left() {
+    fn a_new_address_finds_half_of_what_is_left() {
         let budget = Budget::new(800);
         let address = |last: u8| IpAddr::from([10, 0, 0, last]);
         let mut first = budget.charge(address(1), 300).unwrap();

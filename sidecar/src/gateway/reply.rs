@@ -11,7 +11,7 @@ use super::digests::{WantedDigests, unencoded_digest};
 use crate::config::ProofTransport;
 use crate::idempotency::KEY_HEADER;
 use crate::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
-use crate::submission::Certified;
+use crate::submission::Proved;
 
 /// A response with its whole body.
 pub type Reply = Response<Bytes>;
@@ -68,7 +68,7 @@ pub fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
 
 /// The certified answer with its content and its proof.
 pub(super) fn certified(
-    certified: &Certified,
+    certified: &Proved,
     content: Bytes,
     asked: &Asked,
     transport: ProofTransport,
@@ -137,7 +137,7 @@ fn add_digest(headers: &mut HeaderMap, name: &'static str, digest: Option<Header
 /// In the header while it is short; a proof is never indexed in HPACK, as no two are alike.
 fn add_proof(
     headers: &mut HeaderMap,
-    certified: &Certified,
+    certified: &Proved,
     leaf: &ResponseLeaf,
     transport: ProofTransport,
 ) {
@@ -148,7 +148,7 @@ fn add_proof(
         ProofTransport::Link => false,
     };
     // A link leads to what is remembered under a key, which a refusal is not.
-    if inline || matches!(leaf.kind, LeafKind::Reused | LeafKind::Limit) {
+    if inline || matches!(leaf.kind, LeafKind::Reused | LeafKind::Late) {
         if let Ok(mut value) = HeaderValue::from_str(&value) {
             value.set_sensitive(true);
             headers.insert(HeaderName::from_static(PROOF_HEADER), value);

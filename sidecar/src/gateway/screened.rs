@@ -30,7 +30,7 @@ pub(super) struct Screened<S> {
     cleared: usize,
     refused: bool,
     discarded: usize,
-    patience: Duration,
+    head_timeout: Duration,
     timer: Pin<Box<Sleep>>,
     /// Between requests no time runs here: the connection has its place for so long.
     timing: bool,
@@ -41,8 +41,8 @@ pub(super) struct Screened<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
-    /// Screens a fresh connection, each of whose heads may take `patience`.
-    pub(super) fn new(stream: S, patience: Duration) -> Self {
+    /// Screens a fresh connection, each of whose heads may take `head_timeout`.
+    pub(super) fn new(stream: S, head_timeout: Duration) -> Self {
         Self {
             stream,
             framing: Framing::new(),
@@ -50,8 +50,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
             cleared: 0,
             refused: false,
             discarded: 0,
-            patience,
-            timer: Box::pin(tokio::time::sleep(patience)),
+            head_timeout,
+            timer: Box::pin(tokio::time::sleep(head_timeout)),
             timing: true,
             unread: false,
             reader: None,
@@ -97,7 +97,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
         self.refused = true;
     }
 
-    /// Reads more; `Ready(false)` at the end of the stream or of patience.
+    /// Reads more; `Ready(false)` at the end of the stream or of the time.
     fn poll_fill(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
         let mut space = [0; READ_BYTES];
         let mut buffer = ReadBuf::new(&mut space);
@@ -110,7 +110,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
         let first = self.held.is_empty();
         self.held.extend_from_slice(buffer.filled());
         if first && self.framing.expects_head() && !self.timing {
-            self.timer.as_mut().reset(Instant::now() + self.patience);
+            self.timer
+                .as_mut()
+                .reset(Instant::now() + self.head_timeout);
             self.timing = true;
         }
         Poll::Ready(Ok(!buffer.filled().is_empty()))

@@ -6,25 +6,22 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use byzantine_consensus::{CheckpointCertificate, LedgerState, Sequence, UnixMillis};
-use byzantine_proof::tree::{Frontier, inclusion_path};
-use byzantine_proof::{Digest, Membership, ReplicaId};
+use byzantine_consensus::LedgerState;
+use byzantine_proof::tree::Frontier;
+use byzantine_proof::{Membership, ReplicaId};
 use redb::{
     Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
     StorageError,
 };
 
+use super::Ledger;
 use super::entry::StoredEntry;
 use super::error::{LedgerError, Result};
-use super::table::{
-    ANSWERS, BLOBS, CHECKPOINTS, COMMITS, ENTRIES, EXPIRIES, FACTS, FIRST_BODIES, KEYS, NODES,
-    REQUESTS, STABLE,
-};
-use super::write::remembered_keys;
-use super::{Ledger, State, Tip};
+use super::table::{ENTRIES, FACTS, FIRST_BODIES};
+use super::tail::{Tail, edge};
 use crate::limits::LEDGER_BYTES;
 
-const FORMAT: &str = "byzantine-ledger/6";
+const FORMAT: &str = "byzantine-ledger/7";
 
 impl Ledger {
     /// Opens the ledger of `replica`, or makes an empty one.
@@ -32,26 +29,17 @@ impl Ledger {
         let mut builder = Database::builder();
         builder.set_cache_size(LEDGER_BYTES);
         let database = opened(path, &builder)?;
-        let state = State {
-            tip: Tip {
-                sequence: Sequence(0),
-                time: UnixMillis(0),
-                ordinal: 0,
-                forgotten: Sequence(0),
-                frontier: Frontier::new(),
-            },
-            certified: None,
-        };
         let ledger = Self {
             path: path.to_owned(),
             database,
             membership,
             bodies: AtomicU64::new(0),
             spare: AtomicU64::new(0),
-            state: Mutex::new(state),
+            tail: Mutex::default(),
+            end: Mutex::default(),
         };
         ledger.claim(replica)?;
-        ledger.take_up()?;
+        ledger.find_end()?;
         Ok(ledger)
     }
 
@@ -59,23 +47,6 @@ impl Ledger {
     pub fn compact(&mut self) -> Result<()> {
         self.database.compact()?;
         Ok(())
-    }
-
-    /// What the core needs to go on from here.
-    pub fn recovered(&self) -> Result<LedgerState> {
-        let read = self.database.begin_read()?;
-        let keys = read.open_table(KEYS)?;
-        let tip = self.tip();
-        Ok(LedgerState {
-            sequence: tip.sequence,
-            time: tip.time,
-            ordinal: tip.ordinal,
-            forgotten: tip.forgotten,
-            frontier: tip.frontier,
-            certified: self.certified_sequence(),
-            keys: remembered_keys(&keys, tip.time.0)?,
-            stable: self.stable(&read)?,
-        })
     }
 
     /// Writes whose ledger it is, or checks that.
@@ -87,15 +58,6 @@ impl Ledger {
             let format = settle_fact(&mut facts, "format", FORMAT)?;
             (format, settle_fact(&mut facts, "owner", &owner)?)
         };
-        write.open_table(ENTRIES)?;
-        write.open_table(REQUESTS)?;
-        write.open_table(ANSWERS)?;
-        write.open_table(BLOBS)?;
-        write.open_table(COMMITS)?;
-        write.open_table(CHECKPOINTS)?;
-        write.open_table(NODES)?;
-        write.open_table(KEYS)?;
-        write.open_table(EXPIRIES)?;
         let path = self.path.clone();
         if format != FORMAT {
             let (found, expected) = (format, FORMAT);
@@ -113,11 +75,15 @@ impl Ledger {
                 expected,
             });
         }
-        Ok(write.commit()?)
+        // The first write makes all tables.
+        if write.list_tables()?.count() == 1 {
+            self.commit(write, &mut Tail::default())?;
+        }
+        Ok(())
     }
 
     /// Finds the end and checks that the tree belongs to it.
-    fn take_up(&self) -> Result<()> {
+    fn find_end(&self) -> Result<()> {
         let read = self.database.begin_read()?;
         let bodies = self.fact(&read, FIRST_BODIES)?.unwrap_or(0);
         self.bodies.store(bodies, Ordering::Release);
@@ -130,30 +96,23 @@ impl Ledger {
         if sequence.value() != entry.sequence.0 || frontier.root() != entry.root {
             return Err(self.damaged("its tree is not that of its last entry"));
         }
-        let tip = Tip {
+        let certificate = self.covering(&read, entry.sequence)?;
+        self.advance(LedgerState {
             sequence: entry.sequence,
             time: entry.time,
             ordinal: entry.ordinal,
-            forgotten: entry.forgotten,
             frontier,
-        };
-        let checkpoints = read.open_table(CHECKPOINTS)?;
-        let newest = checkpoints.last()?;
-        let what = "its last checkpoint cannot be read";
-        let newest = newest.map(|(_, bytes)| self.decoded(bytes.value(), what));
-        self.advance(tip, newest.transpose()?.as_slice());
+            checkpoint: Some(self.checkpoint(&read, certificate)?),
+        });
         Ok(())
     }
 
     fn frontier(&self, read: &ReadTransaction, size: u64) -> Result<Frontier> {
-        let nodes = read.open_table(NODES)?;
-        let (mut hashes, mut start) = (Vec::new(), 0u64);
-        for level in (0..63u8).rev().filter(|level| size >> level & 1 == 1) {
-            let node = nodes.get((level, start >> level))?;
-            let node = node.ok_or_else(|| self.damaged("a node of its tree is missing"))?;
-            hashes.push(Digest::from_bytes(node.value()));
-            start += 1 << level;
-        }
+        let hashes = self.hashes(read, |node| {
+            edge(size)
+                .map(|(level, index)| node(level, index))
+                .collect()
+        })?;
         let frontier = Frontier::from_parts(size, hashes);
         frontier.map_err(|_| self.damaged("its size is impossible"))
     }
@@ -167,34 +126,6 @@ impl Ledger {
         let number = <[u8; 8]>::try_from(bytes.value());
         let number = number.map_err(|_| self.damaged("a number of its own cannot be read"))?;
         Ok(Some(u64::from_be_bytes(number)))
-    }
-
-    /// The certificate of the newest stable checkpoint, rebuilt from its parts.
-    fn stable(&self, read: &ReadTransaction) -> Result<Option<CheckpointCertificate>> {
-        let Some(sequence) = self.fact(read, STABLE)? else {
-            return Ok(None);
-        };
-        let what = "its stable checkpoint cannot be read";
-        let unreadable = || self.damaged(what);
-        let checkpoints = read.open_table(CHECKPOINTS)?;
-        let certificate = checkpoints.get(sequence)?.ok_or_else(unreadable)?;
-        let certificate = self.decoded(certificate.value(), what)?;
-        let entries = read.open_table(ENTRIES)?;
-        let entry = entries.get(sequence)?.ok_or_else(unreadable)?;
-        let entry: StoredEntry = self.decoded(entry.value(), what)?;
-        let leaf = String::from_utf8(entry.batch_leaf.to_vec()).map_err(|_| unreadable())?;
-        let nodes = read.open_table(NODES)?;
-        let node = |level, index| {
-            let found = nodes.get((level, index)).ok().flatten();
-            found.map(|hash| Digest::from_bytes(hash.value()))
-        };
-        let last = entry.size.checked_sub(1).ok_or_else(unreadable)?;
-        let path = inclusion_path(last, entry.size, node).ok_or_else(unreadable)?;
-        Ok(Some(CheckpointCertificate {
-            certificate,
-            batch_leaf: leaf,
-            path,
-        }))
     }
 }
 

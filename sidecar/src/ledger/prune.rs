@@ -1,20 +1,20 @@
-//! Dropping bodies that no replay may need and that are old enough. Leaves, tree and stable
-//! checkpoints stay for ever, since proofs stand on them.
+//! Dropping bodies that no replay may need and that are old enough. Leaves, tree and a
+//! certificate for each window stay for ever, since proofs stand on them.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
-use redb::{Durability, ReadableDatabase as _, ReadableTable as _, WriteTransaction};
+use redb::{Durability, ReadableTable as _, WriteTransaction};
 
 use super::Ledger;
-use super::entry::blobs;
 use super::error::Result;
-use super::table::{ANSWERS, BLOBS, CHECKPOINTS, COMMITS, ENTRIES, FIRST_BODIES, REQUESTS};
-use super::write::note;
+use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, REQUESTS};
+use crate::tasks::lock;
 
-/// Sequences looked at in one go: more than come between two stable checkpoints, so that it keeps
+/// Sequences looked at in one go: more than come between two renewals, so that it keeps
 /// up, and few enough that nobody waits for it.
 const PRUNED_AT_ONCE: usize = 1024;
 
@@ -25,8 +25,6 @@ pub struct Dispensable {
     pub upto: Sequence,
     /// Nothing that ran at this agreed time or later.
     pub before: UnixMillis,
-    /// K: the certificates of its multiples are kept.
-    pub interval: u64,
 }
 
 impl Ledger {
@@ -39,39 +37,38 @@ impl Ledger {
             return Ok(Vec::new());
         }
         let named = self.blobs_between(from, end)?;
+        let mut tail = lock(&self.tail);
         let mut write = self.database.begin_write()?;
         write.set_durability(Durability::None)?;
-        let spare = drop_bodies(&write, from, end, dispensable.interval)?;
+        let spare = drop_bodies(&write, from, end)?;
+        thin_certificates(&write, from, end)?;
         let released = drop_blobs(&write, named, end)?;
-        note(&write, FIRST_BODIES, end.0)?;
-        write.commit()?;
         self.bodies.store(end.0, Ordering::Release);
+        self.commit(write, &mut tail)?;
         self.spare.fetch_add(spare, Ordering::Relaxed);
         Ok(released)
     }
 
     /// Whether a long body is named here.
     pub fn names_blob(&self, digest: &Digest) -> Result<bool> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let blobs = read.open_table(BLOBS)?;
         Ok(blobs.get(digest.as_bytes())?.is_some())
     }
 
     fn blobs_between(&self, from: Sequence, end: Sequence) -> Result<BTreeSet<Digest>> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let mut named = BTreeSet::new();
-        for sequence in from.0..end.0 {
-            let (entry, bodies) = (self.entry(&read, sequence)?, self.bodies(&read, sequence)?);
-            let answers = entry.iter().flat_map(|entry| &entry.answers);
-            let requests = bodies.iter().flat_map(|bodies| &bodies.requests);
-            named.extend(blobs(requests, answers));
+        for sequence in (from.0.max(1)..end.0).map(Sequence) {
+            let blobs = self.whole(&read, sequence)?.entry().blobs();
+            named.extend(blobs.iter().map(|blob| blob.digest));
         }
         Ok(named)
     }
 
     /// The first sequence that must be kept, or that is left for the next time.
     fn end_of_dispensable(&self, from: Sequence, dispensable: Dispensable) -> Result<Sequence> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let entries = read.open_table(ENTRIES)?;
         let mut end = from;
         let range = entries.range(from.0..=dispensable.upto.0.max(from.0));
@@ -109,12 +106,7 @@ fn drop_blobs(
 }
 
 /// Returns how many bytes can be written again.
-fn drop_bodies(
-    write: &WriteTransaction,
-    from: Sequence,
-    end: Sequence,
-    interval: u64,
-) -> Result<u64> {
+fn drop_bodies(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<u64> {
     let mut bytes = 0;
     let mut requests = write.open_table(REQUESTS)?;
     let counted = |_, value: &[u8]| {
@@ -128,11 +120,26 @@ fn drop_bodies(
         false
     };
     answers.retain_in((from.0, 0)..(end.0, 0), counted)?;
-    let mut commits = write.open_table(COMMITS)?;
-    commits.retain_in(from.0..end.0, |_, _| false)?;
-    let mut checkpoints = write.open_table(CHECKPOINTS)?;
-    checkpoints.retain_in(from.0..end.0, |sequence, _| {
-        sequence.is_multiple_of(interval)
-    })?;
     Ok(bytes)
+}
+
+/// Drops each certificate whose neighbours are a window apart at most: a follower needs no more.
+fn thin_certificates(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<()> {
+    let mut table = write.open_table(CHECKPOINTS)?;
+    let before = table
+        .range(..from.0)?
+        .next_back()
+        .transpose()?
+        .map(|(it, _)| it.value());
+    let sequences = table.range(from.0..=end.0)?.map(|row| Ok(row?.0.value()));
+    let sequences = sequences.collect::<Result<Vec<u64>>>()?;
+    let mut kept = before.unwrap_or(0);
+    for (sequence, next) in sequences.iter().zip(sequences.iter().skip(1)) {
+        if next - kept <= WINDOW {
+            table.remove(sequence)?;
+        } else {
+            kept = *sequence;
+        }
+    }
+    Ok(())
 }

@@ -1,126 +1,100 @@
 //! Questions of clients: answers, their proofs, and tiles of the certified tree.
 
-use byzantine_consensus::{Answer, RequestId, Sequence, SettledAnswer};
+use byzantine_consensus::{Answer, Found, Remembered, RequestId, Sequence};
 use byzantine_proof::tree::{consistency_path, inclusion_path};
-use byzantine_proof::{Digest, SignedCheckpoint, Tile, TlogProof};
+use byzantine_proof::{Digest, Tile, TlogProof};
 use redb::{ReadTransaction, ReadableDatabase as _};
 
 use super::Ledger;
-use super::entry::{Bodies, Body, StoredEntry};
+use super::entry::{Body, StoredEntry, with_body};
 use super::error::Result;
-use super::table::{ANSWERS, ENTRIES, KEYS, NODES, REQUESTS, StoredKey};
-use crate::submission::Certified;
+use super::table::{ANSWERS, ENTRIES, NODES};
+use crate::submission::Proved;
+use crate::tasks::lock;
 
 /// Tree levels in a tile (C2SP tlog-tiles).
 const TILE_HEIGHT: u8 = 8;
 
 impl Ledger {
-    /// The certified answer to a request, if its key is remembered.
-    pub fn answer_of_request(
-        &self,
-        key_hash: &Digest,
-        request_id: RequestId,
-    ) -> Result<Option<Certified>> {
-        let read = self.database.begin_read()?;
-        match self.stored_key(&read, key_hash, request_id)? {
-            Some(stored) => self.certified(&read, stored),
-            None => Ok(None),
-        }
+    /// Rule 12: what the log remembers of a request and of its key.
+    pub fn find(&self, key: &Digest, id: &RequestId) -> Result<Found> {
+        let mut tail = lock(&self.tail);
+        Ok(Found {
+            call: tail.calls.find(&self.database, key)?,
+            refusal: tail.refusals.find(&self.database, &id.0)?,
+        })
     }
 
-    /// Whether [`Ledger::answer_of_request`] has an answer; for little work.
-    pub fn is_answered(&self, key_hash: &Digest, request_id: RequestId) -> Result<bool> {
-        let read = self.database.begin_read()?;
-        let stored = self.stored_key(&read, key_hash, request_id)?;
-        Ok(stored.is_some())
+    /// Where the answer to a request is, if it is still remembered.
+    pub fn remembered(&self, key: &Digest, id: RequestId) -> Result<Option<Remembered>> {
+        Ok(self.find(key, &id)?.answer(id, self.time()))
     }
 
-    /// Where a request was answered, if its key is remembered and the answer kept. A replica that
-    /// followed without bodies may remember keys that the others forgot.
-    fn stored_key(
-        &self,
-        read: &ReadTransaction,
-        key_hash: &Digest,
-        request_id: RequestId,
-    ) -> Result<Option<StoredKey>> {
-        let keys = read.open_table(KEYS)?;
-        let name = (*key_hash.as_bytes(), *request_id.0.as_bytes());
-        let stored = keys.get(name)?;
-        let stored = stored.and_then(|bytes| borsh::from_slice(bytes.value()).ok());
-        Ok(stored.filter(|stored| self.is_kept(stored)))
+    /// The answer to the call under a key, if that is still remembered.
+    pub fn answer_of_key(&self, key: &Digest) -> Result<Option<Proved>> {
+        let call = lock(&self.tail).calls.find(&self.database, key)?;
+        let call = call.filter(|call| call.until >= self.time());
+        call.map_or(Ok(None), |call| self.proved(call))
     }
 
-    fn is_kept(&self, stored: &StoredKey) -> bool {
-        stored.expires >= self.tip().time.0 && stored.sequence >= self.first_bodies().0
+    /// A remembered answer with its proof; `None` where its body was dropped.
+    pub fn proved(&self, leaf: Remembered) -> Result<Option<Proved>> {
+        let read = self.read_through(leaf.sequence)?;
+        let Some(body) = self.body(&read, leaf.sequence, leaf.index)? else {
+            return Ok(None);
+        };
+        let entry = self.entry(&read, leaf.sequence)?;
+        let settled = entry.answers.get(leaf.index as usize);
+        let settled = settled.ok_or_else(|| self.damaged("a key names no answer"))?;
+        let answer = with_body(settled, body).answer;
+        let proof = self.prove(&answer, entry.size_before + u64::from(leaf.index))?;
+        Ok(proof.map(|proof| Proved { answer, proof }))
     }
 
-    /// The certified answer to the request that used a key first, if the key is remembered.
-    pub fn answer_of_key(&self, key_hash: &Digest) -> Result<Option<Certified>> {
-        let read = self.database.begin_read()?;
-        let keys = read.open_table(KEYS)?;
-        let key = *key_hash.as_bytes();
-        for item in keys.range((key, [0; 32])..=(key, [0xff; 32]))? {
-            let stored = borsh::from_slice::<StoredKey>(item?.1.value()).ok();
-            if let Some(first) = stored.filter(|stored| self.is_kept(stored)) {
-                return self.certified(&read, first);
-            }
-        }
-        Ok(None)
-    }
-
-    /// The settled answer at a leaf's place in a sequence, certified or not; nothing but its leaf
-    /// where the bodies were dropped.
+    /// The answer at a leaf's place in a sequence; nothing but its leaf where bodies were dropped.
     pub fn answer_at(&self, sequence: Sequence, index: u32) -> Result<Option<Answer>> {
-        let read = self.database.begin_read()?;
-        let entry = self.entry(&read, sequence.0)?;
-        let place = usize::try_from(index).ok();
-        let Some((entry, place)) = entry.zip(place) else {
+        if !self.has(sequence) {
             return Ok(None);
-        };
-        let whole = match self.body(&read, (sequence.0, index))? {
-            Some(body) => entry.whole_answer(place, &body),
-            None => entry.answers.get(place).cloned(),
-        };
-        Ok(whole.map(|settled| settled.answer))
-    }
-
-    /// What a leaf names by digest; `None` where it was dropped.
-    fn body(&self, read: &ReadTransaction, place: (u64, u32)) -> Result<Option<Body>> {
-        let answers = read.open_table(ANSWERS)?;
-        let Some(bytes) = answers.get(place)? else {
-            return Ok(None);
-        };
-        let body = self.decoded(bytes.value(), "an answer's body cannot be read");
-        body.map(Some)
-    }
-
-    /// The bodies of a sequence; `None` where it has none, or none any more.
-    pub(super) fn bodies(&self, read: &ReadTransaction, sequence: u64) -> Result<Option<Bodies>> {
-        let what = "bodies cannot be read";
-        let requests = read.open_table(REQUESTS)?;
-        let Some(bytes) = requests.get(sequence)? else {
-            return Ok(None);
-        };
-        let requests = self.decoded(bytes.value(), what)?;
-        let table = read.open_table(ANSWERS)?;
-        let range = (sequence, 0)..=(sequence, u32::MAX);
-        let mut answers = Vec::new();
-        for item in table.range(range)? {
-            answers.push(self.decoded(item?.1.value(), what)?);
         }
-        Ok(Some(Bodies { requests, answers }))
-    }
-
-    pub(super) fn whole(&self, entry: &StoredEntry, bodies: &Bodies) -> Result<Vec<SettledAnswer>> {
-        let whole = entry.whole(bodies);
-        whole.ok_or_else(|| self.damaged("bodies are not those of their entry"))
+        let read = self.read_through(sequence)?;
+        let body = self.body(&read, sequence, index)?.unwrap_or_default();
+        let answers = self.entry(&read, sequence)?.answers;
+        Ok(answers
+            .get(index as usize)
+            .map(|it| with_body(it, body).answer))
     }
 
     /// The proof of an answer at `position` under the newest checkpoint; `None` while that does
     /// not cover it.
     pub fn prove(&self, answer: &Answer, position: u64) -> Result<Option<TlogProof>> {
-        let read = self.database.begin_read()?;
-        self.proof(&read, answer, position)
+        let newest = self.latest_checkpoint();
+        let Some(newest) = newest.filter(|it| it.checkpoint().size > position) else {
+            return Ok(None);
+        };
+        let text = |bytes: &[u8]| {
+            let text = String::from_utf8(bytes.to_vec());
+            text.map_err(|_| self.damaged("an answer's leaf or field block is no text"))
+        };
+        Ok(Some(TlogProof {
+            leaf: text(&answer.leaf)?,
+            fields: text(&answer.fields)?,
+            index: position,
+            path: self.inclusion(position, newest.checkpoint().size)?,
+            note: newest.note().clone(),
+        }))
+    }
+
+    /// The path of a leaf. That of a new one lies in the tail altogether.
+    fn inclusion(&self, position: u64, size: u64) -> Result<Vec<Digest>> {
+        let tail = lock(&self.tail);
+        let recent = |level, index| tail.nodes.get(&(level, index)).copied();
+        if let Some(path) = inclusion_path(position, size, recent) {
+            return Ok(path);
+        }
+        self.hashes(&self.database.begin_read()?, |stored| {
+            let node = |level, index| recent(level, index).or_else(|| stored(level, index));
+            inclusion_path(position, size, node)
+        })
     }
 
     /// The proof that the tree of `second` leaves continues that of `first`; `None` unless
@@ -131,8 +105,8 @@ impl Ledger {
         if first == 0 || first > second || second > certified {
             return Ok(None);
         }
-        let read = self.database.begin_read()?;
-        let path = self.path(&read, |node| consistency_path(first, second, node));
+        let read = self.read()?;
+        let path = self.hashes(&read, |node| consistency_path(first, second, node));
         path.map(Some)
     }
 
@@ -148,7 +122,7 @@ impl Ledger {
         if end > certified {
             return Ok(None);
         }
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let nodes = read.open_table(NODES)?;
         let mut hashes = Vec::with_capacity(usize::from(tile.width()) * 32);
         for item in nodes.range((level, first)..(level, end))? {
@@ -164,7 +138,7 @@ impl Ledger {
         sequence: Sequence,
         limit: usize,
     ) -> Result<Vec<(Sequence, Digest)>> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let entries = read.open_table(ENTRIES)?;
         let range = entries.range(sequence.0..)?;
         let digests = range.take(limit).map(|item| {
@@ -174,66 +148,27 @@ impl Ledger {
         digests.collect()
     }
 
-    pub(super) fn entry(
-        &self,
-        read: &ReadTransaction,
-        sequence: u64,
-    ) -> Result<Option<StoredEntry>> {
-        let entries = read.open_table(ENTRIES)?;
-        let Some(bytes) = entries.get(sequence)? else {
-            return Ok(None);
-        };
-        self.stored(bytes.value()).map(Some)
+    pub(super) fn has(&self, sequence: Sequence) -> bool {
+        (Sequence(1)..=self.sequence()).contains(&sequence)
     }
 
-    fn certified(&self, read: &ReadTransaction, stored: StoredKey) -> Result<Option<Certified>> {
-        let Some(entry) = self.entry(read, stored.sequence)? else {
-            return Ok(None);
-        };
-        let missing = || self.damaged("an answered key names no answer");
-        let place = usize::try_from(stored.index).map_err(|_| missing())?;
-        let Some(body) = self.body(read, (stored.sequence, stored.index))? else {
-            return Ok(None);
-        };
-        let settled = entry.whole_answer(place, &body).ok_or_else(missing)?;
-        let answer = settled.answer;
-        let position = entry.size_before + u64::from(stored.index);
-        let proof = self.proof(read, &answer, position)?;
-        Ok(proof.map(|proof| Certified {
-            answer,
-            position,
-            proof,
-        }))
+    pub(super) fn entry(&self, read: &ReadTransaction, sequence: Sequence) -> Result<StoredEntry> {
+        let bytes = read.open_table(ENTRIES)?.get(sequence.0)?;
+        self.stored(
+            bytes
+                .ok_or_else(|| self.damaged("an entry is missing"))?
+                .value(),
+        )
     }
 
-    fn proof(
-        &self,
-        read: &ReadTransaction,
-        answer: &Answer,
-        position: u64,
-    ) -> Result<Option<TlogProof>> {
-        let checkpoint = self.latest_checkpoint();
-        let covers = |checkpoint: &SignedCheckpoint| checkpoint.checkpoint().size > position;
-        let Some(checkpoint) = checkpoint.filter(|checkpoint| covers(checkpoint)) else {
-            return Ok(None);
-        };
-        let size = checkpoint.checkpoint().size;
-        let path = self.path(read, |node| inclusion_path(position, size, node))?;
-        let ascii = |bytes: &[u8]| String::from_utf8(bytes.to_vec());
-        let texts = (ascii(&answer.leaf), ascii(&answer.fields));
-        let (Ok(leaf), Ok(fields)) = texts else {
-            return Err(self.damaged("an answer's leaf or field block is no text"));
-        };
-        Ok(Some(TlogProof {
-            leaf,
-            fields,
-            index: position,
-            path,
-            note: checkpoint.note().clone(),
-        }))
+    fn body(&self, read: &ReadTransaction, sequence: Sequence, index: u32) -> Result<Option<Body>> {
+        let bytes = read.open_table(ANSWERS)?.get((sequence.0, index))?;
+        let what = "an answer's body cannot be read";
+        bytes.map(|it| self.decoded(it.value(), what)).transpose()
     }
 
-    fn path(
+    /// The hashes that `walk` gathers from the tree in the file.
+    pub(super) fn hashes(
         &self,
         read: &ReadTransaction,
         walk: impl FnOnce(&mut dyn FnMut(u8, u64) -> Option<Digest>) -> Option<Vec<Digest>>,
@@ -241,7 +176,7 @@ impl Ledger {
         let nodes = read.open_table(NODES)?;
         let mut failed = None;
         let path = walk(&mut |level, index| match nodes.get((level, index)) {
-            Ok(node) => node.map(|hash| Digest::from_bytes(hash.value())),
+            Ok(node) => node.map(|hash| Digest::from_bytes(*hash.value())),
             Err(error) => {
                 failed = Some(error.into());
                 None

@@ -1,12 +1,15 @@
 //! Questions of peers that lag, and of the executor that rebuilds an app.
 
-use byzantine_consensus::limits::{FETCH_ENTRIES, SUPPLY_BYTES};
-use byzantine_consensus::{Bare, Certificate, Entry, Execution, Sequence, SettledAnswer, Verdict};
-use redb::{ReadTransaction, ReadableDatabase as _, ReadableTable as _};
+use byzantine_consensus::limits::{GIVE_BYTES, SEQUENCES};
+use byzantine_consensus::{
+    Certificate, CheckpointCertificate, Entries, Entry, Execution, Sequence, Settled, SettledAnswer,
+};
+use byzantine_proof::tree::inclusion_path;
+use redb::{ReadTransaction, ReadableTable as _};
 
 use super::Ledger;
 use super::error::{LedgerError, Result};
-use super::table::{CHECKPOINTS, COMMITS, ENTRIES, REQUESTS};
+use super::table::{ANSWERS, CHECKPOINTS, ENTRIES, REQUESTS};
 use crate::submission::History;
 
 /// What is kept of a sequence for ever.
@@ -19,65 +22,78 @@ pub struct Kept {
 }
 
 impl Ledger {
-    /// Certified entries from a sequence on, within the limits of one answer. Each comes with the
-    /// first certificate at or after it.
-    pub fn supply(&self, from: Sequence) -> Result<Vec<Entry>> {
-        let read = self.database.begin_read()?;
-        self.check_bodies(from)?;
-        let entries = read.open_table(ENTRIES)?;
-        let (mut supplied, mut bytes) = (Vec::new(), 0);
-        let last = from.0.saturating_add(FETCH_ENTRIES);
-        for item in entries.range(from.0..last)? {
-            let (sequence, stored) = item?;
-            let Some(certificate) = self.covering(&read, sequence.value())? else {
-                break;
-            };
-            let entry = self.assemble(&read, stored.value(), certificate)?;
-            bytes += size(&entry);
-            if bytes > SUPPLY_BYTES && !supplied.is_empty() {
-                break;
-            }
-            supplied.push(entry);
-        }
-        Ok(supplied)
+    /// Rule 32: a piece of the ledger from `first` on; `None` beyond its end.
+    ///
+    /// # Errors
+    /// [`LedgerError::Pruned`] where the bodies were dropped.
+    pub fn entries(&self, first: Sequence) -> Result<Option<Entries>> {
+        self.piece(first, |read, sequence| {
+            Ok(self.whole(read, sequence)?.entry())
+        })
     }
 
-    /// Entries without bodies from a sequence on, up to `last`, within the limits of one answer,
-    /// and the certificate at `last`; empty where this ledger does not reach so far.
-    pub fn supply_bare(
+    /// The same without bodies.
+    pub fn bare_entries(&self, first: Sequence) -> Result<Option<Entries>> {
+        self.piece(first, |read, sequence| {
+            Ok(self.entry(read, sequence)?.bare())
+        })
+    }
+
+    fn piece(
         &self,
-        from: Sequence,
-        last: Sequence,
-    ) -> Result<Option<(Vec<Bare>, Certificate)>> {
-        let read = self.database.begin_read()?;
-        let checkpoints = read.open_table(CHECKPOINTS)?;
-        let Some(certificate) = checkpoints.get(last.0)? else {
+        first: Sequence,
+        entry: impl Fn(&ReadTransaction, Sequence) -> Result<Entry>,
+    ) -> Result<Option<Entries>> {
+        if !self.has(first) {
             return Ok(None);
-        };
-        let certificate = self.certificate(certificate.value())?;
-        let entries = read.open_table(ENTRIES)?;
-        let (mut supplied, mut bytes) = (Vec::new(), 0);
-        for item in entries.range(from.0..=last.0)? {
-            let (_, stored) = item?;
-            bytes += stored.value().len();
-            if bytes > SUPPLY_BYTES && !supplied.is_empty() {
+        }
+        let sequences = (first.0..=self.sequence().0).take(SEQUENCES);
+        let read = self.read_through(first + SEQUENCES as u64)?;
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        for sequence in sequences {
+            let entry = entry(&read, Sequence(sequence))?;
+            bytes += borsh::object_length(&entry)?;
+            if bytes > GIVE_BYTES && !entries.is_empty() {
                 break;
             }
-            supplied.push(self.stored(stored.value())?.bare());
+            entries.push(entry);
         }
-        Ok(Some((supplied, certificate)))
+        self.with_proof(&read, first, entries).map(Some)
+    }
+
+    /// Ends entries at the last certificate among them, or else leads on to the next by hashes.
+    fn with_proof(
+        &self,
+        read: &ReadTransaction,
+        first: Sequence,
+        mut entries: Vec<Entry>,
+    ) -> Result<Entries> {
+        let end = first + entries.len() as u64;
+        let among = read
+            .open_table(CHECKPOINTS)?
+            .range(first.0..end.0)?
+            .next_back()
+            .transpose()?;
+        let last = among.map_or(end.previous(), |(it, _)| Sequence(it.value()));
+        entries.truncate((first.0..=last.0).count());
+        let certificate = self.covering(read, last)?;
+        let leaves = self.entry(read, last)?.size..certificate.size;
+        Ok(Entries {
+            first,
+            entries,
+            rest: self.hashes(read, |node| leaves.map(|index| node(0, index)).collect())?,
+            checkpoint: self.checkpoint(read, certificate)?,
+        })
     }
 
     /// What is kept for ever, from a sequence on, at most `limit` sequences.
     pub fn kept(&self, from: Sequence, limit: usize) -> Result<Vec<Kept>> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let entries = read.open_table(ENTRIES)?;
         let mut kept = Vec::new();
         for item in entries.range(from.0..)?.take(limit) {
             let (sequence, stored) = item?;
-            let Some(certificate) = self.covering(&read, sequence.value())? else {
-                break;
-            };
+            let certificate = self.covering(&read, Sequence(sequence.value()))?;
             kept.push(Kept {
                 answers: self.stored(stored.value())?.answers,
                 certificate,
@@ -89,12 +105,13 @@ impl Ledger {
     /// The leaf of an app call, if it is the last one up to a sequence.
     pub fn leaf_of_call(&self, ordinal: u64, upto: Sequence) -> Result<Option<String>> {
         let sequence = self.batch_of_call(ordinal)?;
-        let read = self.database.begin_read()?;
-        let ends = self.entry(&read, upto.0)?;
-        let last = ends.is_some_and(|entry| entry.ordinal == ordinal);
-        let entry = self.entry(&read, sequence.0)?.filter(|_| last);
-        let answers = entry.into_iter().flat_map(|entry| entry.answers);
-        let mut called = answers.filter(|it| it.verdict == Verdict::Call { ordinal });
+        if !self.has(upto) || sequence > upto {
+            return Ok(None);
+        }
+        let read = self.read()?;
+        let last = self.entry(&read, upto)?.ordinal == ordinal;
+        let answers = self.entry(&read, sequence)?.answers.into_iter();
+        let mut called = answers.filter(|it| last && it.call == Some(ordinal));
         let leaf = called.next().map(|settled| settled.answer.leaf);
         Ok(leaf.and_then(|leaf| String::from_utf8(leaf.to_vec()).ok()))
     }
@@ -108,65 +125,57 @@ impl Ledger {
     }
 
     /// The first certificate at or after a sequence.
-    fn covering(&self, read: &ReadTransaction, sequence: u64) -> Result<Option<Certificate>> {
-        let checkpoints = read.open_table(CHECKPOINTS)?;
-        let covering = checkpoints.range(sequence..)?.next();
-        let Some((_, bytes)) = covering.transpose()? else {
-            return Ok(None);
-        };
-        self.certificate(bytes.value()).map(Some)
-    }
-
-    fn certificate(&self, bytes: &[u8]) -> Result<Certificate> {
-        self.decoded(bytes, "a certificate cannot be read")
-    }
-
-    fn assemble(
+    pub(super) fn covering(
         &self,
         read: &ReadTransaction,
-        stored: &[u8],
+        sequence: Sequence,
+    ) -> Result<Certificate> {
+        let what = "a certificate cannot be read";
+        let first = read.open_table(CHECKPOINTS)?.range(sequence.0..)?.next();
+        let (_, bytes) = first.ok_or_else(|| self.damaged(what))??;
+        self.decoded(bytes.value(), what)
+    }
+
+    /// A certificate with the proof of its sequence.
+    pub(super) fn checkpoint(
+        &self,
+        read: &ReadTransaction,
         certificate: Certificate,
-    ) -> Result<Entry> {
-        let stored = self.stored(stored)?;
-        let sequence = stored.sequence.0;
-        let commits = read.open_table(COMMITS)?;
-        let commit = commits.get(sequence)?;
-        let commit = commit.and_then(|bytes| borsh::from_slice(bytes.value()).ok());
-        let commit = commit.ok_or_else(|| self.damaged("a commit certificate is missing"))?;
-        let bodies = self.bodies(read, sequence)?.unwrap_or_default();
-        Ok(Entry {
-            answers: self.whole(&stored, &bodies)?,
-            batch: stored.batch,
-            requests: bodies.requests,
-            commit,
+    ) -> Result<CheckpointCertificate> {
+        let (entry, size) = (self.entry(read, certificate.sequence)?, certificate.size);
+        Ok(CheckpointCertificate {
             certificate,
+            batch_leaf: String::from_utf8_lossy(&entry.batch_leaf).into_owned(),
+            path: self.hashes(read, |node| {
+                inclusion_path(size.checked_sub(1)?, size, node)
+            })?,
         })
     }
-}
 
-/// About what an entry takes on the wire.
-fn size(entry: &Entry) -> usize {
-    let requests = entry.requests.iter().map(bytes::Bytes::len);
-    let answers = entry.answers.iter().map(|settled| {
-        let answer = &settled.answer;
-        answer.leaf.len() + answer.fields.len() + answer.content.len()
-    });
-    entry.batch.len() + requests.chain(answers).sum::<usize>()
+    /// A sequence with its bodies.
+    pub(super) fn whole(&self, read: &ReadTransaction, sequence: Sequence) -> Result<Settled> {
+        self.check_bodies(sequence)?;
+        let what = "the bodies of an entry cannot be read";
+        let requests = read.open_table(REQUESTS)?.get(sequence.0)?;
+        let requests = requests.map_or(Ok(Vec::new()), |it| self.decoded(it.value(), what))?;
+        let rows = read
+            .open_table(ANSWERS)?
+            .range((sequence.0, 0)..=(sequence.0, u32::MAX))?;
+        let bodies = rows
+            .map(|row| self.decoded(row?.1.value(), what))
+            .collect::<Result<_>>()?;
+        let whole = self.entry(read, sequence)?.whole(requests, bodies);
+        whole.ok_or_else(|| self.damaged(what))
+    }
 }
 
 impl History for Ledger {
     fn calls_from(&self, sequence: Sequence, limit: usize) -> Result<Vec<Execution>> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         self.check_bodies(sequence)?;
-        let entries = read.open_table(ENTRIES)?;
-        let requests = read.open_table(REQUESTS)?;
         let mut calls = Vec::new();
-        for item in requests.range(sequence.0..)? {
-            let place = item?.0.value();
-            let stored = entries.get(place)?;
-            let stored = stored.ok_or_else(|| self.damaged("bodies without an entry"))?;
-            let bodies = self.bodies(&read, place)?.unwrap_or_default();
-            let execution = self.stored(stored.value())?.calls(&bodies);
+        for row in read.open_table(REQUESTS)?.range(sequence.0..)? {
+            let execution = self.whole(&read, Sequence(row?.0.value()))?.calls();
             let execution = execution.ok_or_else(|| self.damaged("an entry cannot be read"))?;
             if !execution.items.is_empty() {
                 calls.push(execution);
@@ -180,15 +189,13 @@ impl History for Ledger {
 
     /// Ordinals never fall from entry to entry, so halving finds the place.
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence> {
-        let read = self.database.begin_read()?;
+        let read = self.read()?;
         let entries = read.open_table(ENTRIES)?;
         let end = entries.last()?;
         let (mut low, mut high) = (1, end.map_or(0, |(last, _)| last.value()) + 1);
         while low < high {
             let middle = u64::midpoint(low, high);
-            let stored = entries.get(middle)?;
-            let stored = stored.ok_or_else(|| self.damaged("an entry is missing"))?;
-            if self.stored(stored.value())?.ordinal < ordinal {
+            if self.entry(&read, Sequence(middle))?.ordinal < ordinal {
                 low = middle + 1;
             } else {
                 high = middle;

@@ -1,4 +1,4 @@
-//! Connections that peers dialled: whoever proves a member's key is read, nobody else.
+//! Connections that peers dialled: only those that prove a member's key are read.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,7 +9,7 @@ use byzantine_consensus::Frame;
 use byzantine_proof::ReplicaId;
 use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -28,7 +28,8 @@ use crate::places::Places;
 const HANDSHAKES: usize = 64;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-type Events = Vec<Option<mpsc::Sender<PeerEvent>>>;
+/// For each other member: where its events go, and what wakes its dialler.
+type Events = Vec<Option<(mpsc::Sender<PeerEvent>, Arc<Notify>)>>;
 
 /// Accepts until it is dropped.
 pub(super) async fn run(
@@ -59,8 +60,9 @@ pub(super) async fn run(
             Some(done) = handshakes.join_next() => {
                 let Ok(Some(Some((peer, stream)))) = done else { continue };
                 let place = usize::from(peer.0);
-                if let (Some(Some(events)), Some(room)) = (events.get(place), rooms.get(place)) {
-                    let reading = read(stream, events.clone(), Arc::clone(room));
+                if let Some(Some((events, heard))) = events.get(place) {
+                    heard.notify_one();
+                    let reading = read(stream, events.clone(), Arc::clone(&rooms[place]));
                     readers.replace(peer, until_isolated(reading, isolation.clone()));
                 }
             }

@@ -4,32 +4,37 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_consensus::limits::RECONNECT_TIMEOUT;
 use byzantine_proof::ReplicaId;
 use rustls::pki_types::ServerName;
+use socket2::SockRef;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc;
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_rustls::client::TlsStream;
 
 use super::PeerEvent;
 use super::framing::write_frame;
 use super::identity::Identity;
-use super::lane::{Lane, Waiting};
+use super::lane::Lane;
 use crate::interposer::Isolation;
 use crate::tasks::jittered;
 
 /// For resolving, connecting and the handshake together.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A frame that cannot be written for so long means that the peer is gone or does not read.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
+/// What the peer's system has not acknowledged, or has had no room for, for so long ends the link.
+const SILENCE_TIMEOUT: Duration = Duration::from_millis(500);
 
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// A connection that stood this long starts the pauses afresh.
-const STEADY: Duration = Duration::from_secs(10);
+/// A link that stood this long is dialled again at once. One that ended for silence always has, so
+/// a peer that only reads slowly has a new link before it counts as gone.
+const STEADY: Duration = SILENCE_TIMEOUT;
+
+type Link = TlsStream<TcpStream>;
 
 /// Keeps the link to one peer up.
 pub(super) struct Dialler {
@@ -39,41 +44,67 @@ pub(super) struct Dialler {
     pub(super) lane: Arc<Lane>,
     pub(super) events: mpsc::Sender<PeerEvent>,
     pub(super) isolation: Isolation,
+    /// Told when the peer has dialled this replica, as after its restart.
+    pub(super) heard: Arc<Notify>,
 }
 
 impl Dialler {
-    /// Runs until nobody listens for events any more.
-    pub(super) async fn run(mut self) {
-        let mut pause = FIRST_PAUSE;
-        while !self.events.is_closed() {
-            self.isolation.ended().await;
-            match timeout(DIAL_TIMEOUT, self.connect()).await {
-                Ok(Ok(stream)) => {
-                    let since = tokio::time::Instant::now();
-                    if !self.serve(stream).await {
-                        return;
-                    }
-                    if since.elapsed() >= STEADY {
-                        pause = FIRST_PAUSE;
-                    }
-                }
-                Ok(Err(error)) => self.note(&error),
-                Err(_) => self.note(&io::Error::from(io::ErrorKind::TimedOut)),
+    /// Runs until it is dropped.
+    pub(super) async fn run(self) {
+        let mut pause = Duration::ZERO;
+        let mut link = self.dial_until_up(pause).await;
+        loop {
+            let since = Instant::now();
+            self.serve(link).await;
+            if since.elapsed() >= STEADY {
+                pause = Duration::ZERO;
             }
-            sleep(jittered(pause)).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            link = self.redial(pause).await;
+            pause = longer(pause);
         }
     }
 
-    fn note(&self, error: &io::Error) {
+    /// Rule 25: the peer counts as gone if its port refuses a new link, or none is up in time.
+    async fn redial(&self, pause: Duration) -> Link {
+        if let Ok(Some(link)) = timeout(RECONNECT_TIMEOUT, self.dial(pause)).await {
+            return link;
+        }
+        self.tell(PeerEvent::Disconnected).await;
+        self.dial_until_up(pause).await
+    }
+
+    async fn dial_until_up(&self, mut pause: Duration) -> Link {
+        loop {
+            tokio::select! {
+                biased;
+                link = self.dial(pause) => match link {
+                    Some(link) => return link,
+                    None => pause = longer(pause),
+                },
+                () = self.heard.notified(), if !pause.is_zero() => pause = Duration::ZERO,
+            }
+        }
+    }
+
+    /// One attempt, after a pause.
+    async fn dial(&self, pause: Duration) -> Option<Link> {
+        if !pause.is_zero() {
+            sleep(jittered(pause)).await;
+        }
+        self.isolation.clone().ended().await;
+        let link = timeout(DIAL_TIMEOUT, self.connect()).await;
         let (peer, address) = (self.peer, &self.address);
-        tracing::debug!(%peer, address, %error, "cannot reach a peer; trying again");
+        let told = |error| tracing::debug!(%peer, address, %error, "cannot reach a peer");
+        link.unwrap_or_else(|late| Err(late.into()))
+            .map_err(told)
+            .ok()
     }
 
     /// Resolves the name anew each time: addresses of peers may change.
-    async fn connect(&self) -> io::Result<TlsStream<TcpStream>> {
+    async fn connect(&self) -> io::Result<Link> {
         let stream = TcpStream::connect(&self.address).await?;
         stream.set_nodelay(true)?;
+        SockRef::from(&stream).set_tcp_user_timeout(Some(SILENCE_TIMEOUT))?;
         let connector = self
             .identity
             .connector(self.peer)
@@ -83,53 +114,51 @@ impl Dialler {
         connector.connect(name, stream).await
     }
 
-    /// Writes what waits until the link breaks; false when the driver is gone.
-    async fn serve(&mut self, stream: TlsStream<TcpStream>) -> bool {
-        let waiting = self.lane.open();
-        let peer = self.peer;
+    /// Writes what waits until the link breaks.
+    async fn serve(&self, link: Link) {
+        let (peer, mut isolation) = (self.peer, self.isolation.clone());
+        self.lane.open();
         tracing::info!(%peer, "link to a peer is up");
-        if self.events.send(PeerEvent::Connected).await.is_err() {
-            return false;
-        }
-        let (read, write) = tokio::io::split(stream);
+        self.tell(PeerEvent::Connected).await;
+        let (read, write) = tokio::io::split(link);
         let ended = tokio::select! {
-            ended = write_all(write, waiting) => ended,
+            ended = write_all(write, &self.lane) => ended,
             ended = until_closed(read) => ended,
-            () = self.isolation.begun() => Ok(()),
+            () = isolation.begun() => Ok(()),
         };
         self.lane.close();
-        let cause = ended
-            .err()
-            .map_or_else(|| "cut".to_owned(), |error| error.to_string());
+        let cause = ended.map_or_else(|error| error.to_string(), |()| "cut".to_owned());
         tracing::info!(%peer, cause, "link to a peer is down");
-        self.events.send(PeerEvent::Disconnected).await.is_ok()
+    }
+
+    async fn tell(&self, event: PeerEvent) {
+        // A driver that has stopped drops this task next.
+        let _ = self.events.send(event).await;
     }
 }
 
-async fn write_all(
-    stream: WriteHalf<TlsStream<TcpStream>>,
-    mut waiting: Waiting,
-) -> io::Result<()> {
+fn longer(pause: Duration) -> Duration {
+    (pause * 2).clamp(FIRST_PAUSE, LONGEST_PAUSE)
+}
+
+/// Writes the frames of each flush together.
+async fn write_all(stream: WriteHalf<Link>, lane: &Lane) -> io::Result<()> {
     let mut stream = BufWriter::with_capacity(64 * 1024, stream);
-    while let Some(queued) = waiting.next().await {
-        // A lane that was cut is not drained: what is in it is stale.
-        if waiting.is_closed() {
-            break;
+    while lane.flushed().await {
+        while let Some(queued) = lane.pop() {
+            if let Some(due) = queued.due {
+                stream.flush().await?;
+                sleep_until(due).await;
+            }
+            write_frame(&mut stream, &queued.frame).await?;
         }
-        if let Some(due) = queued.due {
-            stream.flush().await?;
-            sleep_until(due).await;
-        }
-        timeout(WRITE_TIMEOUT, write_frame(&mut stream, &queued.frame)).await??;
-        if waiting.is_empty() {
-            timeout(WRITE_TIMEOUT, stream.flush()).await??;
-        }
+        stream.flush().await?;
     }
     Ok(())
 }
 
 /// The peer sends nothing here; so anything that comes, or the end, ends the link.
-async fn until_closed(mut stream: ReadHalf<TlsStream<TcpStream>>) -> io::Result<()> {
+async fn until_closed(mut stream: ReadHalf<Link>) -> io::Result<()> {
     match stream.read(&mut [0]).await? {
         0 => Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
         _ => Err(io::Error::from(io::ErrorKind::InvalidData)),

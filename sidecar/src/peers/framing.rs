@@ -49,8 +49,8 @@ pub(super) async fn read_frame(
     }
     let permit = Arc::clone(&room.bytes).acquire_many_owned(length).await;
     let permit = permit.map_err(io::Error::other)?;
-    // Grown as bytes come, so that a length alone costs no memory.
-    let mut frame = Vec::new();
+    // Grown as bytes come, so that a length alone costs little memory.
+    let mut frame = Vec::with_capacity(size.min(64 << 10));
     let mut rest = stream.take(u64::from(length));
     rest.read_to_end(&mut frame).await?;
     if frame.len() < size {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_consensus::Rejection;
+use byzantine_consensus::{Reason, Rejection};
 use byzantine_proof::{Membership, ReplicaId};
 use prometheus::{
     Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
@@ -21,10 +21,8 @@ const SIZES: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 /// The phases of agreement, in order.
 pub(crate) const PHASES: [&str; 4] = ["prepare", "commit", "result", "attest"];
 
-const REASONS: [&str; 4] = ["request", "sequence", "new_view", "slow"];
-
 /// The queues of `byzantine_queue_depth`.
-const QUEUES: [&str; 3] = ["waiting", "abroad", "executions"];
+const QUEUES: [&str; 3] = ["waiting", "in_flight", "executions"];
 
 /// All metrics of a replica.
 pub struct Metrics {
@@ -36,7 +34,7 @@ pub struct Metrics {
     pub(crate) is_primary: IntGauge,
     pub(crate) peers_connected: IntGauge,
     pub(crate) executed_sequence: IntGauge,
-    pub(crate) stable_checkpoint_sequence: IntGauge,
+    pub(crate) certified_sequence: IntGauge,
     pub(crate) divergences: IntCounterVec,
     pub(crate) verdicts: IntCounter,
     pub(crate) equivocations: IntCounterVec,
@@ -71,8 +69,7 @@ impl Metrics {
             is_primary: make.gauge("is_primary", "1 while this replica is the primary.")?,
             peers_connected: make.gauge("peers_connected", "Other replicas with a link up.")?,
             executed_sequence: make.gauge("executed_sequence", "Executed by this app.")?,
-            stable_checkpoint_sequence: make
-                .gauge("stable_checkpoint_sequence", "The last stable checkpoint.")?,
+            certified_sequence: make.gauge("certified_sequence", "The last certified sequence.")?,
             divergences: make.counters(
                 "divergences_total",
                 "Sequences where a replica's answer was not the settled one.",
@@ -111,8 +108,8 @@ impl Metrics {
         for phase in PHASES {
             self.quorum_latency.with_label_values(&[phase]);
         }
-        for reason in REASONS {
-            self.view_changes.with_label_values(&[reason]);
+        for reason in Reason::ALL {
+            self.view_changes.with_label_values(&[reason.label()]);
         }
         for replica in membership.ids() {
             let replica = replica.to_string();

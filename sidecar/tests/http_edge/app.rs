@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Execution, ExecutionItem, KeySource, Outcome, Request, Sequence, UnixMillis, Verdict,
+    Execution, ExecutionItem, Judgement, Outcome, Request, Sequence, UnixMillis,
 };
 use byzantine_proof::{Digest, ResponseLeaf};
 use byzantine_sidecar::Honest;
@@ -35,7 +35,7 @@ use crate::service::{MAX_BODY, responder};
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How long a call may take before the app's state counts as unknown.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const LATE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What an app has in memory, or on its disk.
 #[derive(Debug, Default)]
@@ -260,9 +260,9 @@ impl Bench {
         let (sequence, mut ordinal) = self.next;
         let items = calls.iter().zip(0..).map(|(call, index)| {
             let (method, target) = call.split_once(' ').unwrap();
-            let verdict = Verdict::Call { ordinal };
+            let judgement = Judgement::Call { ordinal };
             ordinal += 1;
-            item(index, method, target, verdict)
+            item(index, method, target, judgement)
         });
         let items = items.collect();
         self.next = (sequence + 1, ordinal);
@@ -306,21 +306,20 @@ impl Bench {
     }
 }
 
-pub(crate) fn item(index: u32, method: &str, target: &str, verdict: Verdict) -> ExecutionItem {
+pub(crate) fn item(index: u32, method: &str, target: &str, judgement: Judgement) -> ExecutionItem {
     let request = Request {
         method: method.into(),
         target: target.into(),
         headers: vec![("x-a".into(), b"1".to_vec())],
         body: Bytes::from_static(if method == "POST" { b"body" } else { b"" }).into(),
         key: format!("k-{target}"),
-        key_source: KeySource::Client,
     };
     ExecutionItem {
         index,
         request_id: request.id(),
         request,
-        verdict,
-        expires: UnixMillis(60_000),
+        judgement,
+        until: UnixMillis(60_000),
     }
 }
 
@@ -388,10 +387,10 @@ fn start(
         app,
         host: "wallet.bank".into(),
         max_body_bytes: MAX_BODY,
-        life_record: directory.join("app-life"),
+        instance_record: directory.join("app-instance"),
         outcome_log: directory.join("outcomes"),
         left_out: directory.join("left-out"),
-        patience: PATIENCE,
+        late_timeout: LATE_TIMEOUT,
         health,
         interposer: Arc::new(Honest),
         observer: Box::new(|_| {}),

@@ -94,7 +94,7 @@ async fn a_missing_key_is_made_and_returned() {
     let service = start(Setup::default()).await;
     let response = send(&service, Request::get("/a"), "").await;
     let key = response.headers()["idempotency-key"].to_str().unwrap();
-    assert_eq!(key.len(), 34);
+    assert_eq!(key.len(), 54);
     assert_eq!(
         verified(&service, &own("GET", "/a", None, ""), &response),
         Freshness::GatewayKey
@@ -193,7 +193,7 @@ async fn refusals_say_with_which_key_to_try_again() {
         let response = send(&start(setup).await, Request::post("/a"), "x").await;
         assert_eq!(response.status(), status);
         assert_eq!(response.headers()["retry-after"], "1");
-        assert_eq!(response.headers()["idempotency-key"].len(), 34);
+        assert_eq!(response.headers()["idempotency-key"].len(), 54);
         assert_eq!(
             response.headers()["content-type"],
             "application/problem+json"
@@ -203,6 +203,24 @@ async fn refusals_say_with_which_key_to_try_again() {
             body.contains(word) && body.contains("same Idempotency-Key"),
             "{body}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_far_end_is_refused_before_any_replica_hears_of_it_and_an_old_one_is_gone() {
+    let behaviour = Behaviour::Refuse(SubmitError::Gone);
+    let service = start(Setup {
+        behaviour,
+        ..Setup::default()
+    })
+    .await;
+    for (key, status, submitted) in [
+        ("until-9999999999999-k", 400, 0),
+        ("until-0000000000001-k", 410, 1),
+    ] {
+        let request = Request::post("/a").header("idempotency-key", key);
+        assert_eq!(send(&service, request, "x").await.status(), status);
+        assert_eq!(service.targets.lock().unwrap().len(), submitted);
     }
 }
 

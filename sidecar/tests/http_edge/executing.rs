@@ -1,6 +1,6 @@
 //! What the app is sent, in which order, and what comes of it.
 
-use byzantine_consensus::Verdict;
+use byzantine_consensus::Judgement;
 use byzantine_sidecar::config::StateKind;
 
 use crate::app::{Bench, Shared, item};
@@ -49,7 +49,15 @@ async fn what_needs_no_call_makes_none() {
     let _app = bench.start_app(&state).await;
     let mut batch = bench.batch(&["POST /a", "POST /forged", "POST /b"]);
     batch.items[1].request.headers = vec![("byzantine-ordinal".into(), b"9".to_vec())];
-    batch.items.push(item(3, "POST", "/a", Verdict::Reused));
+    batch.items.push(item(
+        3,
+        "POST",
+        "/a",
+        Judgement::Reused {
+            sequence: byzantine_consensus::Sequence(1),
+            index: 0,
+        },
+    ));
     bench.send(batch).await;
     let outcomes = bench.outcomes().await;
     assert_eq!(

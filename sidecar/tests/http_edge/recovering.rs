@@ -150,7 +150,7 @@ async fn calls_that_a_durable_app_is_ahead_of_are_lost_and_a_foreign_app_refused
     assert_eq!(bench.outcomes().await, ["lost", "200 2"]);
     let (mut other, foreign) = (Bench::new(StateKind::Durable).await, Shared::default());
     let mut far = other.batch(&["POST /a"]);
-    let byzantine_consensus::Verdict::Call { ordinal } = &mut far.items[0].verdict else {
+    let byzantine_consensus::Judgement::Call { ordinal } = &mut far.items[0].judgement else {
         return;
     };
     *ordinal = 1_000_000;
@@ -223,7 +223,7 @@ async fn a_call_without_an_answer_is_left_out_for_good() {
     let _app = bench.start_app(&Shared::default()).await;
     let started = std::time::Instant::now();
     assert_eq!(bench.run(&["POST /b"]).await, ["200 2"]);
-    assert!(started.elapsed() < crate::app::PATIENCE);
+    assert!(started.elapsed() < crate::app::LATE_TIMEOUT);
 }
 
 #[tokio::test]
@@ -231,7 +231,7 @@ async fn a_stream_without_an_end_is_left_behind() {
     let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&state).await;
     assert_eq!(bench.run(&["GET /hang"]).await, ["lost"]);
-    tokio::time::sleep(crate::app::PATIENCE).await;
+    tokio::time::sleep(crate::app::LATE_TIMEOUT).await;
     assert_eq!(bench.run(&["POST /a"]).await, ["200 1"]);
     app.kill().await;
     let _app = bench.start_app(&Shared::default()).await;

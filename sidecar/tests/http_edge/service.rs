@@ -19,7 +19,7 @@ use byzantine_sidecar::gateway::{Gateway, GatewayParts};
 use byzantine_sidecar::ledger::Ledger;
 use byzantine_sidecar::respond::{AppBody, AppResponse, Place, Responder};
 use byzantine_sidecar::room::RoomWatch;
-use byzantine_sidecar::submission::{Certified, Driver, Submission, SubmitError};
+use byzantine_sidecar::submission::{Driver, Proved, Submission, SubmitError};
 use byzantine_sidecar::telemetry::Telemetry;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use tempfile::TempDir;
@@ -45,7 +45,6 @@ pub(crate) struct Service {
     pub(crate) release: watch::Sender<bool>,
     pub(crate) stop: Option<oneshot::Sender<()>>,
     pub(crate) served: tokio::task::JoinHandle<()>,
-    _checkpoint: watch::Sender<Option<String>>,
     _directory: TempDir,
 }
 
@@ -97,15 +96,15 @@ pub(crate) async fn start(setup: Setup) -> Service {
     let members = Arc::new(membership());
     let path = directory.path().join("ledger.redb");
     let ledger = Arc::new(Ledger::open(&path, Arc::clone(&members), ReplicaId(0)).unwrap());
-    let patience = Duration::from_secs(20);
+    let timeout = Duration::from_secs(20);
     let blobs = BlobStore::open(directory.path().join("blobs"), |_| false).unwrap();
     let room = RoomWatch::new(directory.path().to_owned());
     let disk = (Arc::new(blobs), Arc::new(room));
-    let (driver, submissions, checkpoint) =
-        Driver::channel(Arc::clone(&members), ledger, disk, patience);
+    let (driver, submissions) = Driver::channel(Arc::clone(&members), ledger, disk, timeout);
     let gateway = Gateway::new(GatewayParts {
         driver,
         rules: rules(),
+        key_retention: Duration::from_hours(1),
         transport: setup.transport,
         cors_allow_origins: setup.origins,
         loopback_ports: Vec::new(),
@@ -137,7 +136,6 @@ pub(crate) async fn start(setup: Setup) -> Service {
         release,
         stop: Some(stop),
         served,
-        _checkpoint: checkpoint,
         _directory: directory,
     }
 }
@@ -188,12 +186,12 @@ fn respond(request: &Request) -> AppResponse {
 }
 
 /// A tree of one leaf, cosigned by three replicas.
-fn certify(request: &Request) -> Certified {
+fn certify(request: &Request) -> Proved {
     let place = Place {
         sequence: Sequence(1),
         index: 0,
         time: UnixMillis(1_795_000_000_000),
-        expires: UnixMillis(1_795_000_060_000),
+        until: UnixMillis(1_795_000_060_000),
     };
     let answer = responder().answer(place, request, respond(request));
     let mut tree = Frontier::new();
@@ -212,11 +210,7 @@ fn certify(request: &Request) -> Certified {
     let leaf = ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).unwrap()).unwrap();
     let block = FieldBlock::parse(std::str::from_utf8(&answer.fields).unwrap()).unwrap();
     let proof = TlogProof::new(&leaf, &block, 0, Vec::new(), &signed);
-    Certified {
-        answer,
-        position: 0,
-        proof,
-    }
+    Proved { answer, proof }
 }
 
 /// Sends bytes as they are, half-closes, and reads until the server closes.

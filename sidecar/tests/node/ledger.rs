@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Admission, Answer, Batch, Certificate, KeySource, Request, RequestId, Sequence, SettledAnswer,
-    Settlement, UnixMillis, Verdict,
+    Answer, Batch, Certificate, Certified, CheckpointCertificate, Content, Entries, Follower, Keys,
+    Request, RequestId, Sequence, Settled, SettledAnswer, UnixMillis,
 };
 use byzantine_proof::tree::{Frontier, leaf_hash, verify_inclusion};
 use byzantine_proof::{
@@ -14,11 +14,11 @@ use byzantine_proof::{
     ResponseLeaf, Tile,
 };
 use byzantine_sidecar::ledger::{Dispensable, Ledger, LedgerError};
-use byzantine_sidecar::submission::History as _;
+use byzantine_sidecar::submission::{History as _, Proved};
 
 use crate::support::Members;
 
-/// Makes settlements as a core would.
+/// Makes certified sequences as a core would.
 struct Chain {
     members: Members,
     frontier: Frontier,
@@ -42,41 +42,66 @@ impl Chain {
         Ledger::open(path, Arc::clone(&self.members.membership), ReplicaId(0))
     }
 
-    fn next(&mut self) -> (Settlement, Certificate) {
+    /// Sequences of one request each, under one certificate.
+    fn next(&mut self, count: usize) -> Certified {
+        let made = (0..count).map(|_| self.sequence());
+        let (sequences, mut paths): (Vec<_>, Vec<_>) = made.unzip();
+        let checkpoint = CheckpointCertificate {
+            certificate: self.certificate(),
+            batch_leaf: String::from_utf8(sequences[count - 1].batch_leaf.to_vec()).unwrap(),
+            path: paths.pop().unwrap(),
+        };
+        Certified {
+            sequences,
+            frontier: self.frontier.clone(),
+            checkpoint,
+        }
+    }
+
+    /// Appends to `ledger` what `give` has beyond it, as a replica without bodies does.
+    fn follow(&self, ledger: &Ledger, give: impl Fn(Sequence) -> Option<Entries>) {
+        let (membership, keys) = (&*self.members.membership, &self.members.keys[0]);
+        let keys = Keys::new(membership.clone(), keys.vote.clone(), keys.cosigner.clone());
+        let members = byzantine_consensus::Members::new(membership.clone(), Arc::new(keys));
+        let mut follower = Follower::new(&ledger.tip());
+        while let Some(entries) = give(follower.next()) {
+            if let Some(certified) = follower.follow(entries, &members).unwrap() {
+                ledger.append_bare(certified).unwrap();
+            }
+        }
+    }
+
+    /// The next sequence, and the path of its batch leaf.
+    fn sequence(&mut self) -> (Settled, Vec<Digest>) {
         self.sequence += 1;
         self.ordinal += 1;
         let request = request(self.sequence);
         let batch = Batch {
             sequence: Sequence(self.sequence),
-            time: Some(UnixMillis(self.sequence)),
-            requests: vec![request.id()],
-            admissions: vec![Admission {
-                gateway: ReplicaId(0),
-                as_of: Sequence(0),
-            }],
-            resolutions: vec![],
+            content: Content::Requests {
+                time: UnixMillis(self.sequence),
+                ids: vec![request.id()],
+            },
         };
         let size_before = self.frontier.size();
         let settled = self.answer(&request);
         let leaf = self.batch_leaf(batch.digest());
         self.frontier.append(leaf_hash(&settled.answer.leaf));
+        let path = self.frontier.hashes().iter().rev().copied().collect();
         self.frontier.append(leaf.hash());
-        let settlement = Settlement {
+        let sequence = Settled {
             sequence: Sequence(self.sequence),
             time: UnixMillis(self.sequence),
             batch: batch.encode(),
             requests: vec![request.encode()],
-            commit_certificate: Bytes::new(),
             answers: vec![settled],
             batch_leaf: Bytes::from(leaf.to_text()),
             size_before,
             size: self.frontier.size(),
             root: self.frontier.root(),
             ordinal: self.ordinal,
-            forgotten: Sequence(0),
         };
-        let certificate = self.certificate();
-        (settlement, certificate)
+        (sequence, path)
     }
 
     fn answer(&self, request: &Request) -> SettledAnswer {
@@ -101,11 +126,8 @@ impl Chain {
         SettledAnswer {
             request_id: request.id(),
             key_hash: request.key_hash().unwrap(),
-            verdict: Verdict::Call {
-                ordinal: self.ordinal,
-            },
-            gateway: ReplicaId(0),
-            expires: UnixMillis(self.sequence + 1000),
+            call: Some(self.ordinal),
+            until: UnixMillis(self.sequence + 1000),
             answer: Answer {
                 leaf: Bytes::from(leaf.to_text()),
                 fields: Bytes::from(fields.to_text()),
@@ -124,7 +146,6 @@ impl Chain {
             duplicates: 0,
             calls: self.ordinal,
             resolved: Vec::new(),
-            middleware: None,
         }
     }
 
@@ -157,15 +178,18 @@ fn request(number: u64) -> Request {
         headers: Vec::new(),
         body: Bytes::new().into(),
         key: format!("key-{number}"),
-        key_source: KeySource::Client,
     }
 }
 
 fn append(ledger: &Ledger, chain: &mut Chain, count: usize) {
     for _ in 0..count {
-        let (settlement, certificate) = chain.next();
-        ledger.append(&[settlement], &[certificate]).unwrap();
+        ledger.append(chain.next(1)).unwrap();
     }
+}
+
+fn answer_to(ledger: &Ledger, request: &Request) -> Result<Option<Proved>, LedgerError> {
+    let leaf = ledger.remembered(&request.key_hash().unwrap(), request.id())?;
+    leaf.map_or(Ok(None), |leaf| ledger.proved(leaf))
 }
 
 #[test]
@@ -176,13 +200,10 @@ fn answers_are_found_by_request_and_proved() {
     append(&ledger, &mut chain, 20);
     let wanted = request(7);
     let key_hash = wanted.key_hash().unwrap();
-    let certified = ledger
-        .answer_of_request(&key_hash, wanted.id())
-        .unwrap()
-        .unwrap();
+    let certified = answer_to(&ledger, &wanted).unwrap().unwrap();
     let checkpoint = &certified.proof.note.checkpoint;
     let leaf = leaf_hash(&certified.answer.leaf);
-    let (position, path) = (certified.position, &certified.proof.path);
+    let (position, path) = (certified.proof.index, &certified.proof.path);
     assert_eq!((position, checkpoint.size), (12, 40));
     assert!(verify_inclusion(
         leaf,
@@ -194,7 +215,7 @@ fn answers_are_found_by_request_and_proved() {
     assert_eq!(certified.proof.note.signatures.len(), 1 + 3);
     assert_eq!(ledger.answer_of_key(&key_hash).unwrap(), Some(certified));
     let unknown = RequestId(Digest::of(b"unknown"));
-    assert_eq!(ledger.answer_of_request(&key_hash, unknown).unwrap(), None);
+    assert_eq!(ledger.remembered(&key_hash, unknown).unwrap(), None);
     let tile = ledger.tile(Tile::new(0, 0, 40).unwrap()).unwrap().unwrap();
     assert_eq!(tile[12 * 32..13 * 32], leaf.as_bytes()[..]);
     assert_eq!(ledger.tile(Tile::new(0, 0, 41).unwrap()).unwrap(), None);
@@ -226,23 +247,14 @@ fn after_a_crash_everything_durable_is_there_and_the_rest_can_follow_again() {
     );
     let ledger = chain.open(&path).unwrap();
     append(&ledger, &mut chain, 8);
-    ledger.make_durable(Some(Sequence(8))).unwrap();
-    let (last, certificate) = chain.next();
-    ledger
-        .append(
-            std::slice::from_ref(&last),
-            std::slice::from_ref(&certificate),
-        )
-        .unwrap();
+    ledger.make_durable().unwrap();
+    let (durable, last) = (ledger.tip(), chain.next(1));
+    ledger.append(last.clone()).unwrap();
     std::fs::copy(&path, &copy).unwrap();
     let found = chain.open(&copy).unwrap();
-    let state = found.recovered().unwrap();
-    assert_eq!(
-        (state.sequence, state.ordinal, state.keys.len()),
-        (Sequence(8), 8, 8)
-    );
-    assert_eq!(state.stable.unwrap().certificate.sequence, Sequence(8));
-    found.append(&[last], &[certificate]).unwrap();
+    assert_eq!(found.tip(), durable);
+    assert!(answer_to(&found, &request(8)).unwrap().is_some());
+    found.append(last).unwrap();
     assert_eq!(found.head(), ledger.head());
     let digests = |ledger: &Ledger| ledger.entry_digests(Sequence(1), 100).unwrap();
     assert_eq!(digests(&found), digests(&ledger));
@@ -254,12 +266,48 @@ fn keys_are_forgotten_once_agreed_time_has_passed_them() {
     let mut chain = Chain::new(directory.path());
     let ledger = chain.open(&directory.path().join("ledger.redb")).unwrap();
     append(&ledger, &mut chain, 1);
-    let (mut late, certificate) = chain.next();
-    late.time = UnixMillis(5000);
-    ledger.append(&[late], &[certificate]).unwrap();
+    ledger.make_durable().unwrap();
+    let mut late = chain.next(1);
+    late.sequences[0].time = UnixMillis(5000);
+    ledger.append(late).unwrap();
     let first = request(1).key_hash().unwrap();
     assert_eq!(ledger.answer_of_key(&first).unwrap(), None);
-    assert!(ledger.recovered().unwrap().keys.is_empty());
+    ledger.make_durable().unwrap();
+    assert_eq!(ledger.find(&first, &request(1).id()).unwrap().call, None);
+}
+
+#[test]
+fn calls_are_found_by_key_and_refusals_by_request_in_the_tail_and_in_the_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut chain = Chain::new(directory.path());
+    let ledger = chain.open(&directory.path().join("ledger.redb")).unwrap();
+    let (key, mut both) = (request(1).key_hash().unwrap(), chain.next(2));
+    let refused = &mut both.sequences[1].answers[0];
+    (refused.key_hash, refused.call) = (key, None);
+    assert_eq!(ledger.remembered(&key, request(1).id()).unwrap(), None);
+    ledger.append(both).unwrap();
+    for _ in 0..2 {
+        let found = ledger.find(&key, &request(2).id()).unwrap();
+        assert_eq!(found.call.unwrap().id, request(1).id());
+        assert_eq!(found.refusal.unwrap().sequence, Sequence(2));
+        assert_eq!(ledger.find(&key, &request(3).id()).unwrap().refusal, None);
+        ledger.make_durable().unwrap();
+    }
+}
+
+#[test]
+fn a_proof_is_the_same_wherever_its_nodes_lie() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut chain = Chain::new(directory.path());
+    let ledger = chain.open(&directory.path().join("ledger.redb")).unwrap();
+    append(&ledger, &mut chain, 11);
+    let answer = ledger.answer_at(Sequence(11), 0).unwrap().unwrap();
+    append(&ledger, &mut chain, 10);
+    let proofs =
+        || [0, 15, 16, 21, 22, 31, 32, 41].map(|at| ledger.prove(&answer, at).unwrap().unwrap());
+    let with_tail = proofs();
+    ledger.make_durable().unwrap();
+    assert_eq!(proofs(), with_tail);
 }
 
 #[test]
@@ -267,18 +315,15 @@ fn gaps_and_false_roots_are_refused_whole() {
     let directory = tempfile::tempdir().unwrap();
     let mut chain = Chain::new(directory.path());
     let ledger = chain.open(&directory.path().join("ledger.redb")).unwrap();
-    let (first, _) = chain.next();
-    let (second, _) = chain.next();
-    let gap = ledger.append(std::slice::from_ref(&second), &[]);
+    let first = chain.next(1);
+    let gap = ledger.append(chain.next(1));
     assert!(matches!(gap, Err(LedgerError::Gap { last: 0, found: 2 })));
-    let false_root = Settlement {
-        root: Digest::of(b"other"),
-        ..second
-    };
-    let refused = ledger.append(&[first.clone(), false_root], &[]);
+    let mut false_root = first.clone();
+    false_root.checkpoint.certificate.root = Digest::of(b"other");
+    let refused = ledger.append(false_root);
     assert!(matches!(refused, Err(LedgerError::Damaged { .. })));
     assert_eq!(ledger.tip().sequence, Sequence(0));
-    ledger.append(&[first], &[]).unwrap();
+    ledger.append(first).unwrap();
 }
 
 #[test]
@@ -313,14 +358,13 @@ fn without_bodies_everything_is_proved_and_nothing_is_replayed() {
     let dispensable = |upto, before| Dispensable {
         upto: Sequence(upto),
         before: UnixMillis(before),
-        interval: 8,
     };
     // Neither what is covered but young, nor what is old but not covered.
     ledger.prune(dispensable(20, 5)).unwrap();
     assert_eq!(ledger.first_bodies(), Sequence(5));
     ledger.prune(dispensable(12, 100)).unwrap();
     assert_eq!(ledger.first_bodies(), Sequence(13));
-    ledger.make_durable(Some(Sequence(16))).unwrap();
+    ledger.make_durable().unwrap();
     drop(ledger);
     let ledger = chain.open(&path).unwrap();
     assert_eq!(ledger.first_bodies(), Sequence(13));
@@ -335,17 +379,10 @@ fn without_bodies_everything_is_proved_and_nothing_is_replayed() {
         )
     };
     assert!(pruned(ledger.calls_from(Sequence(12), 1).map(drop)));
-    assert!(pruned(ledger.supply(Sequence(12)).map(drop)));
+    assert!(pruned(ledger.entries(Sequence(12)).map(drop)));
     assert_eq!(ledger.calls_from(Sequence(13), 100).unwrap().len(), 8);
     let answer = ledger.answer_at(Sequence(3), 0).unwrap().unwrap();
     assert!(answer.fields.is_empty() && ledger.prove(&answer, 4).unwrap().is_some());
-    let (bare, certificate) = ledger
-        .supply_bare(Sequence(1), Sequence(8))
-        .unwrap()
-        .unwrap();
-    assert_eq!((bare.len(), certificate.sequence), (8, Sequence(8)));
-    // Certificates between stable checkpoints are gone with the bodies.
-    assert_eq!(ledger.supply_bare(Sequence(1), Sequence(9)).unwrap(), None);
     assert_eq!(ledger.kept(Sequence(1), 100).unwrap().len(), 20);
 }
 
@@ -368,30 +405,41 @@ fn what_comes_without_bodies_is_the_same_ledger() {
     let whole = chain.open(&directory.path().join("a.redb")).unwrap();
     let path = directory.path().join("b.redb");
     let bare = chain.open(&path).unwrap();
-    let made: Vec<_> = (0..8).map(|_| chain.next()).collect();
-    for (settlement, certificate) in &made {
-        let certificate = std::slice::from_ref(certificate);
-        whole
-            .append(std::slice::from_ref(settlement), certificate)
-            .unwrap();
+    for count in [1, 1, 30, 1, 32, 5, 1, 1, 20, 7] {
+        whole.append(chain.next(count)).unwrap();
     }
-    let stripped: Vec<Settlement> = made
-        .iter()
-        .map(|(settlement, _)| Settlement {
-            requests: Vec::new(),
-            ..settlement.clone()
-        })
-        .collect();
-    bare.append_bare(&stripped, &made[7].1).unwrap();
+    let (upto, before) = (Sequence(95), UnixMillis(1000));
+    whole.prune(Dispensable { upto, before }).unwrap();
+    assert_eq!(
+        whole.kept(Sequence(1), 1).unwrap()[0].certificate.sequence,
+        Sequence(32)
+    );
+    chain.follow(&bare, |first| whole.bare_entries(first).unwrap());
+    bare.make_durable().unwrap();
     drop(bare);
     let bare = chain.open(&path).unwrap();
-    assert_eq!(bare.first_bodies(), Sequence(9));
+    assert_eq!(bare.first_bodies(), Sequence(100));
     assert_eq!(bare.head(), whole.head());
     let digests = |ledger: &Ledger| ledger.entry_digests(Sequence(1), 100).unwrap();
     assert_eq!(digests(&bare), digests(&whole));
-    let state = bare.recovered().unwrap();
-    assert_eq!((state.sequence, state.keys.len()), (Sequence(8), 8));
-    assert_eq!(state.stable.unwrap().certificate.sequence, Sequence(8));
+    let leaf = bare.remembered(&request(5).key_hash().unwrap(), request(5).id());
+    assert_eq!(bare.proved(leaf.unwrap().unwrap()).unwrap(), None);
+}
+
+#[test]
+fn entries_that_do_not_reach_a_certificate_lead_on_to_it_by_hashes() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut chain = Chain::new(directory.path());
+    let [giver, taker] = ["a", "b"].map(|name| chain.open(&directory.path().join(name)).unwrap());
+    let mut long = chain.next(5);
+    for settled in &mut long.sequences {
+        settled.answers[0].answer.content = vec![0; 400_000].into();
+    }
+    giver.append(long).unwrap();
+    let first = giver.entries(Sequence(1)).unwrap().unwrap();
+    assert_eq!((first.entries.len(), first.rest.len()), (2, 6));
+    chain.follow(&taker, |first| giver.entries(first).unwrap());
+    assert_eq!(taker.tip(), giver.tip());
 }
 
 /// Whatever rots on a disk: what a replica reads then is what it wrote, or it says that it cannot.
@@ -402,7 +450,7 @@ fn rot_is_told_or_harmless() {
     let path = directory.path().join("ledger.redb");
     let ledger = chain.open(&path).unwrap();
     append(&ledger, &mut chain, 40);
-    ledger.make_durable(Some(Sequence(40))).unwrap();
+    ledger.make_durable().unwrap();
     let written = contents(&ledger).unwrap();
     drop(ledger);
     let bytes = std::fs::read(&path).unwrap();
@@ -424,13 +472,11 @@ fn rot_is_told_or_harmless() {
 /// All that a replica tells others of what it holds.
 fn contents(ledger: &Ledger) -> Result<Vec<String>, LedgerError> {
     let answers = (1..=40).map(|number| {
-        let wanted = request(number);
-        let key_hash = wanted.key_hash().unwrap();
-        let answer = ledger.answer_of_request(&key_hash, wanted.id())?;
+        let answer = answer_to(ledger, &request(number))?;
         Ok(format!("{answer:?}"))
     });
     let mut all = answers.collect::<Result<Vec<_>, LedgerError>>()?;
-    all.push(format!("{:?}", ledger.recovered()?));
+    all.push(format!("{:?}", ledger.tip()));
     all.push(format!("{:?}", ledger.entry_digests(Sequence(1), 100)?));
     Ok(all)
 }

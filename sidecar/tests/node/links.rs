@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_consensus::{Fetch, Frame, Sequence};
+use byzantine_consensus::{Ask, Frame, Sequence};
 use byzantine_proof::{ReplicaId, SecretKey};
-use byzantine_sidecar::interposer::{Isolation, Parcel};
+use byzantine_sidecar::interposer::{Isolation, Outgoing};
 use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -55,7 +55,7 @@ async fn pair_that_may_be_cut(
 }
 
 fn question(sequence: u64) -> Frame {
-    Frame::Fetch(Fetch::Entries(Sequence(sequence)))
+    Frame::Ask(Ask::Entries(Sequence(sequence)))
 }
 
 async fn next(events: &mut Events) -> Option<PeerEvent> {
@@ -104,7 +104,7 @@ async fn members_exchange_frames_in_order() {
         Some(PeerEvent::Connected)
     ));
     for sequence in 1..=100 {
-        first.send(Parcel::now(ReplicaId(1), question(sequence).encode()));
+        first.send(Outgoing::now(ReplicaId(1), question(sequence).encode()));
     }
     for sequence in 1..=100 {
         match next(&mut to_second).await {
@@ -129,7 +129,7 @@ async fn bytes_that_are_no_frame_are_told_of() {
         next(&mut to_second).await,
         Some(PeerEvent::Connected)
     ));
-    first.send(Parcel::now(ReplicaId(1), "no frame".into()));
+    first.send(Outgoing::now(ReplicaId(1), "no frame".into()));
     assert!(matches!(
         next(&mut to_second).await,
         Some(PeerEvent::Malformed)
@@ -144,8 +144,8 @@ async fn an_intruder_gets_nothing_and_is_believed_nothing() {
     let intruder = SecretKey::from_seed(&[9; 32]);
     let [(first, mut to_first), (second, mut to_second)] = pair(&members, &intruder).await;
     for _ in 0..20 {
-        first.send(Parcel::now(ReplicaId(1), question(1).encode()));
-        second.send(Parcel::now(ReplicaId(0), question(2).encode()));
+        first.send(Outgoing::now(ReplicaId(1), question(1).encode()));
+        second.send(Outgoing::now(ReplicaId(0), question(2).encode()));
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(
@@ -168,4 +168,55 @@ async fn a_member_cannot_answer_for_another() {
     tokio::time::sleep(Duration::from_millis(500)).await;
     assert!(!first.is_connected(ReplicaId(1)));
     assert!(to_first.try_recv().is_err());
+}
+
+#[tokio::test]
+async fn a_peer_that_ends_is_told_of_though_nothing_is_sent() {
+    let directory = tempfile::tempdir().unwrap();
+    let members = Members::new(directory.path());
+    let [(_first, mut events), second] = pair(&members, &members.keys[1].link).await;
+    assert!(matches!(
+        next(&mut events).await,
+        Some(PeerEvent::Connected)
+    ));
+    drop(second);
+    assert!(matches!(
+        next(&mut events).await,
+        Some(PeerEvent::Disconnected)
+    ));
+}
+
+#[tokio::test]
+async fn a_peer_that_did_not_read_gets_a_new_link_and_frames_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let members = Members::new(directory.path());
+    let [(first, mut to_first), (_second, mut to_second)] =
+        pair(&members, &members.keys[1].link).await;
+    assert!(matches!(
+        next(&mut to_first).await,
+        Some(PeerEvent::Connected)
+    ));
+    let long = Frame::Blob(vec![0; 500_000].into()).encode();
+    let flood = async {
+        while !matches!(
+            timeout(Duration::from_millis(10), to_first.recv()).await,
+            Ok(Some(PeerEvent::Connected))
+        ) {
+            first.offer(ReplicaId(1), long.clone());
+        }
+    };
+    timeout(Duration::from_secs(20), flood).await.unwrap();
+    assert_eq!(
+        first.dropped_links(),
+        0,
+        "silence ended it, not a full queue"
+    );
+    first.send(Outgoing::now(ReplicaId(1), question(1).encode()));
+    while !matches!(
+        next(&mut to_second).await.unwrap(),
+        PeerEvent::Frame {
+            frame: Frame::Ask(_),
+            ..
+        }
+    ) {}
 }

@@ -1,13 +1,11 @@
-//! All attacks by name: the catalogue of a research page, and some more.
+//! All attacks by name.
 
-use super::charge_itself::charge_itself;
 use super::false_entries::false_entries;
 use super::forged_views::forged_views;
-use super::garbage_relay::garbage_relay;
-use super::hoard_certificates::HoardCertificates;
+use super::hoard_certificates::hoard_certificates;
 use super::near_valid::near_valid;
 use super::spoiled_requests::spoiled_requests;
-use super::unasked_supply::unasked_supply;
+use super::unasked::unasked;
 use super::{Attack, answers, noise, proposals, requests, resolutions, views, votes, withheld};
 use crate::random::Random;
 
@@ -42,60 +40,62 @@ macro_rules! catalogue {
 catalogue! {
     AlterReproposals "alter-reproposals" votes::alter_reproposals();
     BadCosignature "bad-cosignature" answers::bad_cosignature();
-    BigMac "big-mac" withheld::big_mac();
+    BadSignature "bad-signature" noise::bad_signature();
     BypassPrimary "bypass-primary" requests::bypass_primary();
     Censor "censor" proposals::censor();
-    ChargeAnother "charge-another" proposals::charge_another();
-    ChargeItself "charge-itself" charge_itself();
+    CommitToOne "commit-to-one" withheld::commit_to_one();
     CommitUnprepared "commit-unprepared" votes::commit_unprepared();
     CorruptReply "corrupt-reply" answers::CorruptReply;
     Counterfeit "counterfeit" views::counterfeit();
     DoubleVote "double-vote" votes::double_vote();
-    DripFeed "drip-feed" withheld::DripFeed;
-    DropReproposals "drop-reproposals" withheld::drop_reproposals();
+    DripFeed "drip-feed" withheld::drip_feed();
     DuplicateViewChanges "duplicate-view-changes" views::duplicate_view_changes();
     Equivocate "equivocate" proposals::equivocate();
     ExhaustSequences "exhaust-sequences" votes::exhaust_sequences();
+    FalseAbstention "false-abstention" noise::false_abstention();
     FalseEntries "false-entries" false_entries();
     FalseHeight "false-height" noise::false_height();
     FalsePromise "false-promise" answers::false_promise();
     FloodRequests "flood-requests" requests::flood_requests();
     ForgedPrepared "forged-prepared" views::forged_prepared();
-    ForgedResolve "forged-resolve" resolutions::forged_resolve();
     ForgedViews "forged-views" forged_views();
+    ForgetDemanded "forget-demanded" withheld::forget_demanded();
     FutureViews "future-views" votes::future_views();
-    GarbageRelay "garbage-relay" garbage_relay();
-    HighWatermark "high-watermark" votes::high_watermark();
-    HoardCertificates "hoard-certificates" HoardCertificates::default();
+    HoardCertificates "hoard-certificates" hoard_certificates();
     Impersonate "impersonate" noise::impersonate();
     InventRequest "invent-request" proposals::invent_request();
+    KeepCertificate "keep-certificate" withheld::keep_certificate();
     KeyTwice "key-twice" requests::key_twice();
+    LastSequence "last-sequence" votes::last_sequence();
+    LastWeek "last-week" proposals::last_week();
     LostResults "lost-results" withheld::LostResults;
     LyingGateway "lying-gateway" answers::LyingGateway;
+    ManyBodies "many-bodies" requests::many_bodies();
     MixedCertificate "mixed-certificate" views::mixed_certificate();
     Mute "mute" withheld::Mute;
     MutePrimary "mute-primary" withheld::mute_primary();
     NearValid "near-valid" near_valid();
-    OmitCertificate "omit-certificate" withheld::omit_certificate();
-    PoisonedEntries "poisoned-entries" answers::poisoned_entries();
+    OmitCertificate "omit-certificate" views::omit_certificate();
     PrepareBoth "prepare-both" proposals::prepare_both();
+    PromiseAhead "promise-ahead" answers::promise_ahead();
     ProposeToSome "propose-to-some" withheld::propose_to_some();
     ReorderClients "reorder-clients" proposals::reorder_clients();
     RepeatRecent "repeat-recent" proposals::repeat_recent();
     ReplayBatch "replay-batch" proposals::replay_batch();
     ReplayOld "replay-old" noise::replay_old();
-    ResolveTwice "resolve-twice" resolutions::resolve_twice();
+    ResolveAgain "resolve-again" resolutions::resolve_again();
     RetransmitStorm "retransmit-storm" requests::retransmit_storm();
     SilentResults "silent-results" withheld::silent_results();
-    SkipSequences "skip-sequences" withheld::skip_sequences();
+    SkipOne "skip-one" withheld::skip_one();
     SplitResults "split-results" answers::split_results();
     SpoiledRequests "spoiled-requests" spoiled_requests();
     StaleCheckpoint "stale-checkpoint" views::stale_checkpoint();
-    Stall "stall" withheld::Stall;
+    Stall "stall" withheld::stall();
     SuspectAlways "suspect-always" views::suspect_always();
     TalkToSome "talk-to-some" withheld::talk_to_some();
-    UnaskedSupply "unasked-supply" unasked_supply();
-    Undecodable "undecodable" noise::Undecodable;
+    TellOne "tell-one" requests::tell_one();
+    Unasked "unasked" unasked();
+    Undecodable "undecodable" noise::undecodable();
     UnjustifiedResolve "unjustified-resolve" resolutions::unjustified_resolve();
     Usurp "usurp" votes::usurp();
     WhisperSuspicion "whisper-suspicion" views::whisper_suspicion();
@@ -106,44 +106,25 @@ catalogue! {
 }
 
 impl AttackKind {
-    /// Those that came after seeds were recorded, drawn by a stream of their own.
-    const LATER: &[Self] = &[
-        Self::FalseEntries,
-        Self::ForgedViews,
-        Self::GarbageRelay,
-        Self::RepeatRecent,
-        Self::SpoiledRequests,
-        Self::UnaskedSupply,
-        Self::UnjustifiedResolve,
+    /// These are drawn more often: they alone cause some of the rejections.
+    const FREQUENT: &[Self] = &[
+        Self::FloodRequests,
+        Self::Undecodable,
+        Self::Undecodable,
+        Self::Unasked,
+        Self::AlterReproposals,
     ];
 
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 
-    /// What a seed says: `random` draws any of the older ones, and streams of its own now and then
-    /// another instead, so that the rest of old seeds stays as it was.
-    pub fn draw(seed: u64, random: &mut Random) -> Self {
-        let older: Vec<Self> = Self::ALL
-            .iter()
-            .copied()
-            .filter(|kind| kind.is_older())
-            .collect();
-        let drawn = if random.chance(120) {
-            random.pick(&[Self::FloodRequests, Self::Impersonate, Self::Undecodable])
+    pub fn draw(random: &mut Random) -> Self {
+        let among = if random.chance(120) {
+            Self::FREQUENT
         } else {
-            random.pick(&older)
+            Self::ALL
         };
-        let mut own = Random::new(seed, "attacks");
-        match own.below(1000) {
-            // These alone make a replica reject some of what it must reject.
-            0..40 => Self::Undecodable,
-            40..160 => own.pick(Self::LATER),
-            _ => drawn,
-        }
-    }
-
-    fn is_older(self) -> bool {
-        !Self::LATER.contains(&self)
+        random.pick(among)
     }
 }

@@ -1,57 +1,41 @@
 //! `ByzzFuzz` (OOPSLA'23): messages that are wrong by one: a view, a sequence, a digest.
 
-use byzantine_consensus::{Batch, Message};
+use byzantine_consensus::{Batch, Frame};
 
-use super::Attack;
 use super::simple::alters;
+use super::{Attack, vote_of};
 use crate::random::Random;
 
 pub(super) fn near_valid() -> impl Attack {
-    alters(|scene, _, message| {
+    alters(|scene, _, frame| {
         if scene.random.chance(150) {
-            mutate(message, scene.random);
+            mutate(frame, scene.random);
         }
     })
 }
 
-fn mutate(message: &mut Message, random: &mut Random) {
-    let up = random.chance(500);
-    let shift = |number: &mut u64| {
-        *number = if up {
-            number.saturating_add(1)
-        } else {
-            number.saturating_sub(1)
-        };
-    };
-    match message {
-        Message::PrePrepare(vote) | Message::Prepare(vote) | Message::Commit(vote) => {
-            match random.below(3) {
-                0 => shift(&mut vote.view.0),
-                1 => shift(&mut vote.sequence.0),
-                _ => vote.digest = Batch::null(vote.sequence).digest(),
-            }
-        }
-        Message::Result(vote) => match random.below(3) {
-            0 => shift(&mut vote.sequence.0),
-            1 => vote.leaves.push(None),
-            _ => {
-                vote.leaves.pop();
-            }
-        },
-        Message::Attest(vote) => match random.below(2) {
-            0 => shift(&mut vote.size),
-            _ => shift(&mut vote.sequence.0),
-        },
-        Message::Suspect(vote) => shift(&mut vote.view.0),
-        Message::ViewChange(vote) => {
-            shift(&mut vote.view.0);
-            vote.prepared.pop();
-        }
-        Message::NewView(vote) => {
-            vote.view_changes.pop();
-        }
-        Message::Promise(vote) => shift(&mut vote.sequence.0),
-        Message::Status(report) => shift(&mut report.certified.0),
-        Message::Requests { as_of, .. } | Message::Admitted { as_of, .. } => shift(&mut as_of.0),
+fn mutate(frame: &mut Frame, random: &mut Random) {
+    let (step, part) = (random.pick(&[-1, 1]), random.below(3));
+    let shift = |number: &mut u64| *number = number.saturating_add_signed(step);
+    match (vote_of(frame), part) {
+        (Some(vote), 0) => shift(&mut vote.view.0),
+        (Some(vote), 1) => shift(&mut vote.sequence.0),
+        (Some(vote), _) => vote.digest = Batch::empty(vote.sequence).digest(),
+        (None, _) => {}
+    }
+    match (frame, part) {
+        (Frame::Result(it), 0) => shift(&mut it.body.sequence.0),
+        (Frame::Result(it), 1) => it.body.leaves.push(None),
+        (Frame::Result(it), _) => _ = it.body.leaves.pop(),
+        (Frame::Attest(it), 0) => shift(&mut it.size),
+        (Frame::Attest(it), _) => shift(&mut it.sequence.0),
+        (Frame::Suspect(it), _) => shift(&mut it.body.view.0),
+        (Frame::ViewChange(it), 0) => shift(&mut it.body.suspicions.view.0),
+        (Frame::ViewChange(it), _) => _ = it.body.prepared.pop(),
+        (Frame::NewView(it), _) => _ = it.body.view_changes.pop(),
+        (Frame::Promise(it), _) => shift(&mut it.body.sequence.0),
+        (Frame::Status(it), 0) => shift(&mut it.view.0),
+        (Frame::Status(it), _) => shift(&mut it.certified.0),
+        _ => {}
     }
 }

@@ -1,90 +1,100 @@
-//! Liars that say what means nothing, or what somebody else said.
+//! Liars that say what means nothing, what another member said, or where they do not stand.
 
-use bytes::Bytes;
-use byzantine_consensus::{Frame, Message, ReplicaId, Sequence, View};
+use byzantine_consensus::{BatchId, Frame, Give, Sequence, Suspicion};
+use byzantine_proof::Signature;
 
-use super::simple::{adds, hands, says};
+use super::Attack;
+use super::simple::{adds, alters, says, to_all, withholds};
 use super::votes::for_nothing;
-use super::{Attack, Scene};
 
 /// A replica that says again what anyone said long ago.
 pub(super) fn replay_old() -> impl Attack {
-    adds(|scene| {
-        let mut said = Vec::new();
-        for signed in scene.heard.signed.values() {
-            if let Some(first) = signed.get(scene.random.place(signed.len())) {
-                said.extend(scene.to_all(&Frame::Relay(vec![first.clone()])));
-            }
-        }
-        said
+    adds(1000, |scene| {
+        Some(to_all((0..3).filter_map(|_| scene.heard.any(scene.random))))
     })
 }
 
-/// A replica that passes off others' words as its own, and its own as others'.
+/// A replica that votes in the names of others, which would convict them.
 pub(super) fn impersonate() -> impl Attack {
-    adds(|scene| {
-        let latest = scene.heard.frames.iter().rev().take(2);
-        let mut frames: Vec<Frame> = latest.map(|frame| frame.frame().clone()).collect();
-        // A PRE-PREPARE in the name of one who is not primary would convict that one.
-        let victim = scene.view.next().primary(scene.members);
-        let vote = for_nothing(scene.view, scene.certified.next());
-        let mut forged = scene.seal(&[Message::PrePrepare(vote)]);
-        if let Frame::Envelope { envelope, .. } = &mut forged {
-            envelope.sender = victim;
-        }
-        frames.push(forged);
-        frames
-            .iter()
-            .flat_map(|frame| scene.to_all(frame))
-            .collect()
+    adds(300, |scene| {
+        let (victim, view) = (scene.anyone(), scene.view);
+        let vote = scene
+            .keys
+            .sign(victim, for_nothing(view, scene.certified.next()));
+        let suspicion = Frame::Suspect(scene.keys.sign(victim, Suspicion { view }));
+        Some(to_all([
+            Frame::PrePrepare(vote, bytes::Bytes::new()),
+            Frame::Prepare(vote),
+            suspicion,
+        ]))
     })
 }
 
-/// A replica whose messages and batches are no such thing.
-pub(super) struct Undecodable;
+/// A replica whose votes are right and whose signatures are not: none may end up in a proof.
+pub(super) fn bad_signature() -> impl Attack {
+    says(|_, _, frames| {
+        for frame in frames {
+            let signature = match frame {
+                Frame::Prepare(signed) => &mut signed.signature,
+                Frame::Result(signed) => &mut signed.signature,
+                Frame::Promise(signed) => &mut signed.signature,
+                Frame::Suspect(signed) => &mut signed.signature,
+                Frame::ViewChange(signed) => &mut signed.signature,
+                _ => continue,
+            };
+            *signature = Signature::from_bytes([7; 64]);
+        }
+    })
+}
 
-impl Attack for Undecodable {
-    fn batches(&mut self, scene: &mut Scene<'_>, _: ReplicaId, batches: &mut Vec<Bytes>) {
-        if !scene.random.chance(500) {
-            for bytes in batches {
-                bytes.truncate(bytes.len() / 2);
+/// A replica that overwrites bytes of its frames, and signs what can still be decoded. Requests
+/// are cut off instead: altered they might run, and no client asked for that.
+pub(super) fn undecodable() -> impl Attack {
+    alters(|scene, _, frame| match frame {
+        _ if scene.random.chance(700) => {}
+        Frame::Requests(all) | Frame::Give(Give::Requests(all)) => {
+            for submitted in all {
+                submitted.request.truncate(9);
             }
         }
-    }
-
-    fn inject(&mut self, scene: &mut Scene<'_>) -> Vec<(ReplicaId, Frame)> {
-        if scene.random.chance(700) {
-            return Vec::new();
+        Frame::PrePrepare(signed, batch) if scene.random.chance(300) => {
+            batch.truncate(5);
+            signed.body.digest = BatchId::digest_of(batch);
         }
-        let garbage = Bytes::copy_from_slice(&scene.random.number().to_be_bytes());
-        let many = vec![Bytes::from_static(&[9]); scene.random.place(80)];
-        let frames = [
-            scene.seal_raw(vec![garbage.clone()]),
-            scene.seal_raw(many),
-            scene.seal(&[scene.requests(vec![garbage])]),
-        ];
-        frames
-            .iter()
-            .flat_map(|frame| scene.to_all(frame))
-            .collect()
-    }
+        _ => {
+            let mut bytes = frame.encode().to_vec();
+            let place = scene.random.place(bytes.len());
+            let end = bytes.len().min(place + scene.random.pick(&[1, 1, 8]));
+            bytes[place..end].fill(scene.random.pick(&[0, 1, 2, 0xff]));
+            if let Some(garbled) = Frame::decode(&bytes) {
+                *frame = garbled;
+            }
+        }
+    })
 }
 
 /// A replica that claims to be far ahead, so that others ask it for what is not there.
 pub(super) fn false_height() -> impl Attack {
-    let claims = says(|scene, _, messages| {
-        let height = Sequence(scene.certified.0 + scene.random.between(1, 1_000_000));
-        for message in messages {
-            if let Message::Status(report) = message {
-                (report.stable, report.committed) = (height, height);
-                (report.executed, report.certified) = (height, height);
-                report.view = View(report.view.0 + scene.random.below(3));
-            }
+    let claims = alters(|scene, _, frame| {
+        if let Frame::Status(at) = frame {
+            let height = scene.certified + scene.random.pick(&[1, 5, 1_000_000, u64::MAX]);
+            [at.closed, at.committed, at.executed, at.certified] = [height; 4];
+            at.view.0 += scene.random.below(3);
         }
     });
-    let supplies = |frame: &Frame| matches!(frame, Frame::Supply(_));
     (
         claims,
-        hands(move |_, _, frame| (!supplies(&frame)).then_some(frame)),
+        withholds(|_, _, frame| matches!(frame, Frame::Give(_))),
     )
+}
+
+/// A replica that tells the primary that it abstains, and all others that it sits out.
+pub(super) fn false_abstention() -> impl Attack {
+    alters(|scene, to, frame| match frame {
+        Frame::Status(at) if to == scene.primary() => {
+            at.awaits = Some(Sequence(at.certified.0 + 3));
+        }
+        Frame::Status(at) => at.sits_out = true,
+        _ => {}
+    })
 }

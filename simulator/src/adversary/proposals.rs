@@ -1,139 +1,87 @@
 //! Primaries that order something else than what came, or tell not everyone the same.
 
-use std::collections::BTreeSet;
+use byzantine_consensus::limits::BATCH_REQUESTS;
+use byzantine_consensus::{Batch, Content, Digest, Frame, Give, RequestId};
 
-use byzantine_consensus::{Frame, Message, RequestId, Sequence, Supply};
+use super::rewriting::{reorders, rewrites_for};
+use super::simple::{adds, follows, to_all, withholds};
+use super::votes::prepares_too;
+use super::{Attack, second_half};
 
-use super::rewriting::{charged, rewrites, rewrites_if, with_requests};
-use super::simple::{adds, says};
-use super::votes::proposed;
-use super::{Attack, Scene};
+/// In milliseconds.
+const DAY: u64 = 86_400_000;
 
 /// A primary that leaves out what it does not like: every fourth request.
 pub(super) fn censor() -> impl Attack {
-    rewrites(|_, batches| {
-        for batch in batches {
-            let liked = charged(batch).filter(|(id, _)| id.0.as_bytes()[0] % 4 != 0);
-            *batch = with_requests(batch, liked);
-            if batch.requests.is_empty() && batch.resolutions.is_empty() {
-                batch.time = None;
-            }
-        }
-    })
-}
-
-/// A primary that charges a gateway for the key of a request which that one did not let in.
-pub(super) fn charge_another() -> impl Attack {
-    rewrites(|scene, batches| {
-        let others = scene.others();
-        for word in batches.iter_mut().flat_map(|batch| &mut batch.admissions) {
-            let victim = others.iter().find(|other| **other != word.gateway);
-            word.gateway = *victim.unwrap_or(&word.gateway);
-        }
-    })
+    reorders(|_, _, ids| ids.retain(|id| id.0.as_bytes()[0] % 4 != 0))
 }
 
 /// A primary that names a request which nobody ever sent.
 pub(super) fn invent_request() -> impl Attack {
-    let now_and_then = |scene: &Scene<'_>, _| scene.is_primary() && scene.now.is_multiple_of(3);
-    rewrites_if(now_and_then, |scene, batches| {
-        for batch in batches.iter_mut().filter(|it| !it.requests.is_empty()) {
-            batch.requests.push(RequestId(batch.digest()));
-            batch.admissions.push(scene.admission());
+    reorders(|scene, time, ids| {
+        if scene.random.chance(300) {
+            ids.push(RequestId(Digest::of(&time.0.to_be_bytes())));
         }
     })
 }
 
 /// A primary that turns the order within each batch around.
 pub(super) fn reorder_clients() -> impl Attack {
-    rewrites(|_, batches| {
-        for batch in batches {
-            *batch = with_requests(batch, charged(batch).rev());
-        }
-    })
+    reorders(|_, _, ids| ids.reverse())
 }
 
-/// A primary that proposes times from long ago and from far ahead.
+/// A primary that proposes times far ahead, and times that go back a little.
 pub(super) fn wrong_time() -> impl Attack {
-    /// Two days, in milliseconds.
-    const SHIFT: u64 = 48 * 3_600_000;
-    rewrites(|scene, batches| {
-        let later = scene.random.chance(500);
-        for time in batches.iter_mut().filter_map(|batch| batch.time.as_mut()) {
-            time.0 = if later {
-                time.0 + SHIFT
-            } else {
-                time.0.saturating_sub(SHIFT)
-            };
-        }
-    })
+    reorders(|scene, time, _| time.0 = scene.random.pick(&[time.0 + 2 * DAY, time.0 - 150, time.0]))
+}
+
+/// A primary that proposes last week's time, at which no end of a key has come yet.
+pub(super) fn last_week() -> impl Attack {
+    reorders(|_, time, _| time.0 -= 7 * DAY)
 }
 
 /// A primary that orders once more what was ordered before, beside what is new.
 pub(super) fn replay_batch() -> impl Attack {
-    /// Requests in a batch at most.
-    const MOST: usize = 200;
-    rewrites(|scene, batches| {
-        for batch in batches.iter_mut().filter(|it| !it.requests.is_empty()) {
-            let earlier = scene.heard.batches.range(..batch.sequence);
-            let earlier = earlier.flat_map(|(_, known)| known).flat_map(charged);
-            let mut seen = BTreeSet::new();
-            let all = charged(batch).chain(earlier);
-            let once = all.filter(|(id, _)| seen.insert(*id)).take(MOST);
-            *batch = with_requests(batch, once);
-        }
-    })
+    reorders(|scene, _, ids| name_again(ids, scene.heard.batches()))
 }
 
-/// A primary that names in its batches what ran a few sequences before, so that nobody lacks a
-/// body yet when it is prepared; and brings the bodies of what ran before that.
+/// A primary that names again what it proposed just before, and gives the bodies of it.
 pub(super) fn repeat_recent() -> impl Attack {
-    /// How far back it looks.
-    const RECENT: u64 = 8;
-    let names = rewrites(|scene, batches| {
-        let here = batches.to_vec();
-        for batch in batches.iter_mut().filter(|it| !it.requests.is_empty()) {
-            let first = Sequence(batch.sequence.0.saturating_sub(RECENT));
-            let heard = scene.heard.batches.range(first..batch.sequence);
-            let earlier = heard.flat_map(|(_, known)| known).chain(&here);
-            let earlier = earlier.filter(|other| other.sequence < batch.sequence);
-            let mut again = earlier.flat_map(charged);
-            if let Some(again) = again.find(|(id, _)| !batch.requests.contains(id)) {
-                *batch = with_requests(batch, charged(batch).chain([again]));
-            }
-        }
-    });
-    let bodies = adds(|scene| {
-        if !scene.is_primary() || scene.random.chance(900) {
-            return Vec::new();
-        }
-        let bodies = scene.heard.requests.iter().cloned().collect();
-        scene.to_all(&Frame::Supply(Supply::Requests(bodies)))
+    let names = reorders(|scene, _, ids| name_again(ids, scene.heard.batches().rev().take(2)));
+    let bodies = adds(300, |scene| {
+        let bodies = scene.heard.requests().rev().take(24).cloned();
+        scene
+            .is_primary()
+            .then(|| to_all([Frame::Give(Give::Bodies(bodies.collect()))]))
     });
     (names, bodies)
 }
 
+fn name_again(ids: &mut Vec<RequestId>, earlier: impl Iterator<Item = Batch>) {
+    for id in earlier.flat_map(|batch| batch.requests().to_vec()) {
+        if ids.len() < BATCH_REQUESTS && !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+}
+
 /// A primary that proposes one batch to one half, and another to the other half.
 pub(super) fn equivocate() -> impl Attack {
-    let other_half = |scene: &Scene<'_>, to| scene.second_half(to);
-    rewrites_if(other_half, |_, batches| {
-        for time in batches.iter_mut().filter_map(|it| it.time.as_mut()) {
-            time.0 += 1;
-        }
+    rewrites_for(second_half, |_, batch| match &mut batch.content {
+        Content::Requests { time, .. } => time.0 += 1,
+        other => *other = Content::Empty,
     })
 }
 
-/// The same, and then it agrees to both and commits both: its PRE-PREPARE must not count for more
-/// than one vote.
+/// The same, and then it agrees to both and commits both. It lets go of its view now and then, so
+/// that what is half done is looked at again.
 pub(super) fn prepare_both() -> impl Attack {
-    let agrees = says(|scene, _, messages| {
-        // It lets go of its view now and then, so that what is half done is looked at again.
-        if scene.random.chance(100) {
-            messages.retain(|message| !matches!(message, Message::PrePrepare(_)));
-        }
-        for vote in proposed(messages) {
-            messages.extend([Message::Prepare(vote), Message::Commit(vote)]);
-        }
+    let falters = withholds(|scene, _, frame| {
+        matches!(frame, Frame::PrePrepare(..)) && scene.random.chance(100)
     });
-    (equivocate(), agrees)
+    let commits = follows(|frame| match frame {
+        Frame::PrePrepare(signed, _) => Some(Frame::Commit(signed.body)),
+        _ => None,
+    });
+    ((equivocate(), falters), (prepares_too(), commits))
 }

@@ -1,121 +1,134 @@
-//! Gateways that bring requests of their own, too many, or the same ones too often.
+//! Gateways that bring requests of their own, too many, or the same ones too often. Each comes to
+//! an end, so that a run does.
 
 use bytes::Bytes;
-use byzantine_consensus::{KeySource, Request};
+use byzantine_consensus::limits::BLOB_BYTES;
+use byzantine_consensus::{
+    Blob, Body, Digest, Frame, Give, Recipients, ReplicaId, Request, request_id,
+};
 
-use super::Attack;
-use super::simple::adds;
+use super::rewriting::reorders;
+use super::simple::{adds, says, to_all, withholds};
+use super::{Attack, Scene, second_half};
 
-/// A request that no client sent.
-pub(super) fn made_up(key: String, key_source: KeySource) -> Bytes {
-    let request = Request {
+/// A request that no client sent, and that changes nothing.
+pub(super) fn made_up(key: String) -> Request {
+    Request {
         method: "GET".to_owned(),
         target: "/balance/0".to_owned(),
         headers: Vec::new(),
         body: Bytes::new().into(),
         key,
-        key_source,
-    };
-    request.encode()
+    }
+}
+
+/// The same, with the longest body that there is.
+pub(super) fn long(number: u8) -> Bytes {
+    let (digest, length) = (Digest::of(&[number]), BLOB_BYTES as u64);
+    let body = Body::Blob(Blob { digest, length });
+    Request {
+        body,
+        ..made_up(format!("long-{number}"))
+    }
+    .encode()
 }
 
 /// A gateway that tells everyone of its requests, but the primary, which is to be late with them.
 pub(super) fn bypass_primary() -> impl Attack {
-    /// How many requests it makes up, and how long it waits between them, in microseconds.
-    const MOST: u32 = 200;
-    const REST: u64 = 100_000;
-    let (mut sent, mut due) = (0, 0);
-    adds(move |scene| {
-        if sent >= MOST || scene.now < due || scene.is_primary() {
-            return Vec::new();
-        }
-        sent += 1;
-        due = scene.now + REST;
-        let request = made_up(format!("bypass-{}-{sent}", scene.me), KeySource::Gateway);
-        let mut told = scene.tell_all(&[scene.requests(vec![request])]);
-        told.retain(|(to, _)| *to != scene.view.primary(scene.members));
-        told
+    trickles(|scene, to, _| to != scene.primary())
+}
+
+/// A gateway whose requests reach one member each: its clients', and some of its own.
+pub(super) fn tell_one() -> impl Attack {
+    let secret = withholds(|scene, to, frame| match frame {
+        Frame::Requests(_) => to != scene.chosen(scene.clock.0),
+        Frame::Waiting(_) | Frame::Give(Give::Requests(_)) => true,
+        _ => false,
+    });
+    (
+        secret,
+        trickles(|scene, to, number| to == scene.chosen(number)),
+    )
+}
+
+/// Makes up a request each 100 ms, for the members that are `told`.
+fn trickles(told: fn(&Scene<'_>, ReplicaId, u64) -> bool) -> impl Attack {
+    let (mut numbers, mut last) = (0..200, 0);
+    adds(1000, move |scene| {
+        let number = (scene.clock.0.abs_diff(last) >= 100).then(|| numbers.next())??;
+        last = scene.clock.0;
+        let frame = scene.requests([made_up(format!("trickle-{number}")).encode()]);
+        let members = scene.honest().filter(|to| told(scene, *to, number));
+        Some(
+            members
+                .map(|to| (Recipients::One(to), frame.clone()))
+                .collect(),
+        )
     })
 }
 
-/// How many requests a flood has. Some go far beyond what anybody keeps for one gateway; all others
-/// are cheap, or a few floods would take as long as all other runs together.
-const FLOODS: [u32; 5] = [500, 500, 500, 500, 2400];
-
-/// A gateway that has far more requests abroad than it may.
+/// A gateway that has far more requests in flight than it may, mostly at one member. Few floods are
+/// long, or they would take as much time as all other runs together.
 pub(super) fn flood_requests() -> impl Attack {
-    let (mut sent, mut most) = (0, None);
-    adds(move |scene| {
-        let most = *most.get_or_insert_with(|| scene.random.pick(&FLOODS));
-        if sent >= most || scene.random.chance(600) {
-            return Vec::new();
-        }
-        let numbers = sent + 1..=sent + 200;
-        sent += 200;
-        let key = |number| format!("flood-{}-{number}", scene.me);
-        let requests = numbers.map(|number| made_up(key(number), KeySource::Gateway));
-        let requests = scene.requests(requests.collect());
-        // To one member alone, so that no primary ever orders them all at once; and mostly to the
-        // same, which is asked for more than a gateway may have abroad.
-        let favourite = scene.random.chance(800);
-        let place = if favourite {
-            0
+    let mut waves = None;
+    adds(400, move |scene| {
+        let wave = waves
+            .get_or_insert_with(|| 0..scene.random.pick(&[3, 3, 3, 3, 12]))
+            .next()?;
+        let requests = (0..200).map(|it| made_up(format!("flood-{wave}-{it}")).encode());
+        let to = if scene.random.chance(900) {
+            scene.chosen(0)
         } else {
-            scene.random.place(scene.members - 1)
+            scene.anyone()
         };
-        vec![(scene.others()[place], scene.seal(&[requests]))]
+        Some(vec![(Recipients::One(to), scene.requests(requests))])
     })
 }
 
-/// A gateway that uses clients' keys for requests of its own.
+/// A primary whose batches name far more long bodies than a batch may have.
+pub(super) fn many_bodies() -> impl Attack {
+    let bodies: Vec<Bytes> = (0..8).map(long).collect();
+    let named: Vec<_> = bodies.iter().map(|bytes| request_id(bytes)).collect();
+    let gives = says(move |scene, _, frames| {
+        if scene.is_primary() && frames.iter().any(|it| matches!(it, Frame::PrePrepare(..))) {
+            frames.extend(
+                bodies
+                    .chunks(1)
+                    .map(|one| Frame::Give(Give::Bodies(one.to_vec()))),
+            );
+        }
+    });
+    (reorders(move |_, _, ids| ids.extend(&named)), gives)
+}
+
+/// A gateway that uses one key for two requests, one to each half; also keys whose end is long
+/// past, just past, or too far ahead.
 pub(super) fn key_twice() -> impl Attack {
-    /// How many it brings: a gateway that never falls silent lets no pool ever be empty.
-    const MOST: u32 = 150;
-    let mut sent = 0;
-    adds(move |scene| {
-        if sent >= MOST {
-            return Vec::new();
-        }
-        sent += 1;
-        let heard = &scene.heard.requests;
-        let one = heard.get(scene.random.place(heard.len()));
-        let Some(mut request) = one.and_then(|bytes| Request::decode(bytes)) else {
-            return Vec::new();
-        };
-        // Keys that it makes up: those of clients would only make their requests fail.
-        "GET".clone_into(&mut request.method);
-        request.key = format!("made-{}", scene.random.below(3));
-        let frames = ["/balance/0", "/balance/1"].map(|target| {
-            target.clone_into(&mut request.target);
-            scene.seal(&[scene.requests(vec![request.encode()])])
+    let mut numbers = 0..150;
+    adds(1000, move |scene| {
+        let minutes = scene.random.pick(&[-11, -1, 5, 25 * 60]);
+        let end = (scene.clock.0 / 60_000).saturating_add_signed(minutes) * 60_000;
+        let request = made_up(format!("until-{end}-{}", numbers.next()? % 3));
+        let told = scene.honest().map(|to| {
+            let target = format!("/balance/{}", u8::from(second_half(to)));
+            (
+                Recipients::One(to),
+                scene.requests([Request {
+                    target,
+                    ..request.clone()
+                }
+                .encode()]),
+            )
         });
-        let others = scene.others().into_iter();
-        let told = others.map(|to| (to, frames[usize::from(scene.second_half(to))].clone()));
-        told.collect()
+        Some(told.collect())
     })
 }
 
-/// How many bytes a storm has, and how many bundles.
-const STORM: (usize, u32) = (4 << 20, 500);
-
-/// A gateway that sends every request it ever heard of, again and again, and more of its own. A
-/// storm ends: a run is to take no minute.
+/// A gateway that sends the requests that it heard of, again and again.
 pub(super) fn retransmit_storm() -> impl Attack {
-    let (mut made, mut bytes, mut bundles) = (0, 0, 0);
-    adds(move |scene| {
-        let mut requests: Vec<Bytes> = scene.heard.requests.iter().take(32).cloned().collect();
-        for _ in 0..4 {
-            let number = scene.random.number();
-            if made < 60 && scene.random.chance(30) {
-                made += 1;
-                requests.push(made_up(format!("storm-{number}"), KeySource::Gateway));
-            }
-        }
-        if requests.is_empty() || bytes > STORM.0 || bundles > STORM.1 {
-            return Vec::new();
-        }
-        bytes += requests.iter().map(Bytes::len).sum::<usize>();
-        bundles += 1;
-        scene.tell_all(&[scene.requests(requests)])
+    let mut gusts = 0..200;
+    adds(500, move |scene| {
+        let requests = scene.heard.requests().take(32).cloned();
+        gusts.next().map(|_| to_all([scene.requests(requests)]))
     })
 }

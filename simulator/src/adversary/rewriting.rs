@@ -3,90 +3,53 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use byzantine_consensus::{Admission, Batch, Digest, Message, ReplicaId, RequestId};
+use byzantine_consensus::{Batch, Content, Digest, Frame, ReplicaId, RequestId, UnixMillis, Vote};
 
-use super::{Attack, Scene};
+use super::simple::alters;
+use super::{Attack, Scene, vote_of};
 
-/// Puts other batches in the place of honest ones, in votes too.
-pub(super) struct Rewriting<F> {
-    /// Whether a recipient is lied to now.
-    applies: fn(&Scene<'_>, ReplicaId) -> bool,
-    rewrite: F,
-    /// Which batch stands for which.
-    replaced: BTreeMap<Digest, Digest>,
-}
-
-/// How many are remembered.
-const REMEMBERED: usize = 256;
-
-/// A request, and the word on which it is ordered.
-pub(super) type Charged = (RequestId, Admission);
-
-/// The requests of a batch with their words.
-pub(super) fn charged(batch: &Batch) -> impl DoubleEndedIterator<Item = Charged> + '_ {
-    let pairs = batch.requests.iter().zip(&batch.admissions);
-    pairs.map(|(id, admission)| (*id, *admission))
-}
-
-/// A batch with other requests.
-pub(super) fn with_requests(batch: &Batch, charged: impl IntoIterator<Item = Charged>) -> Batch {
-    let (requests, admissions) = charged.into_iter().unzip();
-    Batch {
-        requests,
-        admissions,
-        ..batch.clone()
-    }
-}
-
-/// A primary that alters the batches which it proposes at once.
-pub(super) fn rewrites<F: FnMut(&mut Scene<'_>, &mut [Batch])>(rewrite: F) -> Rewriting<F> {
-    rewrites_if(|scene, _| scene.is_primary(), rewrite)
-}
-
-/// The same, of a liar that lies where `applies` is true.
-pub(super) fn rewrites_if<F: FnMut(&mut Scene<'_>, &mut [Batch])>(
-    applies: fn(&Scene<'_>, ReplicaId) -> bool,
-    rewrite: F,
-) -> Rewriting<F> {
-    Rewriting {
-        applies,
-        rewrite,
-        replaced: BTreeMap::new(),
-    }
-}
-
-impl<F: FnMut(&mut Scene<'_>, &mut [Batch])> Attack for Rewriting<F> {
-    fn batches(&mut self, scene: &mut Scene<'_>, to: ReplicaId, batches: &mut Vec<Bytes>) {
-        if !(self.applies)(scene, to) {
+/// A primary that alters each of its batches once, for the members that are `deceived`. To these,
+/// all liars vote for the altered one.
+pub(super) fn rewrites_for(
+    deceived: fn(ReplicaId) -> bool,
+    mut rewrite: impl FnMut(&mut Scene<'_>, &mut Batch),
+) -> impl Attack {
+    let mut replaced: BTreeMap<Vote, (Digest, Bytes)> = BTreeMap::new();
+    alters(move |scene, to, frame| {
+        if !deceived(to) {
             return;
         }
-        let before = batches.iter().filter_map(|bytes| Batch::decode(bytes));
-        let before: Vec<Batch> = before.collect();
-        let mut after = before.clone();
-        (self.rewrite)(scene, &mut after);
-        for (place, (before, after)) in before.iter().zip(&after).enumerate() {
-            if before != after {
-                if self.replaced.len() == REMEMBERED {
-                    self.replaced.pop_first();
-                }
-                self.replaced.insert(before.digest(), after.digest());
-                batches[place] = after.encode();
-            }
+        if let Frame::PrePrepare(signed, bytes) = frame
+            && signed.sender == scene.me
+            && let Some(mut batch) = Batch::decode(bytes)
+        {
+            let (_, other) = replaced.entry(signed.body).or_insert_with(|| {
+                rewrite(scene, &mut batch);
+                (batch.digest(), batch.encode())
+            });
+            bytes.clone_from(other);
         }
-    }
+        if let Some(vote) = vote_of(frame) {
+            vote.digest = replaced.get(vote).map_or(vote.digest, |other| other.0);
+        }
+    })
+}
 
-    /// Names the other batches in the votes for them.
-    fn messages(&mut self, scene: &mut Scene<'_>, to: ReplicaId, messages: &mut Vec<Message>) {
-        if !(self.applies)(scene, to) {
-            return;
-        }
-        for message in messages {
-            if let Message::PrePrepare(vote) | Message::Prepare(vote) | Message::Commit(vote) =
-                message
-                && let Some(other) = self.replaced.get(&vote.digest)
-            {
-                vote.digest = *other;
+/// The same for all members.
+pub(super) fn rewrites(rewrite: impl FnMut(&mut Scene<'_>, &mut Batch)) -> impl Attack {
+    rewrites_for(|_| true, rewrite)
+}
+
+/// The same for batches of requests only.
+pub(super) fn reorders(
+    mut rewrite: impl FnMut(&mut Scene<'_>, &mut UnixMillis, &mut Vec<RequestId>),
+) -> impl Attack {
+    rewrites(move |scene, batch| {
+        if let Content::Requests { time, ids } = &mut batch.content {
+            rewrite(scene, time, ids);
+            if ids.is_empty() {
+                batch.content = Content::Empty;
             }
         }
-    }
+    })
 }

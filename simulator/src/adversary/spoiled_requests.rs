@@ -1,32 +1,19 @@
-//! A gateway that brings requests which are nearly some, too many at once, and words for too many.
+//! A gateway that brings requests which are nearly valid.
 
 use bytes::Bytes;
-use byzantine_consensus::limits::{FETCH_NAMES, GATEWAY_REQUESTS};
-use byzantine_consensus::{Frame, Message, Request, request_id};
+use byzantine_consensus::Request;
 
-use super::simple::adds;
+use super::simple::{adds, to_all};
 use super::{Attack, Scene};
 
 pub(super) fn spoiled_requests() -> impl Attack {
-    adds(|scene| {
-        let heard = scene.heard.requests.iter().filter(|it| !it.is_empty());
-        let heard: Vec<&Bytes> = heard.collect();
-        if scene.random.chance(900) || heard.is_empty() {
-            return Vec::new();
-        }
-        let whole = heard[scene.random.place(heard.len())].clone();
-        match scene.random.below(10) {
-            0 => scene.tell_all(&[scene.requests(vec![whole; GATEWAY_REQUESTS + 1])]),
-            1 => {
-                let (as_of, names) = (scene.certified, vec![request_id(&whole); FETCH_NAMES + 1]);
-                let names = scene.signed(&Message::Admitted { as_of, names });
-                scene.to_all(&Frame::Relay(vec![names]))
-            }
-            _ => {
-                let spoiled = (0..4).map(|_| spoiled(scene, &whole)).collect();
-                scene.tell_all(&[scene.requests(spoiled)])
-            }
-        }
+    adds(100, |scene| {
+        let whole = scene
+            .heard
+            .requests()
+            .rfind(|it| Request::decode(it).is_some())?;
+        let spoiled: Vec<Bytes> = (0..4).map(|_| spoiled(scene, whole)).collect();
+        Some(to_all([scene.requests(spoiled)]))
     })
 }
 

@@ -1,14 +1,15 @@
 //! Liars that vote and propose where, when and for what they must not.
 
-use byzantine_consensus::{Batch, Message, Sequence, View, Vote};
+use byzantine_consensus::{Batch, Content, Frame, Sequence, Suspicion, View, Vote, request_id};
 
-use super::Attack;
-use super::simple::{adds, alters, says};
-use super::views::suspicion;
+use super::requests::made_up;
+use super::resolutions::newest_resolution;
+use super::simple::{adds, alters, follows, to_all};
+use super::{Attack, Scene, vote_of};
 
-/// A vote for a batch of nothing.
+/// A vote for an empty batch.
 pub(super) fn for_nothing(view: View, sequence: Sequence) -> Vote {
-    let digest = Batch::null(sequence).digest();
+    let digest = Batch::empty(sequence).digest();
     Vote {
         view,
         sequence,
@@ -18,106 +19,102 @@ pub(super) fn for_nothing(view: View, sequence: Sequence) -> Vote {
 
 /// A primary that proposes nothing where its new view demands something.
 pub(super) fn alter_reproposals() -> impl Attack {
-    alters(|_, _, message| match message {
-        Message::PrePrepare(vote) if vote.view.0 > 0 => {
-            *vote = for_nothing(vote.view, vote.sequence);
+    alters(|scene, _, frame| {
+        if let Frame::PrePrepare(signed, _) = frame
+            && scene.is_primary()
+            && scene.view.0 > 0
+        {
+            *frame = scene.propose(&Batch::empty(signed.body.sequence));
         }
-        _ => {}
     })
 }
 
 /// A replica that votes for what it likes, and for its opposite.
 pub(super) fn double_vote() -> impl Attack {
-    says(|_, _, messages| {
-        let mut opposites = messages.clone();
-        opposites.retain_mut(|message| match message {
-            Message::PrePrepare(vote) | Message::Prepare(vote) | Message::Commit(vote) => {
-                *vote = for_nothing(vote.view, vote.sequence);
-                true
-            }
-            _ => false,
-        });
-        messages.append(&mut opposites);
+    follows(|frame| {
+        let mut opposite = frame.clone();
+        let vote = vote_of(&mut opposite)?;
+        *vote = for_nothing(vote.view, vote.sequence);
+        if let Frame::PrePrepare(signed, bytes) = &mut opposite {
+            *bytes = Batch::empty(signed.body.sequence).encode();
+        }
+        Some(opposite)
     })
 }
 
 /// A replica that commits whatever is proposed, prepared or not.
 pub(super) fn commit_unprepared() -> impl Attack {
-    adds(|scene| {
-        let proposed = scene.heard.of("PRE-PREPARE").rev().take(4);
-        let votes = proposed.filter_map(|signed| match borsh::from_slice(&signed.message) {
-            Ok(Message::PrePrepare(vote)) => Some(Message::Commit(vote)),
-            _ => None,
-        });
-        scene.tell_all(&votes.collect::<Vec<_>>())
+    let mut last = None;
+    adds(1000, move |scene| {
+        let proposed = scene.heard.proposals().rev().map(|it| it.body);
+        let fresh: Vec<Vote> = proposed.take_while(|it| Some(*it) != last).collect();
+        last = Some(*fresh.first()?);
+        Some(to_all(fresh.into_iter().map(Frame::Commit)))
     })
 }
 
 /// A replica that floods everyone with votes for views that will not come.
 pub(super) fn future_views() -> impl Attack {
-    adds(|scene| {
-        let mut messages = Vec::new();
-        for distance in 1..12 {
-            let view = View(scene.view.0 + distance * scene.random.between(1, 1000));
-            let vote = for_nothing(view, scene.certified + distance % 5);
-            let votes = [Message::Prepare, Message::Commit, Message::PrePrepare];
-            messages.extend(votes.map(|kind| kind(vote)));
-            messages.push(suspicion(view));
-        }
-        scene.tell_all(&messages)
+    adds(500, |scene| {
+        let view = View(scene.view.0 + scene.random.pick(&[1, 2, 3, 4, 7, 1000, 1 << 60]));
+        let votes = all_phases(scene, view);
+        Some(to_all(
+            votes
+                .into_iter()
+                .chain([Frame::Suspect(scene.sign(Suspicion { view }))]),
+        ))
     })
 }
 
-/// A primary that fills the window with batches of nothing.
+fn all_phases(scene: &mut Scene<'_>, view: View) -> [Frame; 3] {
+    let vote = for_nothing(view, scene.certified + scene.random.between(1, 4));
+    let (signed, batch) = (scene.sign(vote), Batch::empty(vote.sequence).encode());
+    [
+        Frame::PrePrepare(signed, batch),
+        Frame::Prepare(signed),
+        Frame::Commit(vote),
+    ]
+}
+
+/// A primary that fills the window with empty batches.
 pub(super) fn exhaust_sequences() -> impl Attack {
-    adds(|scene| {
-        if !scene.is_primary() || scene.random.chance(700) {
-            return Vec::new();
-        }
-        let window = 1..=2 * scene.checkpoint_interval + 2;
-        let sequences = window.map(|distance| scene.certified + distance);
-        let propose = |sequence| Message::PrePrepare(for_nothing(scene.view, sequence));
-        let votes: Vec<Message> = sequences.clone().map(propose).collect();
-        let batches = sequences.map(|sequence| Batch::null(sequence).encode());
-        scene.to_all(&scene.seal_with(&votes, batches.collect()))
+    adds(300, |scene| {
+        let batches = (1..=scene.plan.window + 2).map(|it| Batch::empty(scene.certified + it));
+        scene
+            .is_primary()
+            .then(|| to_all(batches.map(|batch| scene.propose(&batch))))
     })
 }
 
-/// A primary that jumps to the window's end, and beyond it.
-pub(super) fn high_watermark() -> impl Attack {
-    adds(|scene| {
-        if !scene.is_primary() {
-            return Vec::new();
-        }
-        let far = scene.certified + 2 * scene.checkpoint_interval + scene.random.below(3);
-        let vote = Message::PrePrepare(for_nothing(scene.view, far));
-        scene.to_all(&scene.seal_with(&[vote], vec![Batch::null(far).encode()]))
+/// A primary that takes the window's last sequence, which a RESOLVE may need, or the one after it.
+pub(super) fn last_sequence() -> impl Attack {
+    adds(500, |scene| {
+        scene.is_primary().then_some(())?;
+        let sequence = scene.certified + scene.plan.window + scene.random.below(2);
+        let request = made_up(format!("last-{sequence}")).encode();
+        let (time, ids) = (scene.clock, vec![request_id(&request)]);
+        let content = match scene.random.below(3) {
+            0 => Content::Empty,
+            1 => Content::Requests { time, ids },
+            _ => Content::Resolve(vec![newest_resolution(scene, sequence)?]),
+        };
+        let body = Frame::Give(byzantine_consensus::Give::Bodies(vec![request]));
+        Some(to_all([scene.propose(&Batch { sequence, content }), body]))
     })
 }
 
 /// A backup that proposes as if it were primary, and a primary that votes as if it were a backup.
 pub(super) fn usurp() -> impl Attack {
-    // Its PRE-PREPARE is its vote already; a PREPARE beside it must not count as another.
-    let prepares = says(|_, _, messages| {
-        messages.extend(proposed(messages).into_iter().map(Message::Prepare));
+    let proposes = adds(300, |scene| {
+        (!scene.is_primary()).then(|| to_all(all_phases(scene, scene.view)))
     });
-    let proposes = adds(|scene| {
-        if scene.is_primary() || scene.random.chance(500) {
-            return Vec::new();
-        }
-        let sequence = scene.certified + scene.random.between(1, 3);
-        let vote = for_nothing(scene.view, sequence);
-        let votes = [Message::PrePrepare, Message::Prepare, Message::Commit].map(|kind| kind(vote));
-        scene.to_all(&scene.seal_with(&votes, vec![Batch::null(sequence).encode()]))
-    });
-    (prepares, proposes)
+    (prepares_too(), proposes)
 }
 
-/// What the PRE-PREPAREs among them are for.
-pub(super) fn proposed(messages: &[Message]) -> Vec<Vote> {
-    let votes = messages.iter().filter_map(|message| match message {
-        Message::PrePrepare(vote) => Some(*vote),
+/// A PRE-PREPARE is the primary's vote already; a PREPARE beside it must not count as another.
+pub(super) fn prepares_too() -> impl Attack {
+    follows(|frame| match frame {
+        Frame::PrePrepare(signed, _) => Some(Frame::Prepare(*signed)),
         _ => None,
-    });
-    votes.collect()
+    })
 }

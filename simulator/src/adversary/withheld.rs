@@ -1,134 +1,136 @@
 //! Liars that keep to themselves what others need, or are late with it.
 
-use byzantine_consensus::{Frame, Message, Outcome, ReplicaId, Supply, Vote};
+use std::collections::BTreeMap;
 
-use super::simple::{alters, hands, says, withholds};
-use super::{Attack, Scene};
+use byzantine_consensus::{Frame, Give, Outcome, ReplicaId, Sequence, View};
 
-/// A liar that says nothing at all: as good as dead, but never noticed by its own link.
+use super::simple::{alters, delays, withholds};
+use super::views::claims;
+use super::{Attack, Scene, second_half};
+use crate::ledger::Proven;
+
+/// A liar that says nothing at all: as good as dead, but its links stay up.
 pub(super) struct Mute;
 
 impl Attack for Mute {
-    fn messages(&mut self, _: &mut Scene<'_>, _: ReplicaId, messages: &mut Vec<Message>) {
-        messages.clear();
+    fn frames(&mut self, _: &mut Scene<'_>, _: ReplicaId, frames: &mut Vec<Frame>) {
+        frames.clear();
     }
 
-    fn direct(&mut self, _: &mut Scene<'_>, _: ReplicaId, _: Frame) -> Option<Frame> {
+    fn reply(&mut self, _: &mut Scene<'_>, _: Proven) -> Option<Proven> {
         None
-    }
-
-    fn serves(&mut self, _: &mut Scene<'_>) -> bool {
-        false
     }
 }
 
 /// Liars that are honest until they are primary, and then silent: one after the other.
 pub(super) fn mute_primary() -> impl Attack {
-    withholds(|scene, _, message| {
-        scene.is_primary() && matches!(message, Message::PrePrepare(_) | Message::NewView(_))
+    withholds(|scene, _, frame| {
+        scene.is_primary() && matches!(frame, Frame::PrePrepare(..) | Frame::NewView(_))
     })
 }
 
 /// A primary that never opens its view.
 pub(super) fn withhold_new_view() -> impl Attack {
-    withholds(|_, _, message| matches!(message, Message::NewView(_)))
+    withholds(|_, _, frame| matches!(frame, Frame::NewView(_)))
 }
 
-/// A primary that opens its view and proposes nothing of what the view demands.
-pub(super) fn drop_reproposals() -> impl Attack {
-    withholds(|scene, _, message| {
-        let again = |vote: &Vote| vote.view.0 > 0 && vote.sequence <= scene.certified + 2;
-        matches!(message, Message::PrePrepare(vote) if again(vote))
+/// A primary that proposes all that its view demands, and more, but never the first of it.
+pub(super) fn forget_demanded() -> impl Attack {
+    skips(|view, first| (view.0 > 0).then_some(first))
+}
+
+/// A primary that leaves out its third sequence, and goes on.
+pub(super) fn skip_one() -> impl Attack {
+    skips(|_, first| Some(first + 2))
+}
+
+fn skips(skipped: fn(View, Sequence) -> Option<Sequence>) -> impl Attack {
+    let mut first = BTreeMap::new();
+    withholds(move |scene, _, frame| match frame {
+        Frame::PrePrepare(signed, _) if signed.sender == scene.me => {
+            let (view, sequence) = (signed.body.view, signed.body.sequence);
+            skipped(view, *first.entry(view).or_insert(sequence)) == Some(sequence)
+        }
+        _ => false,
     })
-}
-
-/// A primary that leaves every other sequence empty.
-pub(super) fn skip_sequences() -> impl Attack {
-    withholds(
-        |_, _, message| matches!(message, Message::PrePrepare(vote) if vote.sequence.0 % 2 == 0),
-    )
 }
 
 /// A primary that proposes to one half alone.
 pub(super) fn propose_to_some() -> impl Attack {
-    withholds(|scene, to, message| {
-        scene.second_half(to) && matches!(message, Message::PrePrepare(_))
-    })
+    withholds(|_, to, frame| second_half(to) && matches!(frame, Frame::PrePrepare(..)))
+}
+
+/// A replica whose COMMITs reach one member, which cannot show them to the others.
+pub(super) fn commit_to_one() -> impl Attack {
+    withholds(
+        |scene, to, frame| matches!(frame, Frame::Commit(vote) if to != scene.chosen(vote.view.0)),
+    )
+}
+
+/// A replica that completes certificates for a single member, and denies them to all others.
+pub(super) fn keep_certificate() -> impl Attack {
+    let secret = withholds(|scene, to, frame| {
+        let completes = matches!(
+            frame,
+            Frame::Result(_) | Frame::Attest(_) | Frame::Give(Give::Entries(_) | Give::Results(..))
+        );
+        completes && !scene.is_liar(to) && to != scene.chosen(scene.plan.options.seed)
+    });
+    (
+        secret,
+        claims(|_, change| (change.checkpoint, change.prepared) = (None, Vec::new())),
+    )
 }
 
 /// A replica that orders, and never says what its app answered.
 pub(super) fn silent_results() -> impl Attack {
-    withholds(|_, _, message| {
+    withholds(|_, _, frame| {
         matches!(
-            message,
-            Message::Result(_) | Message::Attest(_) | Message::Promise(_)
+            frame,
+            Frame::Result(_) | Frame::Attest(_) | Frame::Promise(_)
         )
     })
 }
 
-/// A replica that keeps its prepared certificates to itself in a view change.
-pub(super) fn omit_certificate() -> impl Attack {
-    alters(|_, _, message| {
-        if let Message::ViewChange(vote) = message {
-            vote.prepared.clear();
-        }
-    })
-}
-
-/// A gateway whose requests reach one member each: valid for some, unheard of by the rest.
-pub(super) fn big_mac() -> impl Attack {
-    says(|scene, to, messages| {
-        let chosen = scene.random.place(scene.members) == usize::from(to.0);
-        messages.retain(|message| chosen || !matches!(message, Message::Requests { .. }));
-    })
-}
-
-/// A gateway that tells the primary of its requests, and nobody else; nor does it supply them.
+/// A gateway that tells the primary of its requests, and nobody else; nor does it give them.
 pub(super) fn withhold_body() -> impl Attack {
-    let told = withholds(|scene, to, message| {
-        scene.view.primary(scene.members) != to && matches!(message, Message::Requests { .. })
-    });
-    let supplied = hands(|_, _, frame| match frame {
-        Frame::Supply(Supply::Requests(_) | Supply::Batches(_)) => None,
-        frame => Some(frame),
-    });
-    (told, supplied)
+    withholds(|scene, to, frame| match frame {
+        Frame::Requests(_) => to != scene.primary(),
+        Frame::Give(Give::Requests(_) | Give::Bodies(_) | Give::Batch(_)) => true,
+        _ => false,
+    })
 }
 
 /// A replica that talks to one half alone.
 pub(super) fn talk_to_some() -> impl Attack {
-    let told = withholds(|scene, to, _| scene.second_half(to));
-    (
-        told,
-        hands(|scene, to, frame| (!scene.second_half(to)).then_some(frame)),
-    )
+    withholds(|_, to, _| second_half(to))
 }
 
-/// A replica that supplies what is asked for drop by drop, and late.
-pub(super) struct DripFeed;
-
-impl Attack for DripFeed {
-    fn direct(&mut self, _: &mut Scene<'_>, _: ReplicaId, mut frame: Frame) -> Option<Frame> {
-        match &mut frame {
-            Frame::Supply(Supply::Entries(entries)) => entries.truncate(1),
-            Frame::Supply(Supply::Requests(requests)) => requests.truncate(1),
-            _ => {}
+/// A replica that gives what is asked for drop by drop, and is late with everything.
+pub(super) fn drip_feed() -> impl Attack {
+    let drips = alters(|_, _, frame| match frame {
+        Frame::Give(Give::Entries(given)) => {
+            let rest = given.entries.drain(1..).flat_map(|entry| {
+                let last = byzantine_proof::tree::leaf_hash(&entry.batch_leaf);
+                entry
+                    .answers
+                    .into_iter()
+                    .map(|it| it.leaf_hash())
+                    .chain([last])
+            });
+            given.rest.splice(..0, rest);
         }
-        Some(frame)
-    }
-
-    fn delay(&mut self, scene: &mut Scene<'_>, _: ReplicaId) -> u64 {
-        scene.random.below(200_000)
-    }
+        Frame::Give(Give::Requests(requests)) => requests.truncate(1),
+        Frame::Give(Give::Bodies(bodies)) => bodies.truncate(1),
+        Frame::Give(Give::Answers(_, answers)) => answers.truncate(1),
+        _ => {}
+    });
+    (drips, delays(|scene| scene.random.below(200_000)))
 }
 
 /// A primary that is slow on purpose: just under the timeout, every time.
-pub(super) struct Stall;
-
-impl Attack for Stall {
-    fn delay(&mut self, scene: &mut Scene<'_>, _: ReplicaId) -> u64 {
-        u64::from(scene.is_primary()) * (scene.request_timeout / 10 * 8)
-    }
+pub(super) fn stall() -> impl Attack {
+    delays(|scene| u64::from(scene.is_primary()) * (scene.plan.request_timeout / 10 * 8))
 }
 
 /// A replica that claims to know none of its app's answers.

@@ -1,116 +1,84 @@
-//! Agreement: one batch and one list of leaves a sequence among correct replicas, ever; ledgers
-//! that are prefixes of one another; and every certifiable root one of that ledger.
+//! Agreement: all correct replicas run one batch at a sequence and one request as a call, ever,
+//! and these are the log's. The state of a replica follows from its ledger alone.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::rc::Rc;
 
-use byzantine_consensus::{Digest, ReplicaId, Sequence, Settlement};
-use byzantine_proof::tree::{Frontier, leaf_hash};
+use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::{BatchId, Follower, LedgerState, Members, ReplicaId, Settled, Standing};
 
 use super::{Checks, Violation};
+use crate::executor::Called;
 use crate::ledger::Ledger;
 
-/// What a correct replica settled at a sequence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Settled {
-    root: Digest,
-    size: u64,
-}
-
 impl Checks {
-    /// A replica handed these batches to its app.
-    pub fn dispatched(
-        &mut self,
-        by: ReplicaId,
-        batches: &[(Sequence, Digest)],
-    ) -> Result<(), Violation> {
-        if !self.is_correct(by) {
-            return Ok(());
-        }
-        for (sequence, digest) in batches {
-            let first = *self.dispatched.entry(*sequence).or_insert(*digest);
-            if first != *digest {
-                let detail = format!("replica {by} runs another batch at sequence {sequence}");
-                return Err(Violation::new("agreement", detail));
+    /// A correct replica gave a batch to its app.
+    pub fn started(&mut self, batch: BatchId) -> Result<(), Violation> {
+        let first = *self.batches.entry(batch.sequence).or_insert(batch.digest);
+        Violation::unless(first == batch.digest, "agreement", || {
+            format!("two batches run at sequence {}", batch.sequence)
+        })
+    }
+
+    /// A correct replica's app was called.
+    pub fn called(&mut self, call: Called) -> Result<(), Violation> {
+        let first = *self.calls.entry(call.ordinal).or_insert(call);
+        Violation::unless(first == call, "exactly-once", || {
+            format!("both {first:?} and {call:?}")
+        })
+    }
+
+    /// What apps ran is what the log says.
+    pub fn ran_the_log(&mut self, log: &[Rc<Settled>]) -> Result<(), Violation> {
+        for settled in log {
+            let (sequence, digest) = (settled.sequence, BatchId::digest_of(&settled.batch));
+            self.started(BatchId { sequence, digest })?;
+            let calls = settled
+                .answers
+                .iter()
+                .filter_map(|it| Some((it.call?, it.request_id)));
+            for (ordinal, id) in calls {
+                self.called(Called {
+                    ordinal,
+                    id,
+                    time: settled.time,
+                })?;
             }
         }
         Ok(())
     }
-
-    /// A replica wrote these sequences to its ledger.
-    pub fn settled(&mut self, by: ReplicaId, settled: &[Settlement]) -> Result<(), Violation> {
-        if !self.is_correct(by) {
-            return Ok(());
-        }
-        for settlement in settled {
-            let ours = Settled {
-                root: settlement.root,
-                size: settlement.size,
-            };
-            let first = *self.settled.entry(settlement.sequence).or_insert(ours);
-            if first != ours {
-                let sequence = settlement.sequence;
-                let detail = format!("replica {by} settled otherwise at sequence {sequence}");
-                return Err(Violation::new("agreement", detail));
-            }
-        }
-        Ok(())
-    }
 }
 
-/// The ledgers of correct replicas are one, and no proof exists for anything else.
-pub fn ledgers_agree(
-    checks: &Checks,
-    ledgers: &[(ReplicaId, &Ledger)],
-) -> Result<Vec<Arc<Settlement>>, Violation> {
-    let longest = ledgers
-        .iter()
-        .max_by_key(|(_, ledger)| ledger.entries().len());
-    let longest = longest
-        .map(|(_, ledger)| ledger.entries().to_vec())
-        .unwrap_or_default();
-    for (replica, ledger) in ledgers {
-        for (ours, theirs) in ledger.entries().iter().zip(&longest) {
-            let equal = Arc::ptr_eq(ours, theirs) || same(ours, theirs);
-            if !equal {
-                let detail = format!("replica {replica} differs at sequence {}", ours.sequence);
-                return Err(Violation::new("ledgers-equal", detail));
+/// Follows a ledger from its beginning, by leaves and certificates alone.
+pub fn rebuild(ledger: &Ledger, members: &Members) -> Result<LedgerState, Violation> {
+    let mut copy = ledger.clone();
+    copy.wipe();
+    let mut follower = Follower::new(&copy.state());
+    while let Some(entries) = ledger.entries(follower.next(), WINDOW) {
+        match follower.follow(entries, members) {
+            Ok(Some(certified)) => copy.keep(certified)?,
+            other => {
+                return Err(Violation::new(
+                    "state",
+                    format!("a follower came to {other:?}"),
+                ));
             }
         }
     }
-    certified_roots_are_ours(checks, &longest)?;
-    Ok(longest)
+    Ok(copy.state())
 }
 
-/// Everything but the commit certificates, which may be of different replicas.
-fn same(one: &Settlement, other: &Settlement) -> bool {
-    one.sequence == other.sequence
-        && one.time == other.time
-        && one.batch == other.batch
-        && one.requests == other.requests
-        && one.answers == other.answers
-        && one.batch_leaf == other.batch_leaf
-        && (one.size, one.root, one.ordinal) == (other.size, other.root, other.ordinal)
-}
-
-fn certified_roots_are_ours(checks: &Checks, longest: &[Arc<Settlement>]) -> Result<(), Violation> {
-    let mut frontier = Frontier::new();
-    let mut roots = BTreeMap::new();
-    for settlement in longest {
-        let answers = settlement.answers.iter();
-        let leaves = answers.map(|settled| settled.answer.leaf_hash());
-        for leaf in leaves.chain([leaf_hash(&settlement.batch_leaf)]) {
-            frontier.append(leaf);
-            roots.insert(frontier.size(), None);
-        }
-        roots.insert(frontier.size(), Some(frontier.root()));
-    }
-    for (size, root) in roots {
-        let certified = checks.certifiable(size);
-        if certified.is_some_and(|certified| Some(certified) != root) {
-            let detail = format!("a root of size {size} has a proof and is in no ledger");
-            return Err(Violation::new("one-certificate", detail));
-        }
-    }
-    Ok(())
+/// A replica at rest stands where the rebuilt state does.
+pub fn stands_at(id: ReplicaId, at: &Standing, rebuilt: &LedgerState) -> Result<(), Violation> {
+    let tree = &rebuilt.frontier;
+    let due = (
+        rebuilt.sequence,
+        rebuilt.time,
+        rebuilt.ordinal,
+        tree.size(),
+        tree.root(),
+    );
+    let found = (at.certified, at.time, at.ordinal, at.size, at.root);
+    Violation::unless(found == due, "state", || {
+        format!("replica {id} stands at {found:?}, its ledger at {due:?}")
+    })
 }

@@ -7,9 +7,6 @@ use super::{Checks, Violation};
 impl Checks {
     /// A correct replica noticed something.
     pub fn noticed(&self, by: ReplicaId, notice: &Notice) -> Result<(), Violation> {
-        if !self.is_correct(by) {
-            return Ok(());
-        }
         let (named, what) = match notice {
             Notice::Rejected {
                 replica,

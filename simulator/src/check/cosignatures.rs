@@ -1,9 +1,10 @@
-//! Cosignatures: a correct replica signs one root a size, and sizes never fall; and no two roots
-//! of one size ever gather 2f+1 signers, liars included, whatever policy a client has.
+//! Cosignatures: a correct replica signs one root a size, and sizes never fall. Whatever liars
+//! add, only roots of the log gather 2f+1 signers, which is the least that a client may ask for.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
-use byzantine_consensus::{Digest, Message, ReplicaId};
+use byzantine_consensus::{Digest, ReplicaId, Settled};
 
 use super::{Checks, Violation};
 use crate::authority::Cosigned;
@@ -11,69 +12,45 @@ use crate::authority::Cosigned;
 /// For one size: who signed which root.
 pub(super) type Roots = BTreeMap<Digest, BTreeSet<ReplicaId>>;
 
-/// The largest size that one replica signed, with its root.
-pub(super) type Attested = (u64, BTreeMap<u64, Digest>);
-
 impl Checks {
-    /// These cosignatures were made.
-    pub fn cosigned(&mut self, made: &[Cosigned]) -> Result<(), Violation> {
-        for cosigned in made {
-            self.one_root_a_size(cosigned)?;
-            self.one_certificate_a_size(cosigned)?;
+    /// A correct replica made a cosignature, in a turn that came to its end.
+    pub fn cosigned(&mut self, Cosigned { by, size, root }: Cosigned) -> Result<(), Violation> {
+        let largest = self.largest.get(&by).copied().unwrap_or(0);
+        Violation::unless(size >= largest, "attest-grows", || {
+            format!("replica {by} cosigned size {size} after size {largest}")
+        })?;
+        self.attested(by, size, root)
+    }
+
+    /// A correct replica shows a cosignature, new or old.
+    pub(super) fn attested(
+        &mut self,
+        by: ReplicaId,
+        size: u64,
+        root: Digest,
+    ) -> Result<(), Violation> {
+        let largest = self.largest.entry(by).or_default();
+        *largest = size.max(*largest);
+        let roots = self.roots.entry(size).or_default();
+        roots.entry(root).or_default().insert(by);
+        let signed = roots.values().filter(|signers| signers.contains(&by));
+        Violation::unless(signed.count() == 1, "attest-once", || {
+            format!("replica {by} cosigned two roots of size {size}")
+        })
+    }
+
+    /// No client can be proven anything but the log.
+    pub fn only_the_log_has_proofs(&self, log: &[Rc<Settled>]) -> Result<(), Violation> {
+        let ours: BTreeMap<u64, Digest> = log.iter().map(|it| (it.size, it.root)).collect();
+        for (size, roots) in self.roots.range(..=log.last().map_or(0, |it| it.size)) {
+            let mut others = roots
+                .iter()
+                .filter(|(root, _)| ours.get(size) != Some(root));
+            let few = others.all(|(_, by)| by.union(&self.faulty).count() <= 2 * self.tolerated);
+            Violation::unless(few, "one-certificate", || {
+                format!("a root of size {size} has a proof and is in no ledger")
+            })?;
         }
         Ok(())
-    }
-
-    /// A replica sends these messages.
-    pub fn attested(&mut self, by: ReplicaId, messages: &[Message]) -> Result<(), Violation> {
-        let attestations = messages.iter().filter_map(|message| match message {
-            Message::Attest(vote) if self.is_correct(by) => Some(Cosigned {
-                by,
-                size: vote.size,
-                root: vote.root,
-            }),
-            _ => None,
-        });
-        let made: Vec<Cosigned> = attestations.collect();
-        self.cosigned(&made)
-    }
-
-    fn one_root_a_size(&mut self, made: &Cosigned) -> Result<(), Violation> {
-        if !self.is_correct(made.by) {
-            return Ok(());
-        }
-        let (largest, roots) = self.attested.entry(made.by).or_default();
-        let before = *roots.entry(made.size).or_insert(made.root);
-        let (by, size) = (made.by, made.size);
-        if before != made.root {
-            let detail = format!("replica {by} cosigned two roots of size {size}");
-            return Err(Violation::new("attest-once", detail));
-        }
-        if size < *largest {
-            let detail = format!("replica {by} cosigned size {size} after size {largest}");
-            return Err(Violation::new("attest-grows", detail));
-        }
-        *largest = size;
-        Ok(())
-    }
-
-    fn one_certificate_a_size(&mut self, made: &Cosigned) -> Result<(), Violation> {
-        let roots = self.roots.entry(made.size).or_default();
-        roots.entry(made.root).or_default().insert(made.by);
-        let least = 2 * self.tolerated + 1;
-        let certified = roots.values().filter(|signers| signers.len() >= least);
-        if certified.count() > 1 {
-            let detail = format!("two roots of size {} have {least} cosignatures", made.size);
-            return Err(Violation::new("one-certificate", detail));
-        }
-        Ok(())
-    }
-
-    /// The root of that size for which some client might take a proof.
-    pub fn certifiable(&self, size: u64) -> Option<Digest> {
-        let least = 2 * self.tolerated + 1;
-        let roots = self.roots.get(&size)?;
-        let mut certified = roots.iter().filter(|(_, signers)| signers.len() >= least);
-        certified.next().map(|(root, _)| *root)
     }
 }

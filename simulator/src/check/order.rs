@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_consensus::{Digest, Message, ReplicaId, Vote};
+use byzantine_consensus::{Digest, ReplicaId, Vote};
 
 use super::{Checks, Violation};
 
@@ -17,32 +17,25 @@ pub(super) struct Ordered {
 }
 
 impl Checks {
-    /// A replica sends these votes.
-    pub fn ordered(&mut self, by: ReplicaId, messages: &[Message]) -> Result<(), Violation> {
-        if !self.is_correct(by) {
-            return Ok(());
-        }
-        for message in messages {
-            match message {
-                Message::PrePrepare(vote) | Message::Prepare(vote) => {
-                    let ordered = self.ordered.entry(vote.sequence).or_default();
-                    if ordered.agreed.insert((vote.view.0, vote.digest)) {
-                        self.keeps_its_place(vote)?;
-                    }
-                }
-                Message::Commit(vote) => {
-                    let ordered = self.ordered.entry(vote.sequence).or_default();
-                    let place = (vote.view.0, vote.digest);
-                    ordered.committed.entry(place).or_default().insert(by);
-                    self.keeps_its_place(vote)?;
-                }
-                _ => {}
-            }
-        }
-        Ok(())
+    /// A correct replica sends a PRE-PREPARE or PREPARE.
+    pub(super) fn agreed(&mut self, vote: &Vote) -> Result<(), Violation> {
+        let ordered = self.ordered.entry(vote.sequence).or_default();
+        ordered.agreed.insert((vote.view.0, vote.digest));
+        self.keeps_its_place(vote)
     }
 
-    /// With the votes of those who break their word a quorum may have committed it.
+    /// A correct replica sends a COMMIT.
+    pub(super) fn committed(&mut self, by: ReplicaId, vote: &Vote) -> Result<(), Violation> {
+        let ordered = self.ordered.entry(vote.sequence).or_default();
+        ordered
+            .committed
+            .entry((vote.view.0, vote.digest))
+            .or_default()
+            .insert(by);
+        self.keeps_its_place(vote)
+    }
+
+    /// With the votes of the faulty a quorum may have committed it.
     fn keeps_its_place(&self, vote: &Vote) -> Result<(), Violation> {
         let Some(ordered) = self.ordered.get(&vote.sequence) else {
             return Ok(());

@@ -1,40 +1,41 @@
 //! No client is told that apps differ where all of them said the same, but for f; and a correct
 //! replica's RESULTs are what is compared.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
-use byzantine_consensus::{Digest, Message, ReplicaId, Settlement};
+use byzantine_consensus::{Digest, ReplicaId, Sequence, Settled};
 
-use super::{Checks, Violation};
+use super::{Checks, HOUR, Violation};
 
 impl Checks {
-    /// A replica says what its app answered.
-    pub fn answered(&mut self, by: ReplicaId, messages: &[Message]) {
-        if !self.is_correct(by) {
-            return;
-        }
-        for message in messages {
-            if let Message::Result(result) = message {
-                let results = self.results.entry(result.sequence).or_default();
-                results.insert(by, result.leaves.clone());
-            }
-        }
+    /// A correct replica says what its app answered: the same each time.
+    pub(super) fn answered(
+        &mut self,
+        by: ReplicaId,
+        sequence: Sequence,
+        leaves: &[Option<Digest>],
+    ) -> Result<(), Violation> {
+        let results = self.results.entry(sequence).or_default();
+        let first = results.entry(by).or_insert_with(|| leaves.to_vec());
+        Violation::unless(first == leaves, "one-vote", || {
+            format!("replica {by} has two RESULTs for sequence {sequence}")
+        })
     }
 
     /// Verdicts stand only where they must, and agreed time goes forward, with the clocks.
-    pub fn judged(&self, ledger: &[Arc<Settlement>], latest: u64) -> Result<(), Violation> {
+    pub fn judged(&self, ledger: &[Rc<Settled>], latest: u64) -> Result<(), Violation> {
         let mut before = 0;
-        for settlement in ledger {
-            let sequence = settlement.sequence;
-            if settlement.time.0 < before || settlement.time.0 > latest {
-                let time = settlement.time.0;
+        for entry in ledger {
+            let sequence = entry.sequence;
+            if entry.time.0 < before || entry.time.0 > latest + HOUR {
+                let time = entry.time.0;
                 let detail = format!("sequence {sequence} runs at {time}, after {before}");
                 return Err(Violation::new("time", detail));
             }
-            before = settlement.time.0;
-            let answers = settlement.answers.iter().enumerate();
+            before = entry.time.0;
+            let answers = entry.answers.iter().enumerate();
             for (index, _) in answers.filter(|(_, settled)| settled.answer.is_verdict()) {
-                if self.is_needless(settlement, index) {
+                if self.is_needless(entry, index) {
                     let detail = format!("sequence {sequence}, leaf {index}: all apps agreed");
                     return Err(Violation::new("needless-verdict", detail));
                 }
@@ -43,9 +44,9 @@ impl Checks {
         Ok(())
     }
 
-    /// Whether n−f replicas that keep their word said the same.
-    fn is_needless(&self, settlement: &Settlement, index: usize) -> bool {
-        let results = self.results.get(&settlement.sequence).into_iter().flatten();
+    /// Whether n−f correct replicas said the same.
+    fn is_needless(&self, entry: &Settled, index: usize) -> bool {
+        let results = self.results.get(&entry.sequence).into_iter().flatten();
         let kept = results.filter(|(by, _)| self.is_correct(**by));
         let leaves = kept.filter_map(|(_, leaves)| leaves.get(index).copied().flatten());
         let leaves: Vec<Digest> = leaves.collect();

@@ -1,48 +1,96 @@
-//! No correct replica ever signs two votes for one phase, view and sequence, two RESULTs for one
-//! sequence, or two VIEW-CHANGEs for one view; not even across restarts.
+//! A correct replica never contradicts a vote of its own, not even across restarts. It casts none
+//! in a view that it left, and only one of its processes proposes or prepares in a view.
 
 use std::collections::BTreeMap;
 
-use byzantine_consensus::{Digest, Message, ReplicaId};
+use byzantine_consensus::{Digest, Frame, ReplicaId, Sequence, View, Vote};
+use byzantine_proof::Signature;
 
 use super::{Checks, Violation};
+use crate::random::QuickMap;
 
-/// What one replica has signed: the place of each vote, and what it said.
-pub(super) type Votes = BTreeMap<(&'static str, u64, u64), Digest>;
+/// What one replica has said.
+#[derive(Debug, Default)]
+pub(super) struct Votes {
+    /// By view, sequence, and whether it is a COMMIT.
+    cast: QuickMap<(View, Sequence, bool), Digest>,
+    opened: BTreeMap<View, Signature>,
+    /// Which of its processes spoke in each view.
+    speakers: BTreeMap<View, u32>,
+    left_for: View,
+}
 
 impl Checks {
-    /// A replica signed these messages.
-    pub fn signed(&mut self, by: ReplicaId, messages: &[Message]) -> Result<(), Violation> {
-        if !self.is_correct(by) {
-            return Ok(());
+    /// A process of a correct replica sends a frame.
+    pub fn sent(&mut self, by: ReplicaId, instance: u32, frame: &Frame) -> Result<(), Violation> {
+        let fresh = self.votes.entry(by).or_default().note(by, instance, frame);
+        let broken = |what| {
+            Violation::new(
+                "one-vote",
+                format!("{} of replica {by}: {what}", frame.kind()),
+            )
+        };
+        match (frame, fresh.map_err(broken)?) {
+            (Frame::PrePrepare(vote, _) | Frame::Prepare(vote), true) => self.agreed(&vote.body),
+            (Frame::Commit(vote), true) => self.committed(by, vote),
+            (Frame::Result(it), _) => self.answered(by, it.body.sequence, &it.body.leaves),
+            (Frame::Promise(it), _) => self.answered(by, it.body.sequence, &it.body.leaves),
+            (Frame::Attest(it), _) => self.attested(by, it.size, it.root),
+            _ => Ok(()),
         }
-        let votes = self.votes.entry(by).or_default();
-        for message in messages {
-            let Some((place, said)) = place(message) else {
-                continue;
-            };
-            let before = *votes.entry(place).or_insert(said);
-            if before != said {
-                let (kind, view, sequence) = place;
-                let detail = format!(
-                    "replica {by} signed two different {kind}s for view {view}, sequence {sequence}"
-                );
-                return Err(Violation::new("one-vote", detail));
-            }
-        }
-        Ok(())
+    }
+
+    /// A replica lost its journal, and with it which views it was in. Its votes still bind it.
+    pub fn lost_journal(&mut self, replica: ReplicaId) {
+        let votes = self.votes.entry(replica).or_default();
+        (votes.speakers, votes.left_for) = Default::default();
     }
 }
 
-fn place(message: &Message) -> Option<((&'static str, u64, u64), Digest)> {
-    let kind = message.kind();
-    Some(match message {
-        Message::PrePrepare(vote) | Message::Prepare(vote) | Message::Commit(vote) => {
-            ((kind, vote.view.0, vote.sequence.0), vote.digest)
+impl Votes {
+    /// Whether the frame is a vote on the order that was not cast before.
+    fn note(&mut self, by: ReplicaId, instance: u32, frame: &Frame) -> Result<bool, String> {
+        match frame {
+            Frame::Commit(vote) => return self.cast(vote, true),
+            Frame::PrePrepare(vote, _) | Frame::Prepare(vote)
+                if vote.sender == by && self.cast(&vote.body, false)? =>
+            {
+                return self.speak(vote.body.view, instance).map(|()| true);
+            }
+            Frame::NewView(it) if it.sender == by => {
+                self.open(it.body.view, it.signature, instance)?;
+            }
+            Frame::ViewChange(it) => self.left_for = self.left_for.max(it.body.view()),
+            _ => {}
         }
-        Message::Result(vote) => ((kind, 0, vote.sequence.0), Digest::of(&message.encode())),
-        Message::ViewChange(vote) => ((kind, vote.view.0, 0), Digest::of(&message.encode())),
-        Message::NewView(vote) => ((kind, vote.view.0, 0), Digest::of(&message.encode())),
-        _ => return None,
-    })
+        Ok(false)
+    }
+
+    fn cast(&mut self, vote: &Vote, commit: bool) -> Result<bool, String> {
+        let Vote {
+            view,
+            sequence,
+            digest,
+        } = *vote;
+        match self.cast.insert((view, sequence, commit), digest) {
+            Some(before) if before != digest => Err(format!("a second in v{view} s{sequence}")),
+            None if view < self.left_for => Err(format!("s{sequence} in v{view}, which it left")),
+            before => Ok(before.is_none()),
+        }
+    }
+
+    fn open(&mut self, view: View, signature: Signature, instance: u32) -> Result<(), String> {
+        match self.opened.insert(view, signature) {
+            Some(before) if before != signature => Err(format!("a second for v{view}")),
+            Some(_) => Ok(()),
+            None => self.speak(view, instance),
+        }
+    }
+
+    fn speak(&mut self, view: View, instance: u32) -> Result<(), String> {
+        let alone = *self.speakers.entry(view).or_insert(instance) == instance;
+        alone
+            .then_some(())
+            .ok_or_else(|| format!("a second process speaks in v{view}"))
+    }
 }

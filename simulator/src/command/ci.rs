@@ -1,5 +1,5 @@
-//! `sim ci`: what every change must pass, in the time there is: the recorded seeds (in a build with
-//! switches each must still find its bug), every attack, and fresh schedules.
+//! `sim ci`: what every change must pass, in the time there is: the recorded seeds, every attack,
+//! and fresh schedules.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -12,7 +12,6 @@ use super::workers::{Until, run_all};
 use super::{Output, Verdict};
 use crate::adversary::AttackKind;
 use crate::plan::Options;
-use crate::sabotage::POSSIBLE;
 use crate::say::say;
 
 /// Sizes of the group in which every attack is made.
@@ -50,12 +49,7 @@ impl Ci {
             path: self.seeds.clone(),
         };
         let recorded = replay.execute(output);
-        let bugs = if POSSIBLE {
-            "with the bugs they find"
-        } else {
-            "without bugs: this build has no switches"
-        };
-        say!("recorded seeds {bugs}: {} s", started.elapsed().as_secs());
+        say!("recorded seeds: {} s", started.elapsed().as_secs());
         let attacks = self.attacks(first, end);
         let swarm = self.swarm(first, end);
         say!("in all {} s", started.elapsed().as_secs());

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{Output, Verdict, reproduction};
 use crate::say::say;
-use crate::seeds::{Recorded, Struck, read};
+use crate::seeds::{Recorded, read};
 use crate::world::run;
 
 /// Arguments of `sim replay`.
@@ -27,16 +27,7 @@ impl Replay {
             }
         };
         let mut verdict = Verdict::Kept;
-        for seed in recorded {
-            match seed.strikes_its_bug() {
-                Ok(Struck::Nothing | Struck::Itself) => {}
-                Ok(Struck::After(runs)) => tell_blunt(&seed, runs),
-                Err(lost) => {
-                    verdict = Verdict::Broken;
-                    say!("{lost}");
-                }
-            }
-            let Recorded { name, options, .. } = seed;
+        for Recorded { name, options } in recorded {
             let report = run(&options, false);
             if let Some(violation) = report.violation {
                 verdict = Verdict::Broken;
@@ -52,13 +43,4 @@ impl Replay {
         }
         verdict
     }
-}
-
-/// The bug is found, but by another run than the recorded one.
-fn tell_blunt(seed: &Recorded, runs: u64) {
-    let (name, bug) = (&seed.name, seed.strikes.as_deref().unwrap_or_default());
-    say!(
-        "{name}: its schedule is another one now; {bug} was found after {runs} more. Record it \
-         anew: sim sabotage {bug} --times 1 --record simulator/seeds"
-    );
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::workers::{Until, run_all};
 use super::{Output, Verdict, reproduction};
+use crate::adversary::AttackKind;
 use crate::fault::Faults;
 use crate::plan::Options;
 use crate::say::say;
@@ -41,6 +42,15 @@ pub(super) struct Swarm {
     /// Faults that are present in each run, whatever its seed says
     #[arg(long, value_parser = Faults::parse)]
     with: Option<Faults>,
+    /// Attacks, with commas between them, if not the seed's choice; runs take turns
+    #[arg(long, value_delimiter = ',', value_parser = crate::selection::attack)]
+    attack: Vec<AttackKind>,
+    /// How long chaos lasts, in virtual milliseconds, if not the seed's choice
+    #[arg(long)]
+    chaos: Option<u64>,
+    /// Clients ask liars' gateways nothing
+    #[arg(long)]
+    shun: bool,
     /// Threads
     #[arg(long, default_value_t = 1)]
     jobs: usize,
@@ -60,9 +70,12 @@ impl Swarm {
             failure: !self.keep_going,
         };
         let progress = output == Output::Text;
-        let tally = run_all(self.jobs, until, progress, |number| {
+        let mut tally = run_all(self.jobs, until, progress, |number| {
             self.options(first, number)
         });
+        tally.narrowed = self.only.or(self.without).or(self.with).is_some()
+            || !self.attack.is_empty()
+            || self.chaos.is_some();
         let seconds = started.elapsed().as_secs_f64();
         let cores = u32::try_from(self.jobs.max(1)).unwrap_or(1);
         let busy = processor_seconds().unwrap_or(seconds * f64::from(cores));
@@ -74,16 +87,23 @@ impl Swarm {
     }
 
     fn options(&self, first: u64, number: u64) -> Options {
-        let turn = usize::try_from(number % self.n.len().max(1) as u64).unwrap_or(0);
-        let members = self.n.get(turn).copied().unwrap_or(4);
+        let members = in_turn(&self.n, number).unwrap_or(4);
         let drawn = Options::swarm(first.wrapping_add(number), members);
         Options {
             requests: self.requests.unwrap_or(drawn.requests),
             allowed: allowed(self.only, self.without),
             forced: self.with.unwrap_or_default(),
+            attack: in_turn(&self.attack, number / self.n.len() as u64),
+            chaos: self.chaos,
+            shun: self.shun,
             ..drawn
         }
     }
+}
+
+fn in_turn<T: Copy>(choices: &[T], number: u64) -> Option<T> {
+    let place = number.checked_rem(choices.len() as u64)?;
+    choices.get(usize::try_from(place).ok()?).copied()
 }
 
 pub(super) fn fresh_seed() -> u64 {

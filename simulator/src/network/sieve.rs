@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use byzantine_consensus::{Frame, Message};
+use byzantine_consensus::Frame;
 
 use crate::random::Random;
 use crate::tally::MESSAGES;
@@ -32,27 +32,13 @@ impl Sieve {
         }
     }
 
-    /// Whether something in the frame does not get through. A frame is lost as a whole.
+    /// Whether the frame does not get through.
     pub fn holds(&self, to: usize, frame: &Frame) -> bool {
-        if !self.to.contains(&to) {
-            return false;
-        }
-        match frame {
-            Frame::Envelope { envelope, .. } => {
-                envelope.messages.iter().any(|message| self.names(message))
-            }
-            Frame::Relay(relayed) => relayed.iter().any(|signed| self.names(&signed.message)),
-            _ => false,
-        }
-    }
-
-    fn names(&self, bytes: &[u8]) -> bool {
-        let Ok(message) = borsh::from_slice::<Message>(bytes) else {
-            return false;
-        };
-        self.kinds
-            .iter()
-            .any(|kind| MESSAGES[*kind] == message.kind())
+        self.to.contains(&to)
+            && self
+                .kinds
+                .iter()
+                .any(|kind| MESSAGES[*kind] == frame.kind())
     }
 }
 
@@ -65,21 +51,17 @@ impl fmt::Display for Sieve {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::StatusReport;
 
     use super::*;
 
     #[test]
     fn only_the_kind_is_held_and_only_for_the_replica() {
-        let status = Message::Status(StatusReport::default());
-        let bytes = borsh::to_vec(&status).unwrap();
-        let place = MESSAGES.iter().position(|kind| *kind == status.kind());
-        let sieve = |kind: usize| Sieve {
-            kinds: vec![kind],
+        let sieve = Sieve {
+            kinds: vec![0],
             to: vec![2],
         };
-        assert!(sieve(place.unwrap()).names(&bytes));
-        assert!(!sieve(0).names(&bytes));
-        assert!(!sieve(0).holds(2, &Frame::Relay(Vec::new())));
+        assert!(sieve.holds(2, &Frame::Requests(Vec::new())));
+        assert!(!sieve.holds(1, &Frame::Requests(Vec::new())));
+        assert!(!sieve.holds(2, &Frame::Waiting(Vec::new())));
     }
 }

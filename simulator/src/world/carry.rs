@@ -1,274 +1,201 @@
 //! What leaves a replica, a client or an app, and where it arrives.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
-use byzantine_consensus::{Frame, ReplicaId, Request, RequestId, SharedFrame, batches_beside};
+use byzantine_consensus::{Event, Frame, Recipients, ReplicaId};
 
-use super::{Happening, World};
+use super::{Happening, World, replica_id};
 use crate::check::Violation;
-use crate::client::Disbelief;
+use crate::client::{Disbelief, Reply};
 use crate::fault::Fault;
-use crate::ledger::Proven;
-use crate::node::{Input, Turn};
+use crate::node::{Sent, Turn, wall_clock};
 use crate::plan::MILLISECOND;
 use crate::trace::describe;
 
 impl World {
-    /// Carries out what a step brought about, after the sync that took `delay`.
-    pub(super) fn carry_out(&mut self, slot: usize, mut turn: Turn, delay: u64) {
-        for (client, id, proven) in std::mem::take(&mut turn.replies) {
-            if let Some(proven) = self.told(slot, proven) {
-                let proven = Box::new(proven);
-                let reply = Happening::Reply { client, id, proven };
-                self.at(delay + MILLISECOND, reply);
-            }
+    /// Carries out what a turn brought about, whose sync took `delay`.
+    pub(super) fn carry_out(&mut self, slot: usize, turn: &mut Turn, delay: u64) {
+        for reply in turn.replies.drain(..) {
+            self.answer(slot, reply, delay);
         }
-        if self.lies(slot) {
-            self.speak_falsely(slot, turn, delay);
+        let speak = if self.lies(slot) {
+            Self::speak_falsely
         } else {
-            self.speak(slot, turn, delay);
+            Self::speak
+        };
+        speak(self, slot, &mut turn.early, 0);
+        speak(self, slot, &mut turn.late, delay);
+        self.inject(slot, delay);
+    }
+
+    fn answer(&mut self, slot: usize, reply: Reply, delay: u64) {
+        if let Some(reply) = self.told(slot, reply) {
+            self.at(delay + MILLISECOND, Happening::Reply(Box::new(reply)));
         }
     }
 
-    fn speak(&mut self, slot: usize, turn: Turn, delay: u64) {
-        for frame in self.sealed_frames(&turn) {
-            for peer in 0..self.plan.options.members {
-                self.send(slot, super::replica_id(peer), &frame, delay);
-            }
-        }
-        for (peer, frame) in turn.direct {
-            self.send(slot, peer, &Arc::new(SharedFrame::new(frame)), delay);
+    pub(super) fn speak(&mut self, slot: usize, sent: &mut Sent, delay: u64) {
+        for (to, frame) in sent.drain(..) {
+            let members = match to {
+                Recipients::All => 0..self.plan.options.members,
+                Recipients::One(peer) => usize::from(peer.0)..usize::from(peer.0) + 1,
+            };
+            let frame = Rc::new(frame);
+            members.for_each(|peer| self.send(slot, replica_id(peer), &frame, delay));
         }
     }
 
-    /// A frame for all, of each envelope. Where signatures are real, whoever is reached opens it.
-    pub(super) fn sealed_frames(&self, turn: &Turn) -> Vec<Arc<SharedFrame>> {
-        let envelopes = turn.envelopes.iter().map(|(envelope, _)| envelope.clone());
-        let sealed = envelopes.zip(&turn.sealed).enumerate();
-        let frames = sealed.map(|(place, (envelope, sealed))| {
-            let batches = batches_beside(&turn.batches, place).to_vec();
-            if self.plan.real_keys {
-                SharedFrame::new(Frame::Envelope { envelope, batches })
-            } else {
-                SharedFrame::sealed(envelope, batches, sealed)
-            }
-        });
-        frames.map(Arc::new).collect()
-    }
-
-    /// Sends a frame to a member: to whichever twin it is that this sender talks to.
-    pub(super) fn send(
-        &mut self,
-        from: usize,
-        to: ReplicaId,
-        frame: &Arc<SharedFrame>,
-        delay: u64,
-    ) {
-        let own = self.places[from].node.id;
-        if to == own || usize::from(to.0) >= self.plan.options.members {
-            return;
-        }
-        let Some(slot) = self.slot_of(to, own) else {
+    pub(super) fn send(&mut self, from: usize, to: ReplicaId, frame: &Rc<Frame>, delay: u64) {
+        let passes = |to: &usize| !self.network.sieves_out(*to, frame);
+        let Some(to) = self.route(from, to).filter(passes) else {
             return;
         };
-        if !self.meets(from, to) || self.network.sieves_out(slot, frame.frame()) {
-            return;
-        }
-        let fate = self.network.fate(from, slot);
+        let fate = self.network.fate(from, to);
         if let Some(struck) = fate.struck {
             self.trace.count(struck.name());
         }
         for arrival in fate.arrivals.into_iter().flatten() {
-            let (to, frame) = (slot, Arc::clone(frame));
+            let frame = Rc::clone(frame);
             self.at(delay + arrival, Happening::Deliver { from, to, frame });
         }
     }
 
-    /// What a liar wants its own core to hear, on no network.
-    pub(super) fn tell_itself(&mut self, slot: usize, frame: &Arc<SharedFrame>) {
-        let (from, to, frame) = (slot, slot, Arc::clone(frame));
-        self.at(0, Happening::Deliver { from, to, frame });
+    /// Where a process reaches another member, if anywhere: a twin speaks to its own side only.
+    pub(super) fn route(&self, from: usize, to: ReplicaId) -> Option<usize> {
+        let own = self.places[from].node.id;
+        (to != own && self.slot_of(own, to) == from).then(|| self.slot_of(to, own))
     }
 
     /// Which process answers to this name for that member.
-    fn slot_of(&self, name: ReplicaId, asking: ReplicaId) -> Option<usize> {
+    fn slot_of(&self, name: ReplicaId, asking: ReplicaId) -> usize {
         let members = self.plan.options.members;
-        let twin = self.places.get(members).filter(|twin| twin.node.id == name);
-        let side = self
-            .sides
-            .get(usize::from(asking.0))
-            .copied()
-            .unwrap_or(false);
-        match twin {
-            Some(_) if side => Some(members),
-            _ => Some(usize::from(name.0)).filter(|slot| *slot < members),
+        match self.places.get(members) {
+            Some(twin) if twin.node.id == name && self.sides[usize::from(asking.0)] => members,
+            _ => usize::from(name.0),
         }
     }
 
-    /// A twin speaks only to those on its side.
-    fn meets(&self, from: usize, to: ReplicaId) -> bool {
-        let own = self.places[from].node.id;
-        self.slot_of(own, to) == Some(from)
-    }
-
-    pub(super) fn deliver(&mut self, from: usize, to: usize, frame: Arc<SharedFrame>) {
+    pub(super) fn deliver(&mut self, from: usize, to: usize, frame: Rc<Frame>) {
         if self.network.is_cut(from, to) || !self.places[to].node.is_up() {
             return;
         }
-        let sender = self.places[from].node.id;
-        let receiver = self.places[to].node.id;
+        let (from, receiver) = (self.places[from].node.id, self.places[to].node.id);
         self.trace.line(self.now, || {
-            format!("r{receiver} <- r{sender} {}", describe(frame.frame()))
-        });
-        self.trace.count(match frame.frame() {
-            Frame::Envelope { .. } => "frame envelope",
-            Frame::Relay(_) => "frame relay",
-            Frame::Fetch(_) => "frame fetch",
-            Frame::Supply(_) => "frame supply",
-            Frame::State(_) | Frame::Blob(_) => "frame other",
+            format!("r{receiver} <- r{from} {}", describe(&frame))
         });
         if self.lies(to) {
             self.heard.hear(&frame);
         }
-        self.input(to, Input::Frame(sender, frame));
+        let frame = Rc::unwrap_or_clone(frame);
+        self.input(to, Event::Received { from, frame });
     }
 
     /// Sets the app to work, if there is something to run.
     pub(super) fn start_app(&mut self, slot: usize) {
         let place = &mut self.places[slot];
-        if place.running || !place.node.is_up() || !place.node.executor.has_work() {
-            return;
+        if !place.running && place.node.executor.has_work() {
+            place.running = true;
+            let instance = place.node.instance;
+            let time = self.random.between(20, self.plan.app_time);
+            self.at(time, Happening::RunApp { slot, instance });
         }
-        place.running = true;
-        let life = place.node.lives;
-        let time = self.random.between(20, self.plan.app_time);
-        self.at(time, Happening::RunApp { slot, life });
     }
 
-    pub(super) fn run_app(&mut self, slot: usize, life: u32) -> Result<(), Violation> {
+    pub(super) fn run_app(&mut self, slot: usize) -> Result<(), Violation> {
         let place = &mut self.places[slot];
-        if !place.node.is_up() || place.node.lives != life {
-            return Ok(());
-        }
         place.running = false;
-        let accident = place.accident.take();
-        let ran = place.node.run_app(accident);
-        let id = place.node.id;
-        let ran = match ran {
-            Ok(ran) => ran,
-            Err(twice) if self.is_correct(slot) => {
-                return Err(Violation::new(
-                    "exactly-once",
-                    format!("replica {id}: {twice:?}"),
-                ));
-            }
-            Err(_) => None,
-        };
-        if let Some(ran) = ran {
-            self.checks.called(id, &ran.calls)?;
-            if ran.lost {
-                self.trace.count("answer lost");
-            }
-            let sequence = ran.sequence;
-            self.trace.line(self.now, || {
-                format!("r{id} ran s{sequence} ({} calls)", ran.calls.len())
-            });
-            if let Some(mut outcomes) = ran.outcomes {
-                self.own_outcomes(slot, &mut outcomes);
-                self.input(slot, Input::Executed(sequence, outcomes));
-            }
+        let ran = place
+            .node
+            .executor
+            .run(&place.node.ledger, place.accident.take())?;
+        let (id, sequence, calls) = (place.node.id, ran.sequence, ran.calls.len());
+        self.trace.line(self.now, || {
+            format!("r{id} ran s{sequence} ({calls} calls)")
+        });
+        if self.is_correct(slot) {
+            ran.calls
+                .into_iter()
+                .try_for_each(|call| self.checks.called(call))?;
+        }
+        if let Some(mut outcomes) = ran.outcomes {
+            self.own_outcomes(slot, &mut outcomes);
+            self.input(slot, Event::Ran { sequence, outcomes });
         }
         self.start_app(slot);
         Ok(())
     }
 
     pub(super) fn invoke(&mut self, client: usize) {
-        let Some((call, request)) = self.clients.next(client, self.now) else {
+        let clock = wall_clock(self.now, self.days);
+        let agreed = self
+            .log
+            .borrow()
+            .sequences()
+            .last()
+            .map_or(clock, |it| it.time);
+        let Some(call) = self
+            .clients
+            .next(client, self.now, [clock, clock.max(agreed)])
+        else {
             return;
         };
-        self.submit_somewhere(client, request.clone());
-        self.stray(client, &request);
+        self.submit_somewhere(call, 2 * MILLISECOND);
         if self.plan.faults.has(Fault::Retry) && self.random.chance(200) {
             self.trace.count(Fault::Retry.name());
-            self.submit_somewhere(client, request);
+            // At once, or when it is long answered and perhaps forgotten.
+            let within = self.random.pick(&[2 * MILLISECOND, self.plan.chaos]);
+            self.submit_somewhere(call, within);
         }
-        let attempt = 1;
-        let impatience = Happening::Impatience {
-            client,
-            call,
-            attempt,
-        };
-        self.at(self.plan.patience, impatience);
+        self.at(self.plan.client_timeout, Happening::Timeout { call });
     }
 
-    /// A copy that was under way for long reaches a gateway, and nobody waits for its answer.
-    fn stray(&mut self, client: usize, request: &Request) {
-        let Some(delay) = self.clients.stray(self.plan.keys.client) else {
-            return;
-        };
-        let request = Box::new(request.clone());
-        let submit = Happening::Submit {
-            client,
-            gateway: client % self.plan.options.members,
-            request,
-        };
-        self.at(delay, submit);
+    fn submit_somewhere(&mut self, call: usize, within: u64) {
+        let gateway = self.clients.gateway(call, self.plan.options.members);
+        let delay = self.random.between(100, within);
+        self.at(delay, Happening::Submit { call, gateway });
     }
 
-    fn submit_somewhere(&mut self, client: usize, request: Request) {
-        let gateway = self.clients.gateway(client, self.plan.options.members);
-        let request = Box::new(request);
-        let delay = self.random.between(100, 2 * MILLISECOND);
-        let submit = Happening::Submit {
-            client,
-            gateway,
-            request,
-        };
-        self.at(delay, submit);
-    }
-
-    pub(super) fn submit(&mut self, client: usize, gateway: usize, request: Request) {
-        let line = |request: &Request| format!("{} {}", request.method, request.target);
+    pub(super) fn submit(&mut self, call: usize, gateway: usize) {
+        let (call, node) = (&self.clients.calls[call], &mut self.places[gateway].node);
+        let (client, id, request) = (call.client, call.id, &call.request);
         self.trace.line(self.now, || {
-            format!("c{client} -> r{gateway} {}", line(&request))
+            format!(
+                "c{client} -> r{gateway} {:.6} {} {}",
+                id.to_string(),
+                request.target,
+                request.key
+            )
         });
-        self.input(gateway, Input::Submit(client, request));
+        if node.is_up() {
+            match node.submit(call) {
+                None => self.plan_wake(gateway),
+                proven => self.answer(gateway, Reply { client, id, proven }, 0),
+            }
+        }
     }
 
-    pub(super) fn grow_impatient(&mut self, client: usize, call: usize, attempt: u32) {
-        if self.clients.waits(client) != Some((call, attempt)) {
-            return;
-        }
-        if let Some(request) = self.clients.again(client, attempt) {
+    pub(super) fn time_out(&mut self, call: usize) {
+        if self.clients.tries_again(call) {
             self.trace.count("client tries again");
-            self.submit_somewhere(client, request);
-            let attempt = attempt + 1;
-            let next = Happening::Impatience {
-                client,
-                call,
-                attempt,
-            };
-            self.at(self.plan.patience, next);
+            self.submit_somewhere(call, 2 * MILLISECOND);
+            self.at(self.plan.client_timeout, Happening::Timeout { call });
         }
     }
 
-    pub(super) fn reply(&mut self, client: usize, id: &RequestId, proven: &Proven) {
-        let authority = std::sync::Arc::clone(self.places[0].node.authority());
-        let judge = (&self.membership, authority.as_ref());
-        let believed = self.clients.reply(client, id, proven, self.now, judge);
+    pub(super) fn reply(&mut self, reply: &Reply) {
+        let judge = (&self.membership, self.places[0].node.authority());
+        let (client, believed) = (reply.client, self.clients.reply(reply, self.now, judge));
         self.trace.line(self.now, || {
-            format!("c{client} <- leaf {}: {believed:?}", proven.position)
+            format!("c{client} <- {:.6}: {believed:?}", reply.id.to_string())
         });
         match believed {
-            Ok(()) => {
-                let rest = self.plan.chaos / 20;
-                let think = self
-                    .random
-                    .below(if self.healed_at.is_some() { 1000 } else { rest });
+            Ok(kind) => {
+                self.trace.count(kind);
+                let longest = self.healed_at.map_or(self.plan.chaos / 20, |_| MILLISECOND);
+                let think = self.random.below(longest);
                 self.at(think, Happening::Invoke(client));
             }
             Err(Disbelief::Stale) => {}
-            Err(Disbelief::Refused) => self.trace.count("client asks elsewhere"),
             Err(_) => self.trace.count("reply disbelieved"),
         }
     }

@@ -1,18 +1,26 @@
 //! The nemesis: now and then it breaks something, within what the plan and f allow.
 
-use std::time::Duration;
+use byzantine_consensus::Event;
 
-use super::{Happening, World};
+use super::{Happening, SILENCE, World};
 use crate::check::Violation;
 use crate::executor::{Accident, Oddness};
 use crate::fault::Fault;
-
 use crate::network::Sieve;
+use crate::node::Fuse;
 use crate::plan::{MILLISECOND, SECOND};
 use crate::random::Random;
 
+/// In milliseconds.
+pub(super) const DAY: i64 = 86_400_000;
+
 /// Faults that strike at a moment, rather than frame by frame.
-const STRIKING: [Fault; 18] = [
+const STRIKING: [Fault; 23] = [
+    Fault::Call,
+    Fault::LostSync,
+    Fault::PowerThenKill,
+    Fault::Shutdown,
+    Fault::Ahead,
     Fault::Partition,
     Fault::OneWay,
     Fault::Kill,
@@ -34,13 +42,12 @@ const STRIKING: [Fault; 18] = [
 ];
 
 /// Faults that are there all the time.
-const FROM_THE_START: [Fault; 6] = [
+const FROM_THE_START: [Fault; 5] = [
     Fault::Reorder,
     Fault::SlowApp,
     Fault::Liar,
     Fault::Mutation,
     Fault::KeyReuse,
-    Fault::FewKeys,
 ];
 
 impl World {
@@ -50,9 +57,10 @@ impl World {
         if self.plan.faults.has(Fault::Skew) {
             self.trace.count(Fault::Skew.name());
             for slot in 0..members {
-                let most = self.plan.timeouts[2] / 2;
+                let most = self.plan.clock_bound / MILLISECOND / 2;
                 let drawn = self.random.below(2 * most + 1);
                 let skew = i64::try_from(drawn).unwrap_or(0) - i64::try_from(most).unwrap_or(0);
+                self.places[slot].skew = skew;
                 self.places[slot].node.skew = skew;
             }
         }
@@ -129,79 +137,89 @@ impl World {
     }
 
     fn strike(&mut self, fault: Fault) {
-        let members = self.plan.options.members;
-        let someone = self.random.place(self.places.len());
+        let slot = self.random.place(self.places.len());
         self.trace
-            .line(self.now, || format!("-- {} (r{someone})", fault.name()));
+            .line(self.now, || format!("-- {} (r{slot})", fault.name()));
         match fault {
-            Fault::Partition => {
-                let size = self.random.between(1, members as u64 - 1);
-                let size = usize::try_from(size).unwrap_or(1);
-                let inside = self.random.distinct(size, members);
-                self.network.part(&inside);
+            Fault::FlippedBit | Fault::Misdirected | Fault::BlankDisk | Fault::Rollback => {
+                return self.break_disk(fault);
             }
-            Fault::OneWay => {
-                let other = self.random.place(members);
-                self.network.set_cut(someone, other, true);
+            Fault::Partition | Fault::OneWay | Fault::Twin | Fault::Sieve => {
+                self.break_network(fault, slot);
             }
-            Fault::Kill | Fault::Power => {
-                if !self.places[someone].node.is_up() {
-                    return;
-                }
-                self.crash(someone, fault == Fault::Power);
+            Fault::Blackout => (0..self.places.len()).for_each(|slot| self.crash(slot, true)),
+            Fault::DaysPass => {
+                let passed = self.random.pick(&[595_000, 661_000, DAY + 601_000]);
+                self.days += passed;
+                self.move_clocks(passed);
             }
-            Fault::Blackout => {
-                for slot in 0..self.places.len() {
-                    if self.places[slot].node.is_up() {
-                        self.crash(slot, true);
-                    }
-                }
+            Fault::Ahead => {
+                self.ahead = !self.ahead;
+                self.move_clocks(if self.ahead { DAY } else { -DAY });
             }
-            Fault::DiskError => {
-                let fuse = u32::try_from(self.random.below(30)).unwrap_or(0);
-                self.places[someone].node.disk.set_fuse(Some(fuse));
-            }
-            Fault::Leap => {
-                let leap = i64::try_from(self.random.below(20_000)).unwrap_or(0) - 10_000;
-                self.places[someone].node.skew += leap;
-            }
-            Fault::Pause => {
-                let pause = self.random.between(10 * MILLISECOND, 3 * SECOND);
-                self.places[someone].paused_until = self.now + pause;
-            }
-            Fault::AppBefore | Fault::AppAfter | Fault::AppRecorded => {
-                let (item, point) = (self.random.place(2), fault);
-                self.places[someone].accident = Some(Accident { item, point });
-            }
-            Fault::Twin => {
-                for member in 0..members {
-                    self.sides[member] = self.random.chance(500);
-                }
-            }
-            Fault::Sieve => {
-                let sieve = Sieve::draw(&mut self.random, members);
-                self.trace.line(self.now, || sieve.to_string());
-                self.network.hold_up(sieve);
-            }
-            Fault::DaysPass => self.let_days_pass(),
-            _ => return self.break_disk(fault),
+            _ => self.break_machine(fault, slot),
         }
         self.trace.count(fault.name());
     }
 
-    /// All clocks move on by as long as keys are remembered: those of gateways, or all of them.
-    fn let_days_pass(&mut self) {
-        let kept = [self.plan.keys.gateway, self.plan.keys.client];
-        let passed = self.random.pick(&kept) + Duration::from_secs(1);
-        self.pass(passed);
+    fn break_network(&mut self, fault: Fault, slot: usize) {
+        let members = self.plan.options.members;
+        match fault {
+            Fault::Partition => {
+                let size = self.random.place(members - 1) + 1;
+                self.network.part(&self.random.distinct(size, members));
+            }
+            Fault::OneWay => self.network.set_cut(slot, self.random.place(members), true),
+            Fault::Twin => self.sides.fill_with(|| self.random.chance(500)),
+            _ => {
+                let sieve = Sieve::draw(&mut self.random, members);
+                self.trace.line(self.now, || sieve.to_string());
+                self.network.hold_up(sieve);
+            }
+        }
+        self.links_change(SILENCE);
     }
 
-    /// So much time passes at once, also for those who are down.
-    pub(super) fn pass(&mut self, time: Duration) {
-        let passed = i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
-        self.days += passed;
+    fn break_machine(&mut self, fault: Fault, slot: usize) {
+        let (place, random) = (&mut self.places[slot], &mut self.random);
+        match fault {
+            Fault::Kill | Fault::Power | Fault::PowerThenKill => {
+                place.doomed = fault == Fault::PowerThenKill;
+                self.crash(slot, fault != Fault::Kill);
+            }
+            Fault::Shutdown => {
+                self.input(slot, Event::ShuttingDown);
+                self.kill_soon(slot);
+            }
+            Fault::Call => place.node.fuse = Some(Fuse::Call(random.below(60))),
+            Fault::LostSync => place.node.fuse = Some(Fuse::Sync(random.below(6))),
+            Fault::DiskError => place
+                .node
+                .disk
+                .set_fuse(u32::try_from(random.below(30)).ok()),
+            Fault::Leap => place.node.skew += random.below(20_000).cast_signed() - 10_000,
+            Fault::Pause => {
+                place.paused_until = self.now + random.between(10 * MILLISECOND, 3 * SECOND);
+            }
+            point => {
+                place.accident = Some(Accident {
+                    item: random.place(2),
+                    point,
+                });
+            }
+        }
+    }
+
+    pub(super) fn kill_soon(&mut self, slot: usize) {
+        let instance = self.places[slot].node.instance;
+        let delay = self.random.pick(&[0, 1, 10, 200]) * MILLISECOND;
+        self.at(delay, Happening::Kill { slot, instance });
+    }
+
+    /// Moves all wall clocks, also those of machines that are down.
+    fn move_clocks(&mut self, milliseconds: i64) {
         for place in &mut self.places {
-            place.node.skew += passed;
+            place.node.skew += milliseconds;
         }
     }
 
@@ -210,10 +228,7 @@ impl World {
         let broken = match fault {
             Fault::Rollback => self.roll_back(slot),
             Fault::BlankDisk => {
-                // Who is down may have a rotten disk already; see below.
-                if self.places[slot].node.is_up() {
-                    self.crash(slot, true);
-                }
+                self.crash(slot, true);
                 let what = self.random.below(3);
                 self.places[slot].node.wipe(what != 1, what != 2);
                 self.places[slot].backup = None;
@@ -247,7 +262,7 @@ impl World {
         self.crash(slot, true);
         let place = &mut self.places[slot];
         if let Some(backup) = place.backup.take() {
-            place.node.roll_back(&backup);
+            place.node.roll_back(*backup);
             let id = place.node.id;
             self.checks.faulty.insert(id);
         }
@@ -256,13 +271,7 @@ impl World {
 
     fn mend(&mut self) {
         self.network.mend();
-        for slot in 0..self.places.len() {
-            for peer in 0..self.places.len() {
-                if self.places[slot].node.id != self.places[peer].node.id {
-                    self.at(MILLISECOND, Happening::Connect { slot, peer });
-                }
-            }
-        }
+        self.links_change(0);
     }
 
     /// The chaos ends: a quorum is healed, the rest stays as broken as it is.
@@ -275,8 +284,8 @@ impl World {
         for slot in 0..self.places.len() {
             let place = &mut self.places[slot];
             place.paused_until = 0;
-            place.accident = None;
-            place.node.skew = self.days;
+            (place.accident, place.node.fuse, place.doomed) = (None, None, false);
+            place.node.skew = self.days + place.skew;
             place.node.disk.set_fuse(None);
             self.start(slot)?;
             self.plan_wake(slot);
@@ -298,9 +307,7 @@ impl World {
             let id = self.places[slot].node.id;
             self.checks.spent.insert(id);
             self.places[slot].remains = true;
-            if self.places[slot].node.is_up() {
-                self.crash(slot, true);
-            }
+            self.crash(slot, true);
         }
     }
 }

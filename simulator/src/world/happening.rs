@@ -1,81 +1,90 @@
-//! What can happen in a world.
+//! What can happen in a world, and the queue of what will.
 
-use std::sync::Arc;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::rc::Rc;
 
-use byzantine_consensus::{Frame, Request, RequestId, SharedFrame};
+use byzantine_consensus::Frame;
 
-use crate::ledger::Proven;
+use crate::client::Reply;
 
-/// Something that will happen.
 #[derive(Debug)]
 pub(super) enum Happening {
     Deliver {
         from: usize,
         to: usize,
-        frame: Arc<SharedFrame>,
+        frame: Rc<Frame>,
     },
     RunApp {
         slot: usize,
-        life: u32,
+        instance: u32,
+    },
+    Kill {
+        slot: usize,
+        instance: u32,
     },
     Restart(usize),
-    Connect {
-        slot: usize,
-        peer: usize,
-    },
+    Links(usize),
     Invoke(usize),
     Submit {
-        client: usize,
-        gateway: usize,
-        request: Box<Request>,
-    },
-    Impatience {
-        client: usize,
         call: usize,
-        attempt: u32,
+        gateway: usize,
     },
-    Reply {
-        client: usize,
-        id: RequestId,
-        proven: Box<Proven>,
+    Timeout {
+        call: usize,
     },
+    Reply(Box<Reply>),
     Disturb,
     Heal,
 }
 
 impl Happening {
     /// What goes into the hash.
-    pub(super) fn fingerprint(&self) -> (u64, u64) {
+    pub(super) fn fingerprint(&self) -> [usize; 2] {
         match self {
-            Self::Deliver { from, to, frame } => {
-                (weight(frame.frame()) ^ 1, (from * 64 + to) as u64)
-            }
-            Self::RunApp { slot, .. } => (3, *slot as u64),
-            Self::Restart(slot) => (4, *slot as u64),
-            Self::Connect { slot, peer } => (5, (slot * 64 + peer) as u64),
-            Self::Invoke(client) => (6, *client as u64),
-            Self::Submit {
-                client, gateway, ..
-            } => (7, (client * 64 + gateway) as u64),
-            Self::Impatience { client, .. } => (8, *client as u64),
-            Self::Reply { client, proven, .. } => (9, (*client as u64) << 32 | proven.position),
-            Self::Disturb => (10, 0),
-            Self::Heal => (11, 0),
+            Self::Deliver { from, to, frame } => [frame.kind().len() << 8, from * 64 + to],
+            Self::Kill { slot, .. } => [2, *slot],
+            Self::RunApp { slot, .. } => [3, *slot],
+            Self::Restart(slot) => [4, *slot],
+            Self::Links(slot) => [5, *slot],
+            Self::Invoke(client) => [6, *client],
+            Self::Submit { call, gateway } => [7, call * 64 + gateway],
+            Self::Timeout { call } => [8, *call],
+            Self::Reply(reply) => [9, reply.client],
+            Self::Disturb => [10, 0],
+            Self::Heal => [11, 0],
         }
     }
 }
 
-/// A number that stands for a frame's content.
-fn weight(frame: &Frame) -> u64 {
-    let first = |bytes: &[u8]| {
-        bytes
-            .iter()
-            .take(8)
-            .fold(0, |sum: u64, byte| sum << 8 | u64::from(*byte))
-    };
-    match frame {
-        Frame::Envelope { envelope, .. } => first(&envelope.signature.as_bytes()[..]),
-        Frame::Relay(messages) => messages.len() as u64,
-        _ => 7,
+/// Happenings by time; those of one moment keep the order in which they were planned.
+#[derive(Debug, Default)]
+pub(super) struct Queue {
+    /// Time, number, and place in `planned`: small, since the heap moves them all the time.
+    due: BinaryHeap<Reverse<(u64, u64, usize)>>,
+    planned: Vec<Option<Happening>>,
+    free: Vec<usize>,
+    count: u64,
+}
+
+impl Queue {
+    pub(super) fn push(&mut self, at: u64, happening: Happening) {
+        let place = self.free.pop().unwrap_or_else(|| {
+            self.planned.push(None);
+            self.planned.len() - 1
+        });
+        self.planned[place] = Some(happening);
+        self.count += 1;
+        self.due.push(Reverse((at, self.count, place)));
+    }
+
+    pub(super) fn next_time(&self) -> Option<u64> {
+        self.due.peek().map(|Reverse((at, ..))| *at)
+    }
+
+    pub(super) fn pop(&mut self) -> Option<Happening> {
+        let Reverse((.., place)) = self.due.pop()?;
+        self.free.push(place);
+        self.planned[place].take()
     }
 }

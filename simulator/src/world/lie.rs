@@ -1,13 +1,13 @@
 //! What leaves a liar.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
-use byzantine_consensus::{Frame, Message, Outcome, ReplicaId, SharedFrame};
+use byzantine_consensus::{Frame, Outcome, Recipients};
 
 use super::{World, replica_id};
 use crate::adversary::{Attack, Scene};
-use crate::ledger::Proven;
-use crate::node::Turn;
+use crate::client::Reply;
+use crate::node::{Sent, wall_clock};
 use crate::plan::MILLISECOND;
 
 /// How often a liar says more than its core wants to: two that answer one another's storms would
@@ -16,7 +16,7 @@ const INJECTION: u64 = 3 * MILLISECOND;
 
 /// The most frames that liars add in a run: after that they lie only in what they are asked for, or
 /// a long run on a slow network would be of nothing else.
-const MOST_INJECTED: usize = 20_000;
+const MOST_INJECTED: usize = 2500;
 
 impl World {
     /// Whether what leaves this process is altered.
@@ -31,17 +31,13 @@ impl World {
     }
 
     /// What a gateway tells its client, if anything.
-    pub(super) fn told(&mut self, slot: usize, proven: Proven) -> Option<Proven> {
-        if !self.lies(slot) {
-            return Some(proven);
+    pub(super) fn told(&mut self, slot: usize, mut reply: Reply) -> Option<Reply> {
+        if self.lies(slot) {
+            let proven = reply.proven?;
+            reply.proven =
+                Some(self.with_attack(slot, |attack, scene| attack.reply(scene, proven))?);
         }
-        self.with_attack(slot, |attack, scene| {
-            if attack.serves(scene) {
-                attack.reply(scene, proven)
-            } else {
-                None
-            }
-        })
+        Some(reply)
     }
 
     pub(super) fn own_outcomes(&mut self, slot: usize, outcomes: &mut [Outcome]) {
@@ -50,43 +46,42 @@ impl World {
         }
     }
 
-    pub(super) fn speak_falsely(&mut self, slot: usize, turn: Turn, delay: u64) {
-        let mut parcels: Vec<(ReplicaId, Arc<SharedFrame>, u64)> = Vec::new();
-        let spent = self.injected >= MOST_INJECTED;
-        let silent = spent || self.resting || self.now < self.places[slot].injects_at;
-        if !silent {
-            self.places[slot].injects_at = self.now + INJECTION;
-        }
-        let mut added = 0;
-        let honest = self.sealed_frames(&turn);
-        self.with_attack(slot, |attack, scene| {
-            for to in scene.others() {
-                let held = attack.delay(scene, to);
-                for ((_, messages), honest) in turn.envelopes.iter().zip(&honest) {
-                    let said = altered(attack, scene, to, messages, honest);
-                    parcels.extend(said.map(|frame| (to, frame, held)));
-                }
-            }
-            for (to, frame) in turn.direct {
-                let held = attack.delay(scene, to);
-                let frame = attack.direct(scene, to, frame);
-                parcels.extend(frame.map(|frame| (to, alone(frame), held)));
-            }
-            if !silent {
-                let injected = attack.inject(scene);
-                added = injected.len();
-                parcels.extend(injected.into_iter().map(|(to, it)| (to, alone(it), 0)));
-            }
-        });
-        self.injected += added;
+    pub(super) fn speak_falsely(&mut self, slot: usize, sent: &mut Sent, delay: u64) {
         let own = self.places[slot].node.id;
-        for (to, frame, held) in parcels {
-            if to == own {
-                self.tell_itself(slot, &frame);
-            } else {
-                self.send(slot, to, &frame, delay + held);
+        for to in (0..self.plan.options.members)
+            .map(replica_id)
+            .filter(|to| *to != own)
+        {
+            let meant = sent
+                .iter()
+                .filter(|it| [Recipients::All, Recipients::One(to)].contains(&it.0));
+            let mut frames: Vec<Frame> = meant.map(|(_, frame)| frame.clone()).collect();
+            if frames.is_empty() {
+                continue;
+            }
+            let held = self.with_attack(slot, |attack, scene| {
+                attack.frames(scene, to, &mut frames);
+                attack.delay(scene)
+            });
+            for frame in frames {
+                self.send(slot, to, &Rc::new(frame), delay + held);
             }
         }
+        for (_, frame) in sent.drain(..) {
+            self.heard.hear(&Rc::new(frame));
+        }
+    }
+
+    /// A liar says more than its core wanted to.
+    pub(super) fn inject(&mut self, slot: usize, delay: u64) {
+        let over = self.resting || self.injected >= MOST_INJECTED;
+        if !self.lies(slot) || over || self.now < self.places[slot].injects_at {
+            return;
+        }
+        self.places[slot].injects_at = self.now + INJECTION;
+        let mut added = self.with_attack(slot, |attack, scene| attack.inject(scene));
+        self.injected += added.len();
+        self.speak(slot, &mut added, delay);
     }
 
     fn with_attack<T>(
@@ -94,73 +89,19 @@ impl World {
         slot: usize,
         act: impl FnOnce(&mut dyn Attack, &mut Scene<'_>) -> T,
     ) -> T {
-        let mut attack = self
-            .attack
-            .take()
-            .expect("only a world with an attack has liars that lie");
-        let liars: Vec<ReplicaId> = self
-            .plan
-            .liars
-            .iter()
-            .map(|liar| replica_id(*liar))
-            .collect();
         let node = &self.places[slot].node;
-        let (view, certified) = node
-            .replica()
-            .map(|replica| (replica.view(), replica.certified()))
-            .unwrap_or_default();
-        let authority = Arc::clone(node.authority());
+        let replica = node.replica().expect("a liar speaks while it runs");
         let mut scene = Scene {
             me: node.id,
-            liars: &liars,
-            members: self.plan.options.members,
-            faulty: self.plan.faulty,
-            checkpoint_interval: self.plan.checkpoint_interval,
-            view,
-            certified,
-            origin: self.origin,
-            authority: authority.as_ref(),
+            plan: &self.plan,
+            view: replica.view(),
+            certified: replica.certified(),
+            keys: &node.members,
             random: &mut self.lie_random,
             heard: &self.heard,
-            now: self.now,
-            request_timeout: self.plan.timeouts[0] * crate::plan::MILLISECOND,
+            clock: wall_clock(self.now, node.skew),
         };
-        let done = act(attack.as_mut(), &mut scene);
-        self.attack = Some(attack);
-        done
+        let attack = self.attack.as_mut().expect("liars lie by an attack");
+        act(attack.as_mut(), &mut scene)
     }
-}
-
-fn alone(frame: Frame) -> Arc<SharedFrame> {
-    Arc::new(SharedFrame::new(frame))
-}
-
-/// What one member is told instead, if anything: the same frame as the others where that is
-/// unaltered.
-fn altered(
-    attack: &mut dyn Attack,
-    scene: &mut Scene<'_>,
-    to: ReplicaId,
-    messages: &[Message],
-    honest: &Arc<SharedFrame>,
-) -> Option<Arc<SharedFrame>> {
-    let Frame::Envelope { envelope, batches } = honest.frame() else {
-        return None;
-    };
-    let (mut beside, mut said) = (batches.clone(), messages.to_vec());
-    attack.batches(scene, to, &mut beside);
-    attack.messages(scene, to, &mut said);
-    if said.is_empty() && beside.is_empty() {
-        return None;
-    }
-    if said != messages {
-        return Some(alone(scene.seal_with(&said, beside)));
-    }
-    if beside == *batches {
-        return Some(Arc::clone(honest));
-    }
-    Some(alone(Frame::Envelope {
-        envelope: envelope.clone(),
-        batches: beside,
-    }))
 }

@@ -61,9 +61,6 @@ class Call:
                 raise _own_error(response) from None
             self.suspects[server] = Lie(server, error, self.request, response, proof)
             raise
-        if verified.leaf.kind == "limit":
-            # Not the last word: the quota is one gateway's, which can exhaust it at will.
-            raise Refused("429: this gateway's quota of keys is exhausted")
         return Receipt(server, self.request, verified)
 
     def response(self, receipt: Receipt) -> httpx.Response:

@@ -12,7 +12,7 @@ byzantine-response/v1
 service (?P<service>[!-~]+)
 seq (?P<sequence>[0-9]+) (?P<index>[0-9]+)
 time (?P<time>.+)
-kind (?P<kind>app|verdict|reused|late|limit)
+kind (?P<kind>app|verdict|reused|late)
 key (?P<key>.+)
 id (?P<id>.+)
 until (?P<until>.+)

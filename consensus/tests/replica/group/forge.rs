@@ -1,95 +1,244 @@
-//! What a faulty member says, and what one member gives another unasked.
+//! What a test says in the name of a member.
 
-use bytes::Bytes;
+use std::sync::Arc;
+
 use byzantine_consensus::{
-    Authority, Envelope, Event, Frame, Message, SignedMessage, Supply, open,
+    Batch, Content, Digest, Event, Evidence, Frame, Give, Members, NewView, Notice, Prepared,
+    Promise, Rejection, ReplicaId, Request, Resolution, ResultVote, Sequence, Signed, Statement,
+    Submitted, Suspicion, Suspicions, View, ViewChange, Vote,
 };
-use byzantine_proof::Digest;
+use byzantine_proof::Signature;
 
-use super::{Group, replica_id};
+use super::{Group, Seal, replica_id};
 
 impl Group {
-    /// What a faulty member puts its vote key to, given to everyone else.
-    pub fn forge(&mut self, id: usize, messages: &[Message], batches: &[Bytes]) {
-        let peers: Vec<usize> = (0..self.nodes.len()).filter(|peer| *peer != id).collect();
-        self.forge_with(&peers, id, messages, batches);
-    }
-
-    /// The same for some of the others only.
-    pub fn forge_to(&mut self, peers: &[usize], id: usize, messages: &[Message]) {
-        self.forge_with(peers, id, messages, &[]);
-    }
-
-    /// The same, with batches beside them.
-    pub fn forge_with(&mut self, to: &[usize], id: usize, messages: &[Message], batches: &[Bytes]) {
-        let origin = Digest::of(self.membership.origin().as_str().as_bytes());
-        let authority = self.nodes[id].authority.as_ref();
-        let envelope = Envelope::seal(&origin, replica_id(id), messages, authority);
-        for peer in to {
-            let frame = Frame::Envelope {
-                envelope: envelope.clone(),
-                batches: batches.to_vec(),
-            };
-            let from = replica_id(id);
-            self.handle(*peer, Event::Received { from, frame });
+    /// Hands a frame to some replicas at once, whatever the network loses.
+    pub fn forge(&mut self, liar: usize, to: &[usize], frame: &Frame) {
+        self.referee.liars.insert(replica_id(liar));
+        for id in to {
+            self.handle(*id, received(liar, frame.clone()));
         }
     }
 
-    /// Data that one member gives another unasked.
-    pub fn supply(&mut self, from: usize, to: usize, supply: Supply) {
-        let (from, frame) = (replica_id(from), Frame::Supply(supply));
-        self.handle(to, Event::Received { from, frame });
-    }
-
-    /// What a faulty member signed for somebody, shown by another one.
-    pub fn show(&mut self, from: usize, to: usize, id: usize, messages: &[Message]) {
-        let signed = self.sign(id, messages);
-        self.relay(from, to, signed);
-    }
-
-    /// An envelope that one member signed, over the link of another.
-    pub fn pass_on(&mut self, from: usize, to: usize, id: usize, messages: &[Message]) {
-        let authority = self.authority(id);
-        self.seal(from, to, (id, authority.as_ref()), messages);
-    }
-
-    /// An envelope in the name of a member that did not sign it.
-    pub fn pretend(&mut self, to: usize, id: usize, messages: &[Message]) {
-        let authority = self.authority(to);
-        self.seal(id, to, (id, authority.as_ref()), messages);
-    }
-
-    fn seal(
-        &mut self,
-        from: usize,
-        to: usize,
-        (id, authority): (usize, &dyn Authority),
-        messages: &[Message],
-    ) {
-        let origin = Digest::of(self.membership.origin().as_str().as_bytes());
-        let frame = Frame::Envelope {
-            envelope: Envelope::seal(&origin, replica_id(id), messages, authority),
-            batches: vec![],
-        };
-        let from = replica_id(from);
-        self.handle(to, Event::Received { from, frame });
-    }
-
-    /// What one member says that others signed.
-    pub fn relay(&mut self, from: usize, to: usize, signed: Vec<SignedMessage>) {
-        let (from, frame) = (replica_id(from), Frame::Relay(signed));
-        self.handle(to, Event::Received { from, frame });
-    }
-
-    /// What a faulty member signed, to be put into a certificate.
-    pub fn sign(&self, id: usize, messages: &[Message]) -> Vec<SignedMessage> {
-        let origin = Digest::of(self.membership.origin().as_str().as_bytes());
-        let authority = self.nodes[id].authority.as_ref();
-        let envelope = Envelope::seal(&origin, replica_id(id), messages, authority);
-        let opened = open(&origin, &envelope, authority).unwrap();
-        opened
+    /// Hands a frame to one replica, and returns why it was not accepted.
+    pub fn rejection(&mut self, liar: usize, to: usize, frame: &Frame) -> Option<Rejection> {
+        let before = self.notices.len();
+        self.forge(liar, &[to], frame);
+        self.notices[before..]
             .iter()
-            .map(|message| message.signed().clone())
+            .find_map(|(_, notice)| match notice {
+                Notice::Rejected { rejection, .. } => Some(*rejection),
+                _ => None,
+            })
+    }
+
+    /// What signs with a member's keys, without being counted.
+    pub fn members(&self, id: usize) -> Members {
+        Members::new(self.config.membership.clone(), Arc::new(Seal::new(id)))
+    }
+
+    pub fn sign<T: Statement>(&self, id: usize, body: T) -> Signed<T> {
+        self.members(id).sign(replica_id(id), body)
+    }
+
+    pub fn signatures<T: Statement + Copy>(
+        &self,
+        ids: &[usize],
+        body: T,
+    ) -> Vec<(ReplicaId, Signature)> {
+        ids.iter()
+            .map(|id| (replica_id(*id), self.sign(*id, body).signature))
             .collect()
     }
+
+    pub fn requests(&self, requests: &[Request]) -> Frame {
+        let submitted = |it: &Request| Submitted {
+            since: self.time().unix,
+            request: it.encode(),
+        };
+        Frame::Requests(requests.iter().map(submitted).collect())
+    }
+
+    /// A batch with the present time.
+    pub fn batch(&self, sequence: u64, requests: &[Request]) -> Batch {
+        let (time, ids) = (self.time().unix, requests.iter().map(Request::id).collect());
+        Batch {
+            sequence: Sequence(sequence),
+            content: Content::Requests { time, ids },
+        }
+    }
+
+    pub fn pre_prepare(&self, view: u64, batch: &Batch) -> Frame {
+        Frame::PrePrepare(
+            self.sign(self.primary(view), vote(view, batch)),
+            batch.encode(),
+        )
+    }
+
+    /// Proposes a batch as the primary of a view, and gives its bodies.
+    pub fn propose(&mut self, view: u64, to: &[usize], batch: &Batch, bodies: &[Request]) {
+        let bodies = Give::Bodies(bodies.iter().map(Request::encode).collect());
+        self.forge(self.primary(view), to, &self.pre_prepare(view, batch));
+        self.forge(self.primary(view), to, &Frame::Give(bodies));
+        self.stabilize();
+    }
+
+    /// Proposes a batch with one new request.
+    pub fn propose_new(&mut self, view: u64, to: &[usize], sequence: u64) -> Vote {
+        let requests = [self.new_request()];
+        let batch = self.batch(sequence, &requests);
+        self.propose(view, to, &batch, &requests);
+        vote(view, &batch)
+    }
+
+    /// Whether a replica sent a PREPARE of this.
+    pub fn agreed(&self, id: usize, vote: Vote) -> bool {
+        self.said(id, "PREPARE")
+            .contains(&Frame::Prepare(self.sign(id, vote)))
+    }
+
+    pub fn prepared(&self, ids: &[usize], vote: Vote) -> Prepared {
+        Prepared {
+            vote,
+            signatures: self.signatures(ids, vote),
+        }
+    }
+
+    /// The SUSPECTs of a quorum.
+    pub fn suspicions(&self, view: u64) -> Suspicions {
+        let quorum: Vec<usize> = (0..self.config.membership.order_quorum()).collect();
+        let view = View(view);
+        Suspicions {
+            view,
+            signatures: self.signatures(&quorum, Suspicion { view }),
+        }
+    }
+
+    /// Has some replicas leave a view, as if a quorum had suspected it.
+    pub fn end_view(&mut self, view: u64, ids: &[usize]) {
+        let frame = Frame::Give(Give::Suspicions(self.suspicions(view)));
+        for id in ids {
+            self.handle(*id, received((id + 1) % self.nodes.len(), frame.clone()));
+        }
+        self.stabilize();
+    }
+
+    /// The VIEW-CHANGE of a member that knows nothing.
+    pub fn view_change(&self, view: u64) -> ViewChange {
+        ViewChange {
+            suspicions: self.suspicions(view - 1),
+            checkpoint: None,
+            prepared: vec![],
+        }
+    }
+
+    /// Opens a view as its primary, with the VIEW-CHANGEs that its three backups sent last.
+    pub fn open_view(&mut self, view: u64, backups: [usize; 3]) {
+        let sent = |id| match self.said(id, "VIEW-CHANGE").pop() {
+            Some(Frame::ViewChange(signed)) => *signed,
+            _ => panic!("replica {id} has not left"),
+        };
+        let (primary, view_changes) = (self.primary(view), backups.map(sent).to_vec());
+        let signed = self.sign(
+            primary,
+            NewView {
+                view: View(view),
+                view_changes,
+            },
+        );
+        self.forge(primary, &backups, &Frame::NewView(signed));
+    }
+
+    pub fn result(
+        &self,
+        id: usize,
+        sequence: u64,
+        leaves: &[Option<Digest>],
+    ) -> Signed<ResultVote> {
+        self.sign(
+            id,
+            ResultVote {
+                sequence: Sequence(sequence),
+                leaves: leaves.to_vec(),
+            },
+        )
+    }
+
+    pub fn promise(&self, id: usize, sequence: u64, leaves: &[Option<Digest>]) -> Signed<Promise> {
+        self.sign(
+            id,
+            Promise {
+                sequence: Sequence(sequence),
+                leaves: leaves.to_vec(),
+                answers: vec![],
+            },
+        )
+    }
+
+    /// The PROMISEs that some replicas would send, as evidence.
+    pub fn promised(&self, ids: &[usize], sequence: u64) -> Resolution {
+        let promises = ids
+            .iter()
+            .map(|id| self.promise(*id, sequence, &self.leaves(*id, sequence)));
+        Resolution {
+            sequence: Sequence(sequence),
+            evidence: Evidence::Promises(promises.collect()),
+        }
+    }
+
+    /// Proposes a RESOLVE in view 0.
+    pub fn propose_resolve(&mut self, to: &[usize], sequence: u64, all: Vec<Resolution>) -> Vote {
+        let batch = Batch {
+            sequence: Sequence(sequence),
+            content: Content::Resolve(all),
+        };
+        self.propose(0, to, &batch, &[]);
+        vote(0, &batch)
+    }
+
+    /// The events in which all frames of a kind that were sent to a replica arrive, late or again.
+    pub fn replay(&self, to: usize, kind: &str) -> Vec<Event> {
+        let sent = self
+            .network
+            .sent
+            .iter()
+            .filter(|it| it.to == to && it.is(kind));
+        sent.map(|it| received(it.from, it.frame.clone())).collect()
+    }
+
+    /// What a replica said in its RESULT.
+    pub fn leaves(&self, id: usize, sequence: u64) -> Vec<Option<Digest>> {
+        let leaves = |frame| match frame {
+            Frame::Result(it) if it.body.sequence.0 == sequence => Some(it.body.leaves),
+            _ => None,
+        };
+        self.said(id, "RESULT")
+            .into_iter()
+            .find_map(leaves)
+            .expect("it has run")
+    }
+
+    fn primary(&self, view: u64) -> usize {
+        View(view).primary(self.nodes.len()).0.into()
+    }
+}
+
+pub fn vote(view: u64, batch: &Batch) -> Vote {
+    Vote {
+        view: View(view),
+        sequence: batch.sequence,
+        digest: batch.digest(),
+    }
+}
+
+pub fn received(from: usize, frame: Frame) -> Event {
+    Event::Received {
+        from: replica_id(from),
+        frame,
+    }
+}
+
+/// The digest of nothing that exists.
+pub const fn digest(byte: u8) -> Digest {
+    Digest::from_bytes([byte; 32])
 }

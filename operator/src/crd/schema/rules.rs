@@ -143,8 +143,8 @@ const RULES: [(&str, &str, &str); 25] = [
     (
         "spec.consensus",
         "self.checkpointInterval == oldSelf.checkpointInterval",
-        "consensus.checkpointInterval is fixed when the service is made, for all replicas must cut \
-         their logs alike; make a new service",
+        "consensus.checkpointInterval is fixed when the service is made, for all replicas must take \
+         their snapshots alike; make a new service",
     ),
     (
         "spec.proofs",

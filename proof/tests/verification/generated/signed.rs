@@ -29,6 +29,7 @@ const BAD_LEAF_LINES: &[&str] = &[
     "seq 1 4294967296",
     "kind App",
     "kind apps",
+    "kind limit",
     "kind ",
     "status 199",
     "status 1000",

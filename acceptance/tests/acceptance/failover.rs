@@ -1,0 +1,134 @@
+//! How long clients wait when the primary goes: of each time, the longest wait of any payment.
+//!
+//! The full measure has the strict limits, and needs programs as they are shipped:
+//!
+//! ```sh
+//! cargo build --release --package byz --package wallet
+//! BYZANTINE_PROGRAMS=$PWD/target/release BYZANTINE_KILLS=100 cargo xtask acceptance failover --nocapture
+//! ```
+
+use std::time::Duration;
+
+use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal};
+use byzantine_acceptance::eventually::until;
+use byzantine_acceptance::network::Network;
+use byzantine_acceptance::service::Part;
+use byzantine_acceptance::wallet::Wallet;
+use byzantine_acceptance::{Launch, Service, size};
+use tokio::sync::watch;
+
+/// Each pays again as soon as it has its answer.
+const CLIENTS: usize = 8;
+
+/// Payments before the primary goes, and again afterwards.
+const PAYMENTS: usize = 5 * CLIENTS;
+
+/// `byz run` gives up a process at its fifth crash in a minute, so it is started anew before.
+const KILLS_A_RUN: usize = 4;
+
+/// The default `requestTimeout`. However busy the machine, the primary is replaced sooner.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_killed_primary_is_replaced_at_once() {
+    let mut service = Launch::wallet().start().await;
+    let mut wallet = Wallet::open(&service.client(), CLIENTS).await;
+    let mut waits = Vec::new();
+    for kill in 0..full_measure().unwrap_or(3) {
+        if kill > 0 && kill.is_multiple_of(KILLS_A_RUN) {
+            service.stop().await;
+            service.start().await;
+            wallet.pay(&format!("started-{kill}"), CLIENTS).await;
+        }
+        waits.push(longest_wait(&mut wallet, kill_the_primary(&mut service)).await);
+    }
+    nothing_is_lost(service, &wallet).await;
+    judge("killed", waits, [100, 500].map(Duration::from_millis));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_primary_that_vanishes_is_replaced_within_a_second() {
+    Network::tell(async |network| {
+        let mut waits = Vec::new();
+        for _ in 0..full_measure().map_or(1, |kills| kills.div_ceil(10)) {
+            waits.push(vanish(&network).await);
+        }
+        judge("vanished", waits, [Duration::from_secs(1); 2]);
+    })
+    .await;
+}
+
+fn full_measure() -> Option<usize> {
+    size::given("BYZANTINE_KILLS")
+}
+
+/// Ends when the replica is back, so that what its return costs is measured too.
+async fn kill_the_primary(service: &mut Service) {
+    let victim = primary(service, 0).await;
+    service.kill(victim, Part::Sidecar);
+    replaced(service, victim).await;
+    service.ready(victim).await;
+}
+
+/// Clients ask the other gateways: at the one that is cut off they wait as long as they choose to.
+async fn vanish(network: &Network) -> Duration {
+    let service = Launch::wallet().start().await;
+    let victim = primary(&service, 0).await;
+    let mut wallet = Wallet::open(&service.client_without(victim), CLIENTS).await;
+    let wait = longest_wait(&mut wallet, async {
+        assert_eq!(
+            primary(&service, 0).await,
+            victim,
+            "it was left for no reason"
+        );
+        network.drop_packets(service.peer_port(victim));
+        replaced(&service, victim).await;
+    })
+    .await;
+    network.heal();
+    nothing_is_lost(service, &wallet).await;
+    wait
+}
+
+async fn longest_wait(wallet: &mut Wallet, fault: impl Future<Output = ()>) -> Duration {
+    let (stop, stopped) = watch::channel(false);
+    let mut load = wallet.keep_paying(Duration::ZERO, stopped);
+    load.more(PAYMENTS).await;
+    fault.await;
+    load.more(PAYMENTS).await;
+    stop.send_replace(true);
+    wallet.finish(load).await
+}
+
+async fn primary(service: &Service, witness: u8) -> u8 {
+    let status = service.status(witness).await;
+    status.expect("a replica that runs has a status").primary
+}
+
+async fn replaced(service: &Service, victim: u8) {
+    let seen = async || primary(service, (victim + 1) % 4).await;
+    until("another one leads", seen, |primary| *primary != victim).await;
+}
+
+async fn nothing_is_lost(mut service: Service, wallet: &Wallet) {
+    wallet.check("after").await;
+    caught_up(&mut service, 0).await;
+    service.stop().await;
+    ledgers_are_equal(&service);
+}
+
+/// `strict` are the limits of the median and of the longest wait in the full measure.
+fn judge(how: &str, mut waits: Vec<Duration>, strict: [Duration; 2]) {
+    println!("{waits:.0?}");
+    waits.sort_unstable();
+    let times = waits.len();
+    let (median, longest) = (waits[times / 2], waits[times - 1]);
+    println!("{how} {times} times: median {median:.1?}, longest {longest:.1?}");
+    assert!(median < TIMEOUT, "only the timeout ends the view");
+    if full_measure().is_some() {
+        assert!(
+            median <= strict[0] && longest <= strict[1],
+            "the limits are {strict:?}"
+        );
+    }
+}

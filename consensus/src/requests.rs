@@ -1,0 +1,302 @@
+//! Requests that are not committed yet: what waits, whose it is, and until when. In memory only.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use crate::context::Context;
+use crate::limits::{
+    BATCH_REQUESTS, BATCH_TIMEOUT, HELD_BYTES, HELD_REQUESTS, NAMES, PIPELINE, REQUEST_BYTES,
+    REQUEST_LIFETIME,
+};
+use crate::outbox::Outbox;
+use crate::stopwatch::Stopwatch;
+use crate::wire::BatchLength;
+use crate::{
+    Batch, Blob, Dropped, Frame, KnownRequest, Notice, Rejection, ReplicaId, RequestId, Sequence,
+    Submitted, UnixMillis,
+};
+
+/// Whose share of memory and of batches a request uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Source {
+    Gateway(ReplicaId),
+    PassedOnBy(ReplicaId),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    /// None of these is remembered by the log.
+    held: BTreeMap<RequestId, Held>,
+    /// The same by arrival.
+    arrived: BTreeMap<u64, RequestId>,
+    /// Those that are not proposed.
+    waiting: BTreeMap<u64, RequestId>,
+    /// What the proposals of this view name, until their sequences start.
+    proposed: BTreeMap<RequestId, Sequence>,
+    shares: BTreeMap<Source, Share>,
+    arrivals: u64,
+    /// Runs while the primary has room for requests.
+    room: Stopwatch,
+    next_waiting: Duration,
+}
+
+#[derive(Debug)]
+struct Held {
+    request: KnownRequest,
+    source: Source,
+    /// Whether this replica's gateway waits for it.
+    own: bool,
+    since: UnixMillis,
+    arrival: u64,
+    /// When it came or the view began, and what `room` read then.
+    came: Duration,
+    room: Duration,
+}
+
+#[derive(Debug, Default)]
+struct Share {
+    requests: usize,
+    bytes: usize,
+}
+
+impl Requests {
+    /// Rule 3: holds a request for a minute from when a gateway took it in. A backup takes it in
+    /// the first half only: with requests about to lapse, a liar could have any primary suspected.
+    pub(crate) fn take(
+        &mut self,
+        cx: &Context,
+        request: KnownRequest,
+        since: UnixMillis,
+        source: Source,
+    ) -> Result<(), Rejection> {
+        let (since, own) = (since.min(cx.now.unix), source == Source::Gateway(cx.own()));
+        let oldest = REQUEST_LIFETIME / if cx.is_primary() { 1 } else { 2 };
+        if let Some(held) = self.held.get_mut(&request.id) {
+            (held.since, held.own) = (held.since.max(since), held.own || own);
+        } else if since.after(oldest) >= cx.now.unix {
+            self.check_share(source)?;
+            self.arrivals += 1;
+            let (arrival, came) = (self.arrivals, cx.now.monotonic);
+            let room = self.room.read(came);
+            self.insert(Held {
+                request,
+                source,
+                own,
+                since,
+                arrival,
+                came,
+                room,
+            });
+        }
+        Ok(())
+    }
+
+    /// Rule 4: refuses a source that has used up its share.
+    pub(crate) fn check_share(&self, source: Source) -> Result<(), Rejection> {
+        match self.shares.get(&source) {
+            Some(it) if it.requests >= HELD_REQUESTS || it.bytes >= HELD_BYTES => {
+                Err(Rejection::Quota)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn insert(&mut self, held: Held) {
+        let share = self.shares.entry(held.source).or_default();
+        share.requests += 1;
+        share.bytes += held.request.bytes.len();
+        if !self.proposed.contains_key(&held.request.id) {
+            self.waiting.insert(held.arrival, held.request.id);
+        }
+        self.arrived.insert(held.arrival, held.request.id);
+        self.held.insert(held.request.id, held);
+    }
+
+    /// Removes a request, and tells whether this replica's gateway waits for it.
+    fn remove(&mut self, id: &RequestId) -> bool {
+        let Some(held) = self.held.remove(id) else {
+            return false;
+        };
+        self.arrived.remove(&held.arrival);
+        self.waiting.remove(&held.arrival);
+        let share = self.shares.entry(held.source).or_default();
+        share.requests -= 1;
+        share.bytes -= held.request.bytes.len();
+        held.own
+    }
+
+    /// Rule 3: drops the waiting requests whose minute is over.
+    pub(crate) fn drop_lapsed(&mut self, cx: &Context, out: &mut Outbox) {
+        let lapsed = self
+            .queue()
+            .filter(|held| held.since.after(REQUEST_LIFETIME) < cx.now.unix);
+        for id in lapsed.map(|held| held.request.id).collect::<Vec<_>>() {
+            if self.remove(&id) {
+                out.tell(Notice::Dropped(id, Dropped::Lapsed));
+            }
+        }
+    }
+
+    /// Rule 6: the next batch, if one is due while `pending` batches wait for the primary's app.
+    pub(crate) fn next_batch(&self, cx: &Context, pending: u64) -> Option<Vec<RequestId>> {
+        let came = self.queue().next()?.came;
+        let full = || {
+            let mut length = BatchLength::default();
+            self.waiting.len() >= BATCH_REQUESTS
+                || !self.queue().all(|it| length.takes(&it.request))
+        };
+        (pending < PIPELINE || cx.has_come(came + BATCH_TIMEOUT) || full()).then(|| self.fill())
+    }
+
+    /// Rule 6: the source with the fewest bytes in the batch is served next, its oldest request
+    /// first. The oldest request of all begins the batch, so even the longest has its turn.
+    fn fill(&self) -> Vec<RequestId> {
+        let mut queues: BTreeMap<Source, (u64, VecDeque<&Held>)> = BTreeMap::new();
+        for held in self.queue() {
+            queues.entry(held.source).or_default().1.push_back(held);
+        }
+        let (mut ids, mut length) = (Vec::new(), BatchLength::default());
+        loop {
+            let left = queues.values_mut().filter(|(_, queue)| !queue.is_empty());
+            let Some((bytes, queue)) = left.min_by_key(|(bytes, queue)| (*bytes, queue[0].arrival))
+            else {
+                return ids;
+            };
+            match queue.pop_front().filter(|it| length.takes(&it.request)) {
+                Some(held) => {
+                    *bytes += held.weight();
+                    ids.push(held.request.id);
+                }
+                None => queue.clear(),
+            }
+        }
+    }
+
+    /// Notes that this replica voted for a batch: its requests wait no more.
+    pub(crate) fn proposed(&mut self, batch: &Batch) {
+        for id in batch.requests() {
+            self.proposed.insert(*id, batch.sequence);
+            if let Some(held) = self.held.get(id) {
+                self.waiting.remove(&held.arrival);
+            }
+        }
+    }
+
+    /// Drops the requests of a committed batch. A held request is not remembered, so if it made
+    /// no leaf, its key's end is out of range.
+    pub(crate) fn committed(
+        &mut self,
+        batch: &Batch,
+        with_leaf: impl Iterator<Item = RequestId>,
+        out: &mut Outbox,
+    ) {
+        let mut with_leaf = with_leaf.peekable();
+        for id in batch.requests() {
+            let gone = with_leaf.next_if_eq(id).is_none();
+            if self.remove(id) && gone {
+                out.tell(Notice::Dropped(*id, Dropped::Gone));
+            }
+        }
+        self.release(batch.sequence);
+    }
+
+    /// Lets requests wait again that were proposed up to `sequence` in vain.
+    fn release(&mut self, sequence: Sequence) {
+        for (id, _) in self.proposed.extract_if(.., |_, at| *at <= sequence) {
+            self.waiting
+                .extend(self.held.get(&id).map(|held| (held.arrival, id)));
+        }
+    }
+
+    /// Starts all waits anew for another primary.
+    pub(crate) fn leave_view(&mut self, cx: &Context) {
+        self.release(Sequence(u64::MAX));
+        self.room = Stopwatch::default();
+        for held in self.held.values_mut() {
+            (held.came, held.room) = (cx.now.monotonic, Duration::ZERO);
+        }
+    }
+
+    pub(crate) fn set_room(&mut self, cx: &Context, room: bool) {
+        self.room.set_running(room, cx.now.monotonic);
+    }
+
+    /// The oldest request, proposed or not, and for how long there was room for it.
+    pub(crate) fn oldest(&self, cx: &Context) -> Option<(RequestId, Duration)> {
+        let (id, room) = (
+            self.arrived.values().next()?,
+            self.room.read(cx.now.monotonic),
+        );
+        Some((*id, room.saturating_sub(self.held[id].room)))
+    }
+
+    /// Rule 27: names the waiting requests to all members each T/2, so that a gateway that leaves
+    /// out the primary cannot have it suspected, and a primary that leaves out a request is.
+    pub(crate) fn show_waiting(&mut self, cx: &Context, timeout: Duration, out: &mut Outbox) {
+        let oldest = self.arrived.values().next();
+        let long = oldest.is_some_and(|id| cx.has_come(self.held[id].came + timeout / 2));
+        if long && cx.has_come(self.next_waiting) {
+            self.next_waiting = cx.now.monotonic + timeout / 2;
+            out.broadcast(Frame::Waiting(
+                self.arrived.values().take(NAMES).copied().collect(),
+            ));
+        }
+    }
+
+    fn queue(&self) -> impl DoubleEndedIterator<Item = &Held> {
+        self.waiting.values().map(|id| &self.held[id])
+    }
+
+    /// The newest waiting request, which has its whole delay before it, and when the oldest came.
+    pub(crate) fn sample(&self) -> Option<(&KnownRequest, Duration)> {
+        let since = self.queue().next()?.came;
+        Some((&self.queue().next_back()?.request, since))
+    }
+
+    pub(crate) fn is_waiting(&self, id: &RequestId) -> bool {
+        self.held
+            .get(id)
+            .is_some_and(|it| self.waiting.contains_key(&it.arrival))
+    }
+
+    pub(crate) fn get(&self, id: &RequestId) -> Option<&KnownRequest> {
+        self.held.get(id).map(|held| &held.request)
+    }
+
+    /// A request as it is passed on.
+    pub(crate) fn submitted(&self, id: &RequestId) -> Option<Submitted> {
+        self.held.get(id).map(Held::submitted)
+    }
+
+    /// Rule 4: what this replica's gateway repeats on a new link.
+    pub(crate) fn own(&self) -> impl Iterator<Item = Submitted> {
+        self.held.values().filter(|it| it.own).map(Held::submitted)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.held.len()
+    }
+
+    pub(crate) fn blobs(&self) -> impl Iterator<Item = Blob> {
+        self.held.values().filter_map(|held| held.request.blob)
+    }
+
+    pub(crate) fn is_bounded(&self) -> bool {
+        let within =
+            |it: &Share| it.requests <= HELD_REQUESTS && it.bytes < HELD_BYTES + REQUEST_BYTES;
+        self.shares.values().all(within)
+    }
+}
+
+impl Held {
+    fn submitted(&self) -> Submitted {
+        let (since, request) = (self.since, self.request.bytes.clone());
+        Submitted { since, request }
+    }
+
+    /// Its bytes, where a short request counts for its place in a full batch.
+    fn weight(&self) -> u64 {
+        let place = crate::limits::BATCH_BYTES / BATCH_REQUESTS;
+        self.request.bytes.len().max(place) as u64 + self.request.blob.map_or(0, |it| it.length)
+    }
+}

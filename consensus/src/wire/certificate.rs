@@ -1,0 +1,126 @@
+//! What a quorum signed, checked as a whole.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_proof::tree::verify_inclusion;
+use byzantine_proof::{BatchLeaf, Cosignature, MAX_MEMBERS, Signature};
+
+use super::counted::at_most;
+use crate::{Digest, Members, Rejection, ReplicaId, Sequence, Signed, Suspicion, View, Vote};
+
+/// The longest inclusion path of a leaf: sizes have 64 bits.
+const PATH: usize = 64;
+
+/// A prepared proof: the PRE-PREPARE, and the PREPAREs of q−1 backups. (OSDI'99 §4.2)
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Prepared {
+    /// What all of them signed.
+    pub vote: Vote,
+    /// Of exactly q members, the primary among them.
+    #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
+    pub signatures: Vec<(ReplicaId, Signature)>,
+}
+
+impl Prepared {
+    /// Rule 8: checks the proof, and returns the PRE-PREPARE in it.
+    ///
+    /// # Errors
+    /// [`Rejection::Certificate`] or [`Rejection::Signature`].
+    pub fn check(&self, members: &Members) -> Result<Signed<Vote>, Rejection> {
+        let proposal = self.proposal(members).ok_or(Rejection::Certificate)?;
+        members.check_quorum(&self.vote, &self.signatures)?;
+        Ok(proposal)
+    }
+
+    pub(crate) fn proposal(&self, members: &Members) -> Option<Signed<Vote>> {
+        let (sender, body) = (members.primary(self.vote.view), self.vote);
+        let (_, signature) = *self.signatures.iter().find(|(by, _)| *by == sender)?;
+        Some(Signed {
+            sender,
+            body,
+            signature,
+        })
+    }
+}
+
+/// The SUSPECTs that end a view.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Suspicions {
+    /// The view that ends.
+    pub view: View,
+    /// Of exactly q members.
+    #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
+    pub signatures: Vec<(ReplicaId, Signature)>,
+}
+
+impl Suspicions {
+    pub(crate) fn check(&self, members: &Members) -> Result<(), Rejection> {
+        members.check_quorum(&Suspicion { view: self.view }, &self.signatures)
+    }
+}
+
+/// Enough cosignatures over the tree as of the end of a sequence.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Certificate {
+    /// The last sequence covered. The cosignatures do not name it.
+    pub sequence: Sequence,
+    /// Leaves covered.
+    pub size: u64,
+    /// The root over them.
+    pub root: Digest,
+    /// Of at least max(q, k) members.
+    #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
+    pub cosignatures: Vec<(ReplicaId, Cosignature)>,
+}
+
+impl Certificate {
+    /// Checks that enough distinct members cosigned size and root.
+    ///
+    /// # Errors
+    /// [`Rejection::Certificate`] or [`Rejection::Cosignature`].
+    pub fn check(&self, members: &Members) -> Result<(), Rejection> {
+        if members.count(self.cosignatures.iter().map(|(by, _)| *by))? < members.cosigners() {
+            return Err(Rejection::Certificate);
+        }
+        let mut all = self.cosignatures.iter();
+        all.try_for_each(|(by, it)| members.check_cosignature(*by, self.size, &self.root, it))
+    }
+}
+
+/// A certificate with the proof of its sequence, for a replica that does not have the tree.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct CheckpointCertificate {
+    /// The certificate.
+    pub certificate: Certificate,
+    /// The text of the tree's last leaf, a batch leaf: it names the sequence.
+    pub batch_leaf: String,
+    /// Its inclusion path.
+    #[borsh(deserialize_with = "at_most::<_, _, PATH>")]
+    pub path: Vec<Digest>,
+}
+
+impl CheckpointCertificate {
+    /// The sequence that it claims.
+    pub const fn sequence(&self) -> Sequence {
+        self.certificate.sequence
+    }
+
+    /// Checks the certificate, and returns its sequence.
+    ///
+    /// # Errors
+    /// [`Rejection::Certificate`] or [`Rejection::Cosignature`].
+    pub fn check(&self, members: &Members) -> Result<Sequence, Rejection> {
+        let Certificate {
+            sequence,
+            size,
+            root,
+            ..
+        } = self.certificate;
+        let leaf = BatchLeaf::parse(&self.batch_leaf).map_err(|_| Rejection::Certificate)?;
+        let last = size.checked_sub(1).ok_or(Rejection::Certificate)?;
+        let included = verify_inclusion(leaf.hash(), last, size, &self.path, root);
+        if !included || leaf.sequence != sequence.0 {
+            return Err(Rejection::Certificate);
+        }
+        self.certificate.check(members).map(|()| sequence)
+    }
+}

@@ -1,0 +1,195 @@
+//! What the messages of the protocol say.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use bytes::Bytes;
+use byzantine_proof::{Cosignature, MAX_MEMBERS, ResponseLeaf, tree};
+
+use super::counted::at_most;
+use crate::limits::{BATCH_REQUESTS, PROMISE_BYTES, SEQUENCES};
+use crate::{
+    BatchId, CheckpointCertificate, Digest, Prepared, Sequence, Signed, Statement, Suspicions, View,
+};
+
+/// What the three phases of ordering name. Signed by the view's primary it is a PRE-PREPARE, and
+/// by a backup a PREPARE; so no member can count twice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
+pub struct Vote {
+    /// In which view.
+    pub view: View,
+    /// At which sequence.
+    pub sequence: Sequence,
+    /// Which batch.
+    pub digest: Digest,
+}
+
+impl Vote {
+    /// The batch that it is for.
+    pub const fn batch(&self) -> BatchId {
+        let (sequence, digest) = (self.sequence, self.digest);
+        BatchId { sequence, digest }
+    }
+}
+
+/// RESULT: one of a replica for a sequence, ever.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct ResultVote {
+    /// The sequence that ran.
+    pub sequence: Sequence,
+    /// The leaf hash of each answer; `None` where it is lost.
+    #[borsh(deserialize_with = "at_most::<_, _, BATCH_REQUESTS>")]
+    pub leaves: Vec<Option<Digest>>,
+}
+
+/// PROMISE: the sender cosigned nothing that holds the sequence, and will settle it by a
+/// certificate or a RESOLVE only.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Promise {
+    /// The sequence that ran.
+    pub sequence: Sequence,
+    /// As in the sender's RESULT.
+    #[borsh(deserialize_with = "at_most::<_, _, BATCH_REQUESTS>")]
+    pub leaves: Vec<Option<Digest>>,
+    /// The answers that RESULTs left open, in order, as far as [`PROMISE_BYTES`] go.
+    #[borsh(deserialize_with = "at_most::<_, _, BATCH_REQUESTS>")]
+    pub answers: Vec<PromisedAnswer>,
+}
+
+/// An answer in a PROMISE, so that a certified 502 can say what differed.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct PromisedAnswer {
+    /// The leaf's place in the batch.
+    pub index: u8,
+    /// The leaf's text.
+    pub leaf: Bytes,
+    /// The field block's text; empty if it is long.
+    pub fields: Bytes,
+}
+
+impl Promise {
+    /// Whether its answers are short, in order, and those that its leaves name.
+    pub fn is_sound(&self) -> bool {
+        let named = |it: &PromisedAnswer| it.is_behind(self.leaf(it.index.into()));
+        self.answers.iter().map(super::length).sum::<usize>() <= PROMISE_BYTES
+            && self
+                .answers
+                .is_sorted_by(|one, next| one.index < next.index)
+            && self.answers.iter().all(named)
+    }
+
+    /// A list that is too short says *lost*.
+    pub(crate) fn leaf(&self, index: usize) -> Option<Digest> {
+        *self.leaves.get(index)?
+    }
+}
+
+impl PromisedAnswer {
+    fn is_behind(&self, hash: Option<Digest>) -> bool {
+        let text = std::str::from_utf8(&self.leaf).ok();
+        let fields = text.and_then(|text| Some(ResponseLeaf::parse(text).ok()?.fields));
+        hash == Some(tree::leaf_hash(&self.leaf))
+            && (self.fields.is_empty() || fields == Some(Digest::of(&self.fields)))
+    }
+}
+
+/// ATTEST: one of a replica for a size, ever.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Attestation {
+    /// The last sequence covered.
+    pub sequence: Sequence,
+    /// Leaves covered.
+    pub size: u64,
+    /// The root over them.
+    pub root: Digest,
+    /// The C2SP cosignature over size and root.
+    pub cosignature: Cosignature,
+}
+
+/// SUSPECT: a view should end. The sender goes on voting in it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Suspicion {
+    /// The view.
+    pub view: View,
+}
+
+/// VIEW-CHANGE: it carries its own justification, so a valid one moves its receiver too.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct ViewChange {
+    /// What ended the view before.
+    pub suspicions: Suspicions,
+    /// The sender's newest certificate.
+    pub checkpoint: Option<CheckpointCertificate>,
+    /// For each sequence of the window above it the proof of the highest view, ascending.
+    #[borsh(deserialize_with = "at_most::<_, _, SEQUENCES>")]
+    pub prepared: Vec<Prepared>,
+}
+
+impl ViewChange {
+    /// The view that the sender left for.
+    pub const fn view(&self) -> View {
+        self.suspicions.view.next()
+    }
+
+    /// The sequence of its certificate.
+    pub fn certified(&self) -> Sequence {
+        self.checkpoint
+            .as_ref()
+            .map_or(Sequence(0), CheckpointCertificate::sequence)
+    }
+}
+
+/// NEW-VIEW: the VIEW-CHANGEs from which every replica computes what the view demands.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct NewView {
+    /// The view that opens.
+    pub view: View,
+    /// Of exactly q members.
+    #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
+    pub view_changes: Vec<Signed<ViewChange>>,
+}
+
+/// STATUS: where the sender stands, so that others can give it what it lacks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Status {
+    /// The view that it is in, or left for.
+    pub view: View,
+    /// Whether it waits for that view's NEW-VIEW.
+    pub changing: bool,
+    /// Whether it sits out that view.
+    pub sits_out: bool,
+    /// Whether it suspects that view's primary.
+    pub suspects: bool,
+    /// All up to here is certified, or committed in that view.
+    pub closed: Sequence,
+    /// All up to here is committed.
+    pub committed: Sequence,
+    /// All up to here has run on its app.
+    pub executed: Sequence,
+    /// All up to here is in its ledger.
+    pub certified: Sequence,
+    /// It abstains, and waits for a certificate of this sequence; 0 while it does not know which.
+    pub awaits: Option<Sequence>,
+}
+
+impl Statement for Vote {
+    const TAG: &'static str = "byzantine-vote/v1";
+}
+
+impl Statement for ResultVote {
+    const TAG: &'static str = "byzantine-result/v1";
+}
+
+impl Statement for Promise {
+    const TAG: &'static str = "byzantine-promise/v1";
+}
+
+impl Statement for Suspicion {
+    const TAG: &'static str = "byzantine-suspect/v1";
+}
+
+impl Statement for ViewChange {
+    const TAG: &'static str = "byzantine-view-change/v1";
+}
+
+impl Statement for NewView {
+    const TAG: &'static str = "byzantine-new-view/v1";
+}

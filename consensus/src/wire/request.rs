@@ -1,0 +1,332 @@
+//! Requests as they are ordered: every byte that the app or the middleware will see.
+//!
+//! They are read where they lie: liars send much that only looks like a request, and a length that
+//! is a lie must cost nothing.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use bytes::Bytes;
+use byzantine_proof::{Client, Digest, IdempotencyKey, key_hash};
+
+use super::blob::{Blob, Body};
+use crate::limits::{INLINE_BYTES, REQUEST_BYTES};
+use crate::{RequestId, UnixMillis};
+
+/// One HTTP request in canonical form.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Request {
+    /// The method, as sent.
+    pub method: String,
+    /// The target in origin form: path and query.
+    pub target: String,
+    /// Forwarded header fields: lower-case names, in the order received.
+    pub headers: Vec<(String, Vec<u8>)>,
+    /// The body, or its name.
+    pub body: Body,
+    /// The idempotency key without quotes.
+    pub key: String,
+}
+
+impl Request {
+    /// The canonical bytes.
+    pub fn encode(&self) -> Bytes {
+        super::encode(self)
+    }
+
+    /// Reads canonical bytes; `None` for anything that `encode` would not have written.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let parts = Parts::read(bytes)?;
+        let headers = parts
+            .headers
+            .map(|(name, value)| (name.into(), value.into()));
+        Some(Self {
+            method: parts.method.into(),
+            target: parts.target.into(),
+            headers: headers.collect(),
+            body: match parts.body {
+                PartsBody::Inline(bytes) => Body::Inline(Bytes::copy_from_slice(bytes)),
+                PartsBody::Blob(blob) => Body::Blob(blob),
+            },
+            key: parts.key.as_str().into(),
+        })
+    }
+
+    /// The name of this request.
+    pub fn id(&self) -> RequestId {
+        request_id(&self.encode())
+    }
+
+    /// What the key is remembered under. All anonymous clients share one name space.
+    pub fn key_hash(&self) -> Option<Digest> {
+        let key = IdempotencyKey::new(&self.key).ok()?;
+        Some(key_hash(&Client::Anonymous, &key))
+    }
+}
+
+/// Rule 1: the id of a request is the hash of its canonical bytes.
+pub fn request_id(bytes: &[u8]) -> RequestId {
+    RequestId(Digest::tagged("byzantine-request/v1", &[bytes]))
+}
+
+/// A request that was decoded, with what is derived from its bytes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KnownRequest {
+    /// Its name.
+    pub id: RequestId,
+    /// What its key is remembered under.
+    pub key_hash: Digest,
+    /// The end that its key names.
+    pub end: Option<UnixMillis>,
+    /// Whether it is a GET or HEAD, which ask for no change. (RFC 9110 §9.2.1)
+    pub safe: bool,
+    /// The name of its body, where that is long.
+    pub blob: Option<Blob>,
+    /// The canonical bytes.
+    pub bytes: Bytes,
+}
+
+impl KnownRequest {
+    /// Decodes and names a request; `None` when it is not valid.
+    pub fn parse(bytes: &Bytes) -> Option<Self> {
+        let parts = Parts::read(bytes)?;
+        Some(Self {
+            id: request_id(bytes),
+            key_hash: key_hash(&Client::Anonymous, &parts.key),
+            end: key_end(parts.key.as_str()),
+            safe: matches!(parts.method, "GET" | "HEAD"),
+            blob: parts.body.blob(),
+            bytes: bytes.clone(),
+        })
+    }
+}
+
+/// Rule 2: the end that a key of the form `until-<13 digits>-<anything>` names.
+pub fn key_end(key: &str) -> Option<UnixMillis> {
+    let (digits, _) = key.strip_prefix("until-")?.split_once('-')?;
+    let plain = digits.len() == 13 && digits.bytes().all(|byte| byte.is_ascii_digit());
+    digits.parse().ok().filter(|_| plain).map(UnixMillis)
+}
+
+/// A body where it lies.
+enum PartsBody<'a> {
+    Inline(&'a [u8]),
+    Blob(Blob),
+}
+
+impl PartsBody<'_> {
+    const fn blob(&self) -> Option<Blob> {
+        match self {
+            Self::Inline(_) => None,
+            Self::Blob(blob) => Some(*blob),
+        }
+    }
+}
+
+/// A valid request, borrowed from its canonical bytes: the Borsh encoding of [`Request`].
+struct Parts<'a> {
+    method: &'a str,
+    target: &'a str,
+    headers: Headers<'a>,
+    body: PartsBody<'a>,
+    key: IdempotencyKey,
+}
+
+impl<'a> Parts<'a> {
+    /// A pure function of the bytes, so that no two replicas judge a request differently.
+    fn read(bytes: &'a [u8]) -> Option<Self> {
+        if bytes.len() > REQUEST_BYTES {
+            return None;
+        }
+        let mut reader = Reader(bytes);
+        let method = reader.token()?;
+        let target = reader.token().filter(|target| target.starts_with('/'))?;
+        let headers = reader.headers()?;
+        let body = reader.body()?;
+        let key = IdempotencyKey::new(std::str::from_utf8(reader.bytes()?).ok()?).ok()?;
+        let whole = reader.0.is_empty();
+        whole.then_some(Self {
+            method,
+            target,
+            headers,
+            body,
+            key,
+        })
+    }
+}
+
+/// What is left to read.
+#[derive(Clone)]
+struct Reader<'a>(&'a [u8]);
+
+impl<'a> Reader<'a> {
+    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+        let (taken, rest) = self.0.split_at_checked(length)?;
+        self.0 = rest;
+        Some(taken)
+    }
+
+    fn count(&mut self) -> Option<usize> {
+        let count = self.take(4)?.try_into().ok()?;
+        usize::try_from(u32::from_le_bytes(count)).ok()
+    }
+
+    fn bytes(&mut self) -> Option<&'a [u8]> {
+        let length = self.count()?;
+        self.take(length)
+    }
+
+    /// A long body is there by name, and a short one itself.
+    fn body(&mut self) -> Option<PartsBody<'a>> {
+        if self.0.starts_with(&u32::MAX.to_le_bytes()) {
+            let named = self.take(4 + 32 + 8)?;
+            let Body::Blob(blob) = borsh::from_slice(named).ok()? else {
+                return None;
+            };
+            return Some(PartsBody::Blob(blob));
+        }
+        let bytes = self.bytes()?;
+        (bytes.len() <= INLINE_BYTES).then_some(PartsBody::Inline(bytes))
+    }
+
+    /// Visible ASCII, at least one character: nothing in it could split an HTTP message.
+    fn token(&mut self) -> Option<&'a str> {
+        let bytes = self.bytes()?;
+        let visible = !bytes.is_empty() && bytes.iter().all(u8::is_ascii_graphic);
+        std::str::from_utf8(bytes).ok().filter(|_| visible)
+    }
+
+    fn field(&mut self) -> Option<(&'a str, &'a [u8])> {
+        let (name, value) = (self.token()?, self.bytes()?);
+        let sound = |byte: &u8| matches!(byte, b'\t' | b' '..=b'~');
+        value.iter().all(sound).then_some((name, value))
+    }
+
+    fn headers(&mut self) -> Option<Headers<'a>> {
+        let count = self.count()?;
+        let headers = Headers(self.clone(), count);
+        for _ in 0..count {
+            self.field()?;
+        }
+        Some(headers)
+    }
+}
+
+/// Header fields that were read once and found sound, and how many are left.
+struct Headers<'a>(Reader<'a>, usize);
+
+impl<'a> Iterator for Headers<'a> {
+    type Item = (&'a str, &'a [u8]);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.1 = self.1.checked_sub(1)?;
+        self.0.field()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request() -> Request {
+        Request {
+            method: "POST".into(),
+            target: "/transfers?x=1".into(),
+            headers: vec![("content-type".into(), b"text/plain".to_vec())],
+            body: Body::Inline(Bytes::from_static(b"hello")),
+            key: "k1".into(),
+        }
+    }
+
+    #[test]
+    fn it_returns_what_went_in_and_has_one_encoding() {
+        let bytes = request().encode();
+        assert_eq!(Request::decode(&bytes), Some(request()));
+        let longer = [&bytes[..], b"x"].concat();
+        assert_eq!(Request::decode(&longer), None);
+        assert_eq!(Request::decode(&bytes[..bytes.len() - 1]), None);
+    }
+
+    #[test]
+    fn it_is_as_long_as_the_limit_says_and_no_longer() {
+        let with_field = |length| Request {
+            headers: vec![("x".into(), vec![b'x'; length])],
+            ..request()
+        };
+        let room = REQUEST_BYTES - with_field(0).encode().len();
+        assert!(KnownRequest::parse(&with_field(room).encode()).is_some());
+        assert!(KnownRequest::parse(&with_field(room + 1).encode()).is_none());
+    }
+
+    #[test]
+    fn it_reads_what_borsh_writes_and_no_lie_about_a_length() {
+        let bytes = request().encode();
+        for place in 0..bytes.len() {
+            for value in [0, 1, 0x7f, 0xff] {
+                let mut other = bytes.to_vec();
+                other[place] = value;
+                let read = Request::decode(&other);
+                let known = KnownRequest::parse(&Bytes::from(other.clone()));
+                assert_eq!(known.is_some(), read.is_some(), "{place} {value}");
+                if let Some(read) = read {
+                    assert_eq!(borsh::from_slice::<Request>(&other).ok(), Some(read));
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_long_body_is_there_by_name() {
+        let long = Bytes::from(vec![b'x'; INLINE_BYTES + 1]);
+        let named = Request {
+            body: Body::of(long.clone()),
+            ..request()
+        };
+        let known = KnownRequest::parse(&named.encode()).unwrap();
+        assert_eq!(known.blob, Some(Blob::of(&long)));
+        assert_eq!(Request::decode(&known.bytes), Some(named));
+        let body = Body::Inline(long);
+        let whole = Request { body, ..request() };
+        assert_eq!(KnownRequest::parse(&whole.encode()), None);
+    }
+
+    #[test]
+    fn only_thirteen_digits_between_dashes_name_an_end() {
+        assert_eq!(
+            key_end("until-1798000000000-a-b"),
+            Some(UnixMillis(1_798_000_000_000))
+        );
+        for key in [
+            "until-1798000000000",
+            "until-179800000000-a",
+            "until-+798000000000-a",
+            "Until-1798000000000-a",
+        ] {
+            assert_eq!(key_end(key), None, "{key}");
+        }
+    }
+
+    #[test]
+    fn every_part_is_in_the_name() {
+        let id = request().id();
+        let mut other = request();
+        other.key.push('2');
+        assert_ne!(other.id(), id);
+        other = request();
+        other.headers[0].1.push(b' ');
+        assert_ne!(other.id(), id);
+    }
+
+    #[test]
+    fn what_could_split_an_http_message_is_invalid() {
+        for target in ["", "x", "/a b", "/a\r\nx: y"] {
+            let bytes = Request {
+                target: target.into(),
+                ..request()
+            }
+            .encode();
+            assert_eq!(Request::decode(&bytes), None, "{target:?}");
+        }
+        let mut hostile = request();
+        hostile.headers[0].1 = b"a\r\nx: y".to_vec();
+        assert_eq!(Request::decode(&hostile.encode()), None);
+    }
+}

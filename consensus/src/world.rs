@@ -1,0 +1,117 @@
+//! What happens to a replica, and what it needs of its surroundings.
+
+use crate::{
+    Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcome, Record, ReplicaId,
+    Request, RequestId, Sequence, UnixMillis,
+};
+
+/// One input of [`Replica::turn`](crate::Replica::turn).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Event {
+    /// Clients asked this replica's gateway, and the ledger has no answer for them. Each request
+    /// ends in [`World::keep`] or in [`Notice::Dropped`].
+    Submitted(Vec<Request>),
+    /// A frame came over an authenticated link.
+    Received {
+        /// The member at the other end.
+        from: ReplicaId,
+        /// What came.
+        frame: Frame,
+    },
+    /// The app ran a sequence.
+    Ran {
+        /// The sequence.
+        sequence: Sequence,
+        /// One outcome for each item, in order.
+        outcomes: Vec<Outcome>,
+    },
+    /// The link to a member came up.
+    Connected(ReplicaId),
+    /// The link to a member ended, and then its port refused a new one or none was up within
+    /// [`RECONNECT_TIMEOUT`](crate::limits::RECONNECT_TIMEOUT).
+    Disconnected(ReplicaId),
+    /// The journal is long enough: this turn ends with [`World::renew`].
+    Renew,
+    /// The process will end soon, so a primary hands over its view.
+    ShuttingDown,
+}
+
+/// A call of the [`World`] failed. The world knows why; the replica must not be used again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the replica's surroundings failed")]
+pub struct Stopped;
+
+/// Who is sent a frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Recipients {
+    /// All other members.
+    All,
+    /// One other member.
+    One(ReplicaId),
+}
+
+/// What the log remembers of a request. The ledger may leave out what its agreed time has passed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Found {
+    /// The newest call under the request's key, whichever request made it.
+    pub call: Option<Remembered>,
+    /// The newest 408 or 422 that this very request got.
+    pub refusal: Option<Remembered>,
+}
+
+impl Found {
+    /// The leaf that answers the request `id` at the agreed time `time`, if one is remembered.
+    pub fn answer(&self, id: RequestId, time: UnixMillis) -> Option<Remembered> {
+        let mut leaves = self.call.into_iter().chain(self.refusal);
+        leaves.find(|leaf| leaf.id == id && leaf.until >= time)
+    }
+}
+
+/// Where the leaf of a request is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Remembered {
+    /// The request.
+    pub id: RequestId,
+    /// The leaf's sequence.
+    pub sequence: Sequence,
+    /// The leaf's place in it.
+    pub index: u32,
+    /// The last agreed time at which it is remembered.
+    pub until: UnixMillis,
+}
+
+/// Disk, links, app and ledger: the sidecar's, the simulator's, or a test's.
+#[allow(clippy::missing_errors_doc, reason = "each call may end the process")]
+pub trait World {
+    /// Looks a request up in all that [`World::keep`] was given.
+    fn find(&mut self, key: &Digest, id: &RequestId) -> Result<Found, Stopped>;
+
+    /// Reads the ledger from `first` on for the member `to`; `None` where it has nothing to give.
+    fn entries(&mut self, to: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped>;
+
+    /// Whether a long body is here, and durable with the next sync. If not, the world fetches it
+    /// from `holder`, and the replica asks again for what named it.
+    fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool;
+
+    /// Appends to the journal. A crash may lose any end of what was written since the last sync.
+    fn write(&mut self, record: &Record) -> Result<(), Stopped>;
+
+    /// Returns once all records are durable.
+    fn sync(&mut self) -> Result<(), Stopped>;
+
+    /// Makes the whole ledger durable, and then replaces the journal by `base`, atomically.
+    fn renew(&mut self, base: Vec<Record>) -> Result<(), Stopped>;
+
+    /// Sends a frame. It may be lost.
+    fn send(&mut self, to: Recipients, frame: Frame) -> Result<(), Stopped>;
+
+    /// Gives the app a batch. It comes back as [`Event::Ran`], unless it was recorded.
+    fn run(&mut self, execution: Execution) -> Result<(), Stopped>;
+
+    /// Answers clients and appends to the ledger, all or nothing. It need not be durable before
+    /// [`World::renew`], since the journal has it.
+    fn keep(&mut self, certified: Certified) -> Result<(), Stopped>;
+
+    /// Tells people and metrics.
+    fn tell(&mut self, notice: Notice);
+}

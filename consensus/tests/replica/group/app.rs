@@ -1,0 +1,135 @@
+//! An app that answers with the number of the call, and what is said where apps differ.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use byzantine_consensus::{
+    Answer, Disagreement, Event, Execution, ExecutionItem, Judgement, Outcome, Place, Request,
+    RequestId, Sequence, VerdictWriter,
+};
+use byzantine_proof::{Digest, FieldBlock, LeafKind, RequestFields, ResponseLeaf};
+
+/// It keeps its state when its replica stops.
+#[derive(Default)]
+pub struct App {
+    pub calls: Vec<RequestId>,
+    /// Whether it answers like no other app, except under `/even`.
+    pub odd: bool,
+    pub paused: bool,
+    /// How many spaces follow each answer.
+    pub padding: usize,
+    pub call_time: Duration,
+    /// When its last call ends.
+    pub(super) clock: Duration,
+    queue: VecDeque<Execution>,
+    /// The last sequence that the present process gave it.
+    given: Sequence,
+}
+
+impl App {
+    pub(super) fn give(&mut self, execution: Execution) {
+        assert!(
+            execution.sequence > self.given,
+            "sequences run in order, once each"
+        );
+        self.given = execution.sequence;
+        self.queue.push_back(execution);
+    }
+
+    pub(super) fn disconnect(&mut self) {
+        self.queue.clear();
+        self.given = Sequence(0);
+    }
+
+    /// Runs up to the next sequence for which member `id` waits.
+    pub(super) fn run_next(&mut self, id: usize, now: Duration) -> Option<Event> {
+        self.clock = self.clock.max(now);
+        while !self.paused {
+            let execution = self.queue.pop_front()?;
+            let items = execution.items.iter();
+            let outcomes = items
+                .map(|it| self.outcome(id, execution.place(it), it))
+                .collect();
+            if execution.recorded.is_none() {
+                return Some(Event::Ran {
+                    sequence: execution.sequence,
+                    outcomes,
+                });
+            }
+        }
+        None
+    }
+
+    fn outcome(&mut self, id: usize, place: Place, item: &ExecutionItem) -> Outcome {
+        let odd = self.odd && !item.request.target.starts_with("/even");
+        let (kind, status, content) = match item.judgement {
+            Judgement::Late => (LeafKind::Late, 408, "late".to_owned()),
+            Judgement::Reused { sequence, index } => {
+                (LeafKind::Reused, 422, format!("used at {sequence}/{index}"))
+            }
+            Judgement::Call { ordinal } if !self.call(ordinal, item.request_id) => {
+                return Outcome::Lost;
+            }
+            Judgement::Call { ordinal } if odd => {
+                (LeafKind::App, 200, format!("app {id} says {ordinal}"))
+            }
+            Judgement::Call { ordinal } => (LeafKind::App, 200, ordinal.to_string()),
+        };
+        let content = content + &" ".repeat(self.padding);
+        Outcome::Answer(answer(place, &item.request, kind, status, content))
+    }
+
+    /// Makes a call; `false` if it was made before a crash, which took its answer.
+    fn call(&mut self, ordinal: u64, request: RequestId) -> bool {
+        let place = usize::try_from(ordinal - 1).unwrap();
+        let new = place == self.calls.len();
+        self.clock += self.call_time;
+        self.calls.extend(new.then_some(request));
+        assert_eq!(self.calls.get(place), Some(&request), "call {ordinal}");
+        new
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Verdicts;
+
+impl VerdictWriter for Verdicts {
+    fn verdict(&self, place: Place, request: &Request, why: &Disagreement) -> Answer {
+        let content = if why.content { "differs" } else { "is equal" };
+        let text = format!(
+            "{} answers, {} lost, content {content}",
+            why.answers, why.lost
+        );
+        answer(place, request, LeafKind::Verdict, 502, text)
+    }
+}
+
+pub fn leaf(answer: &Answer) -> ResponseLeaf {
+    ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).unwrap()).unwrap()
+}
+
+fn answer(place: Place, request: &Request, kind: LeafKind, status: u16, content: String) -> Answer {
+    let fields = [("content-type", &b"text/plain"[..])];
+    let block = FieldBlock::build(RequestFields::default(), fields).unwrap();
+    let leaf = ResponseLeaf {
+        service: super::keys::service(),
+        sequence: place.sequence.0,
+        index: place.index,
+        time_ms: place.time.0,
+        kind,
+        key: request.key_hash().unwrap(),
+        id: request.id().0,
+        until_ms: place.until.0,
+        request: Digest::of(&request.encode()),
+        status,
+        fields: block.digest(),
+        content_length: content.len() as u64,
+        content: Digest::of(content.as_bytes()),
+        state: None,
+    };
+    Answer {
+        leaf: leaf.to_text().into(),
+        fields: block.to_text().into(),
+        content: content.into(),
+    }
+}

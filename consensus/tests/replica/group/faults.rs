@@ -1,0 +1,78 @@
+//! How members start, and the ways in which they stop.
+
+use byzantine_consensus::{Abstention, Config, Event, Record, Replica, World};
+
+use super::{Group, Host, replica_id};
+
+impl Group {
+    /// Starts a member from what its disk holds, and connects it.
+    pub fn start(&mut self, id: usize) {
+        let config = Config {
+            replica: replica_id(id),
+            ..self.config.clone()
+        };
+        self.network.disconnect(id);
+        let peers: Vec<usize> = self.running().collect();
+        let (time, node) = (self.time(), &mut self.nodes[id]);
+        node.replica = Some(Replica::new(
+            config,
+            node.seal.clone(),
+            node.host.recovered(),
+            time,
+        ));
+        self.turn(id);
+        for peer in peers {
+            self.handle(id, Event::Connected(replica_id(peer)));
+            self.handle(peer, Event::Connected(replica_id(id)));
+        }
+    }
+
+    /// Ends a process. What it wrote stays, synced or not, and its peers see their links end.
+    pub fn kill(&mut self, id: usize) {
+        self.nodes[id].end_process();
+        self.network.disconnect(id);
+        for peer in 0..self.nodes.len() {
+            self.network.report_end(self.now, id, peer);
+        }
+    }
+
+    /// Cuts a member's power. What it did not sync is lost, and its peers are not told; so a test
+    /// can go on to lie in its name.
+    pub fn crash(&mut self, id: usize) {
+        self.nodes[id].end_process();
+        self.nodes[id].host.lose_unsynced();
+        self.network.disconnect(id);
+    }
+
+    /// Cuts the power of some members at once, and starts them again.
+    pub fn reboot(&mut self, ids: &[usize]) {
+        for id in ids {
+            self.crash(*id);
+        }
+        for id in ids {
+            self.start(*id);
+        }
+    }
+
+    /// Replaces a member's disk and app. It keeps its keys, so it has to abstain.
+    pub fn wipe(&mut self, id: usize) {
+        self.crash(id);
+        self.nodes[id].host = Host::default();
+        let journal = vec![Record::Abstaining(Some(Abstention::Unbounded))];
+        self.nodes[id].host.renew(journal).unwrap();
+    }
+
+    /// Makes the apps of some members answer like no other.
+    pub fn odd(&mut self, ids: &[usize], odd: bool) {
+        for id in ids {
+            self.nodes[*id].host.app.odd = odd;
+        }
+    }
+
+    /// Makes the apps of some members stand still.
+    pub fn pause(&mut self, ids: &[usize], paused: bool) {
+        for id in ids {
+            self.nodes[*id].host.app.paused = paused;
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The `World` of one member, in memory.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use byzantine_consensus::{
+    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Recipients, Record,
+    Recovered, ReplicaId, RequestId, Sequence, Stopped, World,
+};
+
+use super::app::App;
+use super::ledger::Ledger;
+
+#[derive(Default)]
+pub struct Host {
+    pub app: App,
+    pub ledger: Ledger,
+    journal: Vec<Bytes>,
+    /// How many records of the journal are durable.
+    synced: usize,
+    pub syncs: usize,
+    pub sync_time: Duration,
+    /// Whether the next sync fails, and loses what it covered.
+    pub fails_sync: bool,
+    pub lacks_blobs: bool,
+    /// How far its turn has got in time. Only a sync takes any.
+    pub(super) clock: Duration,
+    pub(super) outbox: Vec<(Duration, Recipients, Frame)>,
+    pub(super) notices: Vec<Notice>,
+}
+
+impl Host {
+    pub fn recovered(&self) -> Recovered {
+        let records = self.journal.iter().map(|it| Record::decode(it).unwrap());
+        Recovered {
+            ledger: self.ledger.end(),
+            records: records.collect(),
+        }
+    }
+
+    pub(super) fn lose_unsynced(&mut self) {
+        self.journal.truncate(self.synced);
+        self.ledger.lose_unsynced();
+    }
+}
+
+impl World for Host {
+    fn find(&mut self, key: &Digest, id: &RequestId) -> Result<Found, Stopped> {
+        Ok(self.ledger.find(key, id))
+    }
+
+    fn entries(&mut self, _: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped> {
+        Ok(self.ledger.entries(first.0, 8))
+    }
+
+    fn has(&mut self, _: &Blob, _: ReplicaId) -> bool {
+        !self.lacks_blobs
+    }
+
+    fn write(&mut self, record: &Record) -> Result<(), Stopped> {
+        self.journal.push(record.encode());
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), Stopped> {
+        if std::mem::take(&mut self.fails_sync) {
+            self.journal.truncate(self.synced);
+            return Err(Stopped);
+        }
+        self.synced = self.journal.len();
+        self.syncs += 1;
+        self.clock += self.sync_time;
+        Ok(())
+    }
+
+    fn renew(&mut self, base: Vec<Record>) -> Result<(), Stopped> {
+        self.ledger.sync();
+        self.journal = base.iter().map(Record::encode).collect();
+        self.synced = self.journal.len();
+        Ok(())
+    }
+
+    fn send(&mut self, to: Recipients, frame: Frame) -> Result<(), Stopped> {
+        let frame = Frame::decode(&frame.encode()).expect("a peer can read it");
+        self.outbox.push((self.clock, to, frame));
+        Ok(())
+    }
+
+    fn run(&mut self, execution: Execution) -> Result<(), Stopped> {
+        self.app.give(execution);
+        Ok(())
+    }
+
+    fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
+        self.ledger.append(certified, self.clock);
+        Ok(())
+    }
+
+    fn tell(&mut self, notice: Notice) {
+        self.notices.push(notice);
+    }
+}

@@ -1,0 +1,95 @@
+//! The members, and signatures that are hashes: hundreds of times as quick as curves.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use byzantine_consensus::{Authority, Digest, ReplicaId};
+use byzantine_proof::{Cosignature, Member, Membership, SecretKey, ServiceName, Signature};
+
+use super::replica_id;
+
+/// The `Authority` of one member, which counts its work.
+pub struct Seal {
+    owner: ReplicaId,
+    signatures: AtomicUsize,
+    checks: AtomicUsize,
+}
+
+impl Seal {
+    pub(super) fn new(id: usize) -> Self {
+        Self {
+            owner: replica_id(id),
+            signatures: 0.into(),
+            checks: 0.into(),
+        }
+    }
+
+    pub fn signatures(&self) -> usize {
+        self.signatures.load(Relaxed)
+    }
+
+    pub fn checks(&self) -> usize {
+        self.checks.load(Relaxed)
+    }
+}
+
+impl Authority for Seal {
+    fn sign(&self, digest: &Digest) -> Signature {
+        self.signatures.fetch_add(1, Relaxed);
+        signature(self.owner, digest)
+    }
+
+    fn verify(&self, sender: ReplicaId, digest: &Digest, claimed: &Signature) -> bool {
+        self.checks.fetch_add(1, Relaxed);
+        *claimed == signature(sender, digest)
+    }
+
+    fn cosign(&self, size: u64, root: &Digest, time_seconds: u64) -> Cosignature {
+        let signature = self.sign(&checkpoint(size, root, time_seconds));
+        Cosignature {
+            time_seconds,
+            signature,
+        }
+    }
+
+    fn verify_cosignature(
+        &self,
+        by: ReplicaId,
+        size: u64,
+        root: &Digest,
+        it: &Cosignature,
+    ) -> bool {
+        self.verify(by, &checkpoint(size, root, it.time_seconds), &it.signature)
+    }
+}
+
+fn checkpoint(size: u64, root: &Digest, time: u64) -> Digest {
+    Digest::tagged(
+        "checkpoint",
+        &[&size.to_be_bytes(), &time.to_be_bytes(), root.as_bytes()],
+    )
+}
+
+fn signature(by: ReplicaId, digest: &Digest) -> Signature {
+    let mut bytes = [by.0; 64];
+    bytes[..32].copy_from_slice(digest.as_bytes());
+    Signature::from_bytes(bytes)
+}
+
+pub(super) fn service() -> ServiceName {
+    ServiceName::new("counter", "default", "cluster.local").unwrap()
+}
+
+pub(super) fn membership(members: usize, faults: usize) -> Membership {
+    let member = |id: ReplicaId| {
+        let key = |kind| SecretKey::from_seed(&[id.0 * 3 + kind; 32]).public_key();
+        Member {
+            id,
+            vote: key(1),
+            cosigner: key(2),
+            link: key(3),
+        }
+    };
+    let members = (0..members).map(replica_id).map(member).collect();
+    let faults = u8::try_from(faults).unwrap();
+    Membership::new(service(), 0, faults, 2 * faults + 1, members).unwrap()
+}

@@ -1,0 +1,66 @@
+//! What no test may bring about, whatever else it is about.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use byzantine_consensus::{Digest, Frame, Notice, ReplicaId, Sequence};
+
+use super::ledger::Ledger;
+use super::replica_id;
+
+#[derive(Default)]
+pub(super) struct Referee {
+    /// The members in whose name a test has spoken.
+    pub(super) liars: BTreeSet<ReplicaId>,
+    /// What was voted, by sender, kind, view and sequence or size.
+    votes: BTreeMap<(ReplicaId, &'static str, u64, u64), Digest>,
+    roots: BTreeMap<Sequence, Digest>,
+}
+
+impl Referee {
+    /// There is one log.
+    pub(super) fn check_ledger(&mut self, ledger: &Ledger) {
+        if let Some(last) = ledger.sequences.last() {
+            let root = self.roots.entry(last.sequence).or_insert(last.root);
+            assert_eq!(*root, last.root, "two logs at {}", last.sequence);
+        }
+    }
+
+    /// No correct replica is blamed.
+    pub(super) fn check_notice(&self, by: usize, notice: &Notice) {
+        let blamed = match notice {
+            Notice::Rejected {
+                replica, rejection, ..
+            } if rejection.convicts() => replica,
+            Notice::Equivocated { replica, .. } => replica,
+            _ => return,
+        };
+        assert!(
+            self.liars.contains(blamed),
+            "{by} blames a correct replica: {notice:?}"
+        );
+    }
+
+    /// No replica contradicts itself, also not after a restart.
+    pub(super) fn check_frame(&mut self, from: usize, frame: &Frame) {
+        let (from, whole) = (replica_id(from), || Digest::of(&frame.encode()));
+        let (view, place, said) = match frame {
+            Frame::PrePrepare(it, _) | Frame::Prepare(it) if it.sender == from => {
+                (it.body.view.0, it.body.sequence.0, it.body.digest)
+            }
+            Frame::Commit(it) => (it.view.0, it.sequence.0, it.digest),
+            Frame::NewView(it) if it.sender == from => (it.body.view.0, 0, whole()),
+            Frame::Result(it) => (0, it.body.sequence.0, whole()),
+            Frame::Promise(it) => (0, it.body.sequence.0, whole()),
+            Frame::Attest(it) => (0, it.size, it.root),
+            _ => return,
+        };
+        let before = self
+            .votes
+            .entry((from, frame.kind(), view, place))
+            .or_insert(said);
+        assert!(
+            *before == said || self.liars.contains(&from),
+            "{from} contradicts itself: {frame:?}"
+        );
+    }
+}

@@ -1,0 +1,251 @@
+//! No dispute lasts, and none uses the window up: rules 18 to 23.
+
+use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::{
+    Batch, Evidence, Frame, PromisedAnswer, Resolution, Results, Sequence, Signed,
+};
+
+use crate::group::forge::{digest, vote};
+use crate::group::{ALL, BACKUPS, Group, TIMEOUT, replica_id};
+
+/// So many sequences on which no two apps agree. The primary is a liar from now on.
+fn disputed(window: u64, sequences: u64) -> Group {
+    let mut group = Group::new(4, 1, window);
+    group.odd(ALL, true);
+    group.network.withhold("PROMISE", ALL);
+    group.serve(0, sequences);
+    group.crash(0);
+    group.network.heal();
+    group
+}
+
+/// Fills the window with batches that no app has run yet.
+fn fill_window(group: &mut Group) {
+    group.pause(ALL, true);
+    for _ in 1..WINDOW {
+        group.serve(0, 1);
+        group.advance(25);
+    }
+    assert_eq!(group.committed()[0], WINDOW - 1);
+    group.pause(ALL, false);
+}
+
+#[test]
+fn a_resolve_that_jumps_to_the_windows_end_is_not_agreed_to_and_the_next_view_settles() {
+    let mut group = disputed(WINDOW, 1);
+    let vote = group.propose_resolve(BACKUPS, WINDOW, vec![group.promised(BACKUPS, 1)]);
+    group.advance(2 * TIMEOUT);
+    assert!(!group.agreed(1, vote));
+    assert_eq!((group.views(), group.statuses(1)), (vec![1; 3], vec![502]));
+}
+
+#[test]
+fn an_empty_batch_does_not_take_the_place_that_is_kept_for_a_resolve() {
+    let (mut group, empty) = (disputed(4, 3), Batch::empty(Sequence(4)));
+    group.propose(0, BACKUPS, &empty, &[]);
+    group.advance(2 * TIMEOUT);
+    assert!(!group.agreed(1, vote(0, &empty)));
+    assert_eq!(group.statuses(1), [502; 3]);
+}
+
+#[test]
+fn one_resolve_settles_a_window_that_a_slow_app_filled_with_random_answers() {
+    let mut group = Group::of_four();
+    group.odd(ALL, true);
+    fill_window(&mut group);
+    group.advance(TIMEOUT);
+    assert_eq!(
+        (group.views(), group.certified()),
+        (vec![0; 4], vec![WINDOW; 4])
+    );
+    assert_eq!(group.statuses(1), [502; 31]);
+}
+
+#[test]
+fn a_window_that_one_replica_cosigned_and_the_others_promised_is_certified() {
+    for (settler, liar_promises) in [(0, false), (0, true), (1, false), (1, true)] {
+        let mut group = Group::of_four();
+        group.crash(3);
+        group.odd(&[2], true);
+        fill_window(&mut group);
+        group.stabilize();
+        for sequence in 1..WINDOW {
+            let (same, other) = (group.leaves(0, sequence), [Some(digest(1))]);
+            group.forge(
+                3,
+                &[settler],
+                &Frame::Result(group.result(3, sequence, &same)),
+            );
+            group.forge(
+                3,
+                &[1 - settler, 2],
+                &Frame::Result(group.result(3, sequence, &other)),
+            );
+            if liar_promises {
+                group.forge(
+                    3,
+                    &[0, 1, 2],
+                    &Frame::Promise(group.promise(3, sequence, &other)),
+                );
+            }
+        }
+        assert_eq!(
+            [(settler, "ATTEST"), (2, "PROMISE")].map(|(id, kind)| group.said(id, kind).len()),
+            [31; 2]
+        );
+        group.advance(2 * TIMEOUT);
+        assert_eq!(
+            (group.views(), group.certified()),
+            (vec![0; 3], vec![WINDOW; 3])
+        );
+        group.assert_at_rest();
+    }
+}
+
+#[test]
+fn requests_go_on_at_once_while_a_liar_promises_every_sequence() {
+    let mut group = Group::new(4, 1, 8);
+    group.crash(3);
+    for served in 1..=20 {
+        for sequence in served..served + 8 {
+            group.forge(
+                3,
+                &[0, 1, 2],
+                &Frame::Promise(group.promise(3, sequence, &[None])),
+            );
+        }
+        group.advance(TIMEOUT / 2);
+        group.serve(1, 1);
+        assert_eq!(group.certified(), [served; 3]);
+    }
+    assert_eq!(
+        (group.views(), group.statuses(1)),
+        (vec![0; 3], vec![200; 20])
+    );
+}
+
+#[test]
+fn a_resolve_leaves_nothing_open() {
+    for (sequences, whole) in [
+        (&[1][..], false),
+        (&[2], false),
+        (&[2, 1], false),
+        (&[1, 1, 2], false),
+        (&[], false),
+        (&[1, 2], true),
+    ] {
+        let mut group = disputed(8, 2);
+        let all = sequences
+            .iter()
+            .map(|it| group.promised(BACKUPS, *it))
+            .collect();
+        let vote = group.propose_resolve(&[1], 3, all);
+        assert_eq!(group.agreed(1, vote), whole, "{sequences:?}");
+    }
+}
+
+#[test]
+fn a_resolve_that_settles_nothing_new_is_not_agreed_to() {
+    let mut group = disputed(8, 1);
+    group.network.withhold("ATTEST", ALL);
+    for (sequence, new) in [(2, true), (3, false)] {
+        let vote = group.propose_resolve(BACKUPS, sequence, vec![group.promised(BACKUPS, 1)]);
+        assert_eq!(group.agreed(1, vote), new);
+    }
+}
+
+#[test]
+fn what_the_first_resolve_decided_stands() {
+    let mut group = disputed(8, 1);
+    group.network.withhold("ATTEST", ALL);
+    group.propose_resolve(BACKUPS, 2, vec![group.promised(BACKUPS, 1)]);
+    group.propose_new(0, BACKUPS, 3);
+    let promises =
+        [(0, 1), (1, 1), (2, 2)].map(|(id, like)| group.promise(id, 1, &group.leaves(like, 1)));
+    let again = Resolution {
+        sequence: Sequence(1),
+        evidence: Evidence::Promises(promises.to_vec()),
+    };
+    group.propose_resolve(BACKUPS, 4, vec![again, group.promised(BACKUPS, 3)]);
+    group.network.heal();
+    group.advance(3 * TIMEOUT);
+    assert_eq!(group.statuses(1), [502, 502]);
+}
+
+fn is_agreed_to(evidence: Evidence) -> bool {
+    let mut group = disputed(8, 1);
+    let vote = group.propose_resolve(
+        &[1],
+        2,
+        vec![Resolution {
+            sequence: Sequence(1),
+            evidence,
+        }],
+    );
+    group.agreed(1, vote)
+}
+
+/// Lists that begin with the messages of members 1 and 2, and go on in a wrong way.
+fn flawed<T: Clone>(
+    sign: impl Fn(usize, u64) -> Signed<T>,
+    wrong: Vec<Vec<Signed<T>>>,
+) -> impl Iterator<Item = Vec<Signed<T>>> {
+    let renamed = Signed {
+        sender: replica_id(3),
+        ..sign(0, 1)
+    };
+    let ends = [
+        vec![],
+        vec![sign(2, 1)],
+        vec![sign(4, 1)],
+        vec![sign(3, 2)],
+        vec![renamed],
+    ];
+    ends.into_iter()
+        .chain(wrong)
+        .map(move |end| [vec![sign(1, 1), sign(2, 1)], end].concat())
+}
+
+#[test]
+fn evidence_is_the_sound_promises_of_exactly_n_minus_f_members() {
+    let group = Group::of_four();
+    let promise = |id, sequence| group.promise(id, sequence, &[None]);
+    assert!(is_agreed_to(Evidence::Promises(
+        [1, 2, 3].map(|id| promise(id, 1)).to_vec()
+    )));
+    let mut unsound = promise(3, 1).body;
+    unsound.answers.push(PromisedAnswer {
+        index: 0,
+        leaf: "not named".into(),
+        fields: "".into(),
+    });
+    for promises in flawed(
+        promise,
+        vec![
+            vec![promise(3, 1), promise(0, 1)],
+            vec![group.sign(3, unsound)],
+        ],
+    ) {
+        assert!(
+            !is_agreed_to(Evidence::Promises(promises.clone())),
+            "{promises:?}"
+        );
+    }
+}
+
+#[test]
+fn evidence_is_results_in_which_a_quorum_names_each_leaf() {
+    let group = Group::of_four();
+    let result = |id, sequence| group.result(id, sequence, &[Some(digest(1))]);
+    assert!(is_agreed_to(Evidence::Results(Results(
+        [1, 2, 3].map(|id| result(id, 1)).to_vec()
+    ))));
+    let others =
+        [&[][..], &[None], &[Some(digest(2))]].map(|leaves| vec![group.result(3, 1, leaves)]);
+    for results in flawed(result, others.to_vec()) {
+        assert!(
+            !is_agreed_to(Evidence::Results(Results(results.clone()))),
+            "{results:?}"
+        );
+    }
+}

@@ -1,0 +1,184 @@
+//! What the driver drops, and when: the journal's past, old bodies, and more of both while the disk
+//! is nearly full.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_consensus::{Sequence, UnixMillis};
+use byzantine_proof::Digest;
+use tokio::time::timeout;
+
+use super::{Driver, WorldParts};
+use crate::error::SidecarError;
+use crate::ledger::Dispensable;
+use crate::room::{Room, RoomWatch};
+use crate::snapshots::Snapshots;
+use crate::telemetry::unix_milliseconds;
+
+/// Between two measurements of the disk.
+const MEASURE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Between two tries to make room.
+const TIDY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Between two renewals at most, while there are long bodies that nothing may name any more.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Which bodies may be dropped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Replays {
+    /// The app has no state: none is ever needed again.
+    Never,
+    /// Those that the older one of two snapshots covers are not needed again.
+    FromSnapshots,
+    /// Every call may be needed again.
+    All,
+}
+
+/// What is kept, for whom and how long.
+pub struct Retained {
+    /// Snapshots of the app's state.
+    pub snapshots: Arc<Snapshots>,
+    /// Which bodies may be dropped at all.
+    pub replays: Replays,
+    /// And after how long, in agreed time.
+    pub keep_bodies: Duration,
+    /// Sequences between two renewals of the journal.
+    pub interval: u64,
+    /// How full the disk is.
+    pub room: Arc<RoomWatch>,
+}
+
+/// When each kind of upkeep was last done.
+pub(super) struct Upkeep {
+    durable: Sequence,
+    swept: Instant,
+    measured: Option<Instant>,
+    tidied: Option<Instant>,
+}
+
+impl Upkeep {
+    pub(super) fn new(durable: Sequence) -> Self {
+        Self {
+            durable,
+            swept: Instant::now(),
+            measured: None,
+            tidied: None,
+        }
+    }
+}
+
+impl Driver {
+    pub(super) fn is_renewal_due(&self) -> bool {
+        let WorldParts { journal, blobs, .. } = &self.world.parts;
+        self.is_interval_over()
+            || journal.is_long()
+            || (self.upkeep.swept.elapsed() >= SWEEP_INTERVAL && !blobs.is_swept())
+    }
+
+    pub(super) fn after_renewal(&mut self) -> Result<(), SidecarError> {
+        self.upkeep.durable = self.world.parts.ledger.sequence();
+        self.sweep();
+        self.prune(
+            self.world.parts.ledger.time(),
+            self.retained.snapshots.covered(),
+        )
+    }
+
+    /// Makes what was followed without bodies durable once an interval: no journal has it.
+    pub(super) fn save_followed(&mut self) -> Result<(), SidecarError> {
+        if self.is_interval_over() {
+            self.world.make_durable()?;
+            self.upkeep.durable = self.world.parts.ledger.sequence();
+        }
+        Ok(())
+    }
+
+    /// Goes on at once where there is room. With little it drops what was kept long enough; without
+    /// any it also waits until there is some. `false` if it is told to stop meanwhile.
+    pub(super) async fn await_room(&mut self) -> Result<bool, SidecarError> {
+        while is_due(&mut self.upkeep.measured, MEASURE_INTERVAL) {
+            let room = self.retained.room.measure(self.world.parts.ledger.spare());
+            if room != Room::Enough && is_due(&mut self.upkeep.tidied, TIDY_INTERVAL) {
+                self.make_room()?;
+            }
+            if room != Room::None || self.stopping.is_some() {
+                break;
+            }
+            tracing::warn!("no room on the disk: this replica stands still until there is some");
+            self.publish();
+            if timeout(TIDY_INTERVAL, self.inbox.stop.recv()).await.is_ok() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Agreed time stands still while nothing is ordered, so this replica's clock says how old a body
+    /// is: no more than its own copies depend on it.
+    fn make_room(&mut self) -> Result<(), SidecarError> {
+        let now = UnixMillis(unix_milliseconds()).max(self.world.parts.ledger.time());
+        self.prune(now, self.retained.snapshots.newest())?;
+        self.world.make_durable()?;
+        // A journal that finds no room for its new beginning goes on as it was.
+        match self.world.parts.journal.compact(&self.replica.base()) {
+            Ok(()) => self.sweep(),
+            Err(error) => tracing::warn!(%error, "the journal cannot begin anew"),
+        }
+        Ok(())
+    }
+
+    fn is_interval_over(&self) -> bool {
+        self.world.parts.ledger.sequence() >= self.upkeep.durable + self.retained.interval
+    }
+
+    /// Removes long bodies that nothing names. The journal must just have been renewed.
+    fn sweep(&mut self) {
+        self.upkeep.swept = Instant::now();
+        let WorldParts { ledger, blobs, .. } = &self.world.parts;
+        let mut named = self.replica.blobs();
+        named.extend(self.world.clients.blobs());
+        let in_ledger = |digest: &Digest| ledger.names_blob(digest).unwrap_or(true);
+        let running = (self.replica.certified(), self.replica.committed());
+        warn_unless_removed(blobs.sweep(&named, running, in_ledger));
+    }
+
+    /// Drops some bodies that are old at `now`, have run here, and that no replay after `snapshot`
+    /// needs.
+    fn prune(&mut self, now: UnixMillis, snapshot: Option<Sequence>) -> Result<(), SidecarError> {
+        let executed = self.replica.standing().executed;
+        let upto = match (self.retained.replays, snapshot) {
+            (Replays::Never, _) => executed,
+            (Replays::FromSnapshots, Some(snapshot)) => snapshot.min(executed),
+            _ => return Ok(()),
+        };
+        let kept = u64::try_from(self.retained.keep_bodies.as_millis()).unwrap_or(u64::MAX);
+        let before = UnixMillis(now.0.saturating_sub(kept));
+        let released = self
+            .world
+            .parts
+            .ledger
+            .prune(Dispensable { upto, before })?;
+        if !released.is_empty() {
+            self.world.make_durable()?;
+            warn_unless_removed(self.world.parts.blobs.release(&released));
+        }
+        Ok(())
+    }
+}
+
+/// Files that stay take room, and do no other harm.
+fn warn_unless_removed(removed: std::io::Result<()>) {
+    if let Err(error) = removed {
+        tracing::warn!(%error, "long bodies that nothing needs cannot be removed");
+    }
+}
+
+/// Whether so much time has passed; if so, it begins anew.
+fn is_due(last: &mut Option<Instant>, interval: Duration) -> bool {
+    let due = last.is_none_or(|last| last.elapsed() >= interval);
+    if due {
+        *last = Some(Instant::now());
+    }
+    due
+}

@@ -1,0 +1,242 @@
+//! The sidecar as the core sees it: journal, links, executor, ledger and clients.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use byzantine_consensus::{
+    Blob, Certified, Config, Entries, Execution, Found, Frame, Members, Notice, Recipients, Record,
+    RequestId, Sequence, Stopped, World,
+};
+use byzantine_proof::{Digest, ReplicaId};
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{mpsc, watch};
+
+use super::apart::Lacking;
+use super::clients::Clients;
+use super::notices::Notices;
+use super::{CallHistory, JournalLog};
+use crate::blobs::BlobStore;
+use crate::error::SidecarError;
+use crate::interposer::{Interposer, Outbound};
+use crate::ledger::{Ledger, LedgerError};
+use crate::peers::Peers;
+use crate::submission::Proved;
+use crate::telemetry::Telemetry;
+use crate::transfer::Message;
+
+/// What a replica acts on.
+pub struct WorldParts {
+    /// The open journal.
+    pub journal: JournalLog,
+    /// The ledger.
+    pub ledger: Arc<Ledger>,
+    /// Long bodies.
+    pub blobs: Arc<BlobStore>,
+    /// All calls of the app, for its rebuilding.
+    pub history: Arc<CallHistory>,
+    /// The links.
+    pub peers: Peers,
+    /// Where batches go to be run.
+    pub executions: mpsc::Sender<Execution>,
+    /// Where the executor hears that an own answer was not the settled one.
+    pub diverged: watch::Sender<Option<Sequence>>,
+    /// Alters what is sent, in tests; honest otherwise.
+    pub interposer: Arc<dyn Interposer>,
+    /// Metrics and observations.
+    pub telemetry: Arc<Telemetry>,
+}
+
+/// The sidecar's [`World`].
+pub(super) struct Surroundings {
+    pub(super) parts: WorldParts,
+    pub(super) clients: Clients,
+    pub(super) notices: Notices,
+    pub(super) lacking: Lacking,
+    /// The long bodies that each peer has just asked for.
+    pub(super) owed: BTreeMap<ReplicaId, Vec<Blob>>,
+    pub(super) others: Vec<ReplicaId>,
+    own: ReplicaId,
+    members: Members,
+    /// Executions that the executor's queue had no room for.
+    undelivered: VecDeque<Execution>,
+    failure: Option<SidecarError>,
+}
+
+impl Surroundings {
+    pub(super) fn new(parts: WorldParts, config: &Config, members: Members) -> Self {
+        let (own, membership) = (config.replica, &config.membership);
+        Self {
+            clients: Clients::default(),
+            notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
+            lacking: Lacking::default(),
+            owed: BTreeMap::new(),
+            others: membership.ids().filter(|id| *id != own).collect(),
+            own,
+            members,
+            undelivered: VecDeque::new(),
+            failure: None,
+            parts,
+        }
+    }
+
+    /// Does what a turn has left: frames first, the ledger's file last.
+    pub(super) fn flush(&mut self) -> Result<(), SidecarError> {
+        self.ask_for_blobs();
+        self.parts.peers.flush();
+        self.deliver();
+        self.give_blobs();
+        Ok(self.parts.ledger.shorten_tail()?)
+    }
+
+    /// Makes long bodies, journal and ledger durable, in this order.
+    pub(super) fn make_durable(&mut self) -> Result<(), SidecarError> {
+        self.parts.peers.flush();
+        self.parts.journal.sync()?;
+        Ok(self.parts.ledger.make_durable()?)
+    }
+
+    /// Queues a frame. It leaves with the next sync, or at the end of the turn.
+    pub(super) fn queue(&self, to: Recipients, frame: &Frame) {
+        let peers = match &to {
+            Recipients::All => &self.others[..],
+            Recipients::One(peer) => std::slice::from_ref(peer),
+        };
+        let (own, members) = (self.own, &self.members);
+        for outgoing in self.parts.interposer.outbound(&Outbound {
+            own,
+            peers,
+            frame,
+            members,
+        }) {
+            self.parts.peers.queue(outgoing);
+        }
+    }
+
+    /// Drops what a core had begun that is given up. Its clients ask elsewhere.
+    pub(super) fn abandon(&mut self) {
+        self.undelivered.clear();
+        self.clients = Clients::default();
+    }
+
+    /// Why the last turn stopped.
+    pub(super) fn failure(&mut self) -> SidecarError {
+        self.failure.take().unwrap_or(SidecarError::DriverLost)
+    }
+
+    fn stop(&mut self, error: impl Into<SidecarError>) -> Stopped {
+        self.failure = Some(error.into());
+        Stopped
+    }
+
+    /// Hands executions to the executor in order, as far as its queue has room.
+    fn deliver(&mut self) {
+        while let Some(next) = self.undelivered.pop_front() {
+            // A closed queue means that the executor has stopped, and this replica is about to.
+            if let Err(TrySendError::Full(next)) = self.parts.executions.try_send(next) {
+                self.undelivered.push_front(next);
+                break;
+            }
+        }
+    }
+
+    /// Rule 16: clients get their answers from memory, before the ledger's file has them.
+    fn answer(&mut self, certified: Certified) -> Result<(), LedgerError> {
+        let awaited = self.clients.awaited_in(&certified.sequences);
+        let WorldParts {
+            ledger,
+            history,
+            telemetry,
+            ..
+        } = &self.parts;
+        ledger.append(certified)?;
+        history.certified(ledger.sequence());
+        let mut replies = Vec::with_capacity(awaited.len());
+        for (id, answer, position) in awaited {
+            let proof = ledger.prove(&answer, position)?;
+            replies.push((id, proof.map(|proof| Proved { answer, proof })));
+        }
+        let replies = replies.into_iter();
+        let answered: u64 = replies
+            .map(|(id, proved)| self.clients.reply(&id, Ok(proved)))
+            .sum();
+        telemetry.count(|counters| counters.answered += answered);
+        Ok(())
+    }
+}
+
+impl World for Surroundings {
+    fn find(&mut self, key: &Digest, id: &RequestId) -> Result<Found, Stopped> {
+        self.parts
+            .ledger
+            .find(key, id)
+            .map_err(|error| self.stop(error))
+    }
+
+    /// A peer that asks for what is not kept any more is told where bodies begin.
+    fn entries(&mut self, to: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped> {
+        match self.parts.ledger.entries(first) {
+            Err(LedgerError::Pruned { first, .. }) => {
+                let bodies = Message::Bodies {
+                    first: Sequence(first),
+                };
+                self.queue(Recipients::One(to), &Frame::State(bodies.encode()));
+                Ok(None)
+            }
+            entries => entries.map_err(|error| self.stop(error)),
+        }
+    }
+
+    fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool {
+        let here = self.parts.blobs.has(blob);
+        if !here {
+            self.lacking.want(holder, *blob);
+        }
+        here
+    }
+
+    fn write(&mut self, record: &Record) -> Result<(), Stopped> {
+        self.parts
+            .journal
+            .append(&record.encode())
+            .map_err(|error| self.stop(error))
+    }
+
+    /// What was sent so far does not wait for the disk.
+    fn sync(&mut self) -> Result<(), Stopped> {
+        self.parts.peers.flush();
+        self.parts.journal.sync().map_err(|error| self.stop(error))
+    }
+
+    /// Rule 30: the journal begins anew above what the ledger has on disk.
+    fn renew(&mut self, base: Vec<Record>) -> Result<(), Stopped> {
+        let renewed = self
+            .make_durable()
+            .and_then(|()| self.parts.journal.compact(&base));
+        renewed.map_err(|error| self.stop(error))
+    }
+
+    fn send(&mut self, to: Recipients, frame: Frame) -> Result<(), Stopped> {
+        self.queue(to, &frame);
+        Ok(())
+    }
+
+    fn run(&mut self, execution: Execution) -> Result<(), Stopped> {
+        self.parts.history.started(&execution);
+        self.undelivered.push_back(execution);
+        self.deliver();
+        Ok(())
+    }
+
+    fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
+        self.answer(certified).map_err(|error| self.stop(error))
+    }
+
+    fn tell(&mut self, notice: Notice) {
+        if let Notice::Dropped(id, why) = notice {
+            self.clients.dropped(&id, why);
+        }
+        if let Some(sequence) = self.notices.take(notice) {
+            self.parts.diverged.send_replace(Some(sequence));
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The end of the ledger that is not in its file yet. One transaction for many sequences writes
+//! each page once, and no client waits for it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use byzantine_consensus::{Certificate, Certified, Remembered, Settled};
+use byzantine_proof::Digest;
+use byzantine_proof::tree::{Frontier, Node};
+
+use super::index::Index;
+use super::table::{CALLS, REFUSALS};
+
+/// About what index and tree take for one leaf.
+const LEAF_OVERHEAD: usize = 400;
+
+/// What was appended since the last write.
+pub(super) struct Tail {
+    pub(super) sequences: Vec<Settled>,
+    pub(super) certificates: Vec<Certificate>,
+    /// The new nodes of the tree, by level and index.
+    pub(super) nodes: BTreeMap<(u8, u64), Digest>,
+    pub(super) calls: Index,
+    pub(super) refusals: Index,
+    /// About what all of it takes.
+    pub(super) bytes: usize,
+}
+
+impl Default for Tail {
+    fn default() -> Self {
+        Self {
+            sequences: Vec::new(),
+            certificates: Vec::new(),
+            nodes: BTreeMap::new(),
+            calls: Index::new(CALLS),
+            refusals: Index::new(REFUSALS),
+            bytes: 0,
+        }
+    }
+}
+
+impl Tail {
+    /// Appends sequences whose leaves add `nodes` to the tree `before`. The first ones bring the
+    /// edge of that tree along, so that each leaf here can be proved without the file.
+    pub(super) fn push(&mut self, certified: Certified, before: &Frontier, nodes: &[Node]) {
+        if self.nodes.is_empty() {
+            self.nodes
+                .extend(edge(before.size()).zip(before.hashes().iter().copied()));
+        }
+        self.nodes.extend(
+            nodes
+                .iter()
+                .map(|node| ((node.level, node.index), node.hash)),
+        );
+        self.certificates.push(certified.checkpoint.certificate);
+        for settled in certified.sequences {
+            self.remember(&settled);
+            self.bytes += length(&settled);
+            self.sequences.push(settled);
+        }
+    }
+
+    /// Rule 11: a call is remembered by its key, a 408 or 422 by its request.
+    fn remember(&mut self, settled: &Settled) {
+        for (index, answer) in (0..).zip(&settled.answers) {
+            let (id, sequence, until) = (answer.request_id, settled.sequence, answer.until);
+            let leaf = Remembered {
+                id,
+                sequence,
+                index,
+                until,
+            };
+            match answer.call {
+                Some(_) => self.calls.insert(answer.key_hash, leaf),
+                None => self.refusals.insert(id.0, leaf),
+            }
+        }
+    }
+}
+
+/// Level and index of the nodes that a [`Frontier`] of `size` leaves holds, in its order.
+pub(super) fn edge(size: u64) -> impl Iterator<Item = (u8, u64)> {
+    let levels = (0..63u8).rev().filter(move |level| size >> level & 1 == 1);
+    levels.map(move |level| (level, (size >> level) - 1))
+}
+
+fn length(settled: &Settled) -> usize {
+    let answers = settled.answers.iter().map(|settled| &settled.answer);
+    let answers = answers.flat_map(|it| [&it.leaf, &it.fields, &it.content]);
+    let texts = answers
+        .chain(&settled.requests)
+        .chain([&settled.batch, &settled.batch_leaf]);
+    texts.map(Bytes::len).sum::<usize>() + (settled.answers.len() + 1) * LEAF_OVERHEAD
+}

@@ -1,0 +1,209 @@
+//! Bringing over what is too old or too large for the agreement: entries without bodies, and
+//! snapshots of the app's state.
+//!
+//! One task, beside the driver, that talks to that of the other replicas. It believes
+//! nothing that it cannot check: entries by certificates, chunks by digests, and a snapshot's
+//! digest because f+1 replicas offer it, or a certified leaf names the state.
+
+mod fetching;
+mod following;
+mod message;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use byzantine_consensus::{Certified, Members, Sequence};
+use byzantine_proof::{Membership, ReplicaId};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::time::MissedTickBehavior;
+
+use crate::ledger::{Ledger, LedgerError};
+use crate::snapshots::{Manifest, Snapshots};
+use crate::tasks::beside;
+use fetching::Fetching;
+use following::Following;
+
+pub use message::{MAX_OFFERS, Message};
+
+/// Between two checks of what is missing.
+const TICK: Duration = Duration::from_millis(250);
+
+/// Messages that wait; more are dropped, and asked for again.
+const QUEUE: usize = 256;
+
+/// A message of a peer, and its room in the peer's share of memory.
+pub type Delivered = (ReplicaId, Bytes, OwnedSemaphorePermit);
+
+/// What the driver is asked to do.
+#[derive(Debug)]
+pub enum Command {
+    /// To send a message to a peer.
+    Send(ReplicaId, Message),
+    /// To stop taking part, since the ledger will move without the core; told once that is so.
+    Suspend(oneshot::Sender<()>),
+    /// To append sequences without bodies; told once that is done.
+    Append(Box<Certified>, oneshot::Sender<()>),
+    /// To take part again, from where the ledger ends now.
+    Resume,
+}
+
+/// What a transfer is made of.
+pub struct TransferParts {
+    /// The members.
+    pub membership: Arc<Membership>,
+    /// This replica.
+    pub replica: ReplicaId,
+    /// Checks certificates.
+    pub members: Members,
+    /// The ledger, to read.
+    pub ledger: Arc<Ledger>,
+    /// The snapshots.
+    pub snapshots: Arc<Snapshots>,
+}
+
+/// Carries state between replicas.
+pub struct Transfer {
+    parts: TransferParts,
+    others: Vec<ReplicaId>,
+    inbox: mpsc::Receiver<Delivered>,
+    commands: mpsc::Sender<Command>,
+    /// From where on each peer has bodies.
+    bodies: BTreeMap<ReplicaId, Sequence>,
+    /// What each peer offers.
+    offers: BTreeMap<ReplicaId, Vec<Manifest>>,
+    following: Option<Following>,
+    fetching: Fetching,
+}
+
+/// Why the transfer cannot go on.
+#[derive(Debug, thiserror::Error)]
+enum Ended {
+    #[error("the driver has stopped")]
+    Driver,
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+}
+
+impl Transfer {
+    /// A transfer, where its messages come in, and where its commands come out.
+    pub fn new(parts: TransferParts) -> (Self, mpsc::Sender<Delivered>, mpsc::Receiver<Command>) {
+        let (deliver, inbox) = mpsc::channel(QUEUE);
+        let (commands, received) = mpsc::channel(QUEUE);
+        let ids = parts.membership.ids();
+        let transfer = Self {
+            others: ids.filter(|id| *id != parts.replica).collect(),
+            parts,
+            inbox,
+            commands,
+            bodies: BTreeMap::new(),
+            offers: BTreeMap::new(),
+            following: None,
+            fetching: Fetching::default(),
+        };
+        (transfer, deliver, received)
+    }
+
+    /// Runs until the driver has stopped, or the ledger cannot be read.
+    pub async fn run(mut self) {
+        if let Err(ended @ Ended::Ledger(_)) = self.carry().await {
+            tracing::error!(%ended, "nothing is brought over any more; restart this replica");
+        }
+    }
+
+    async fn carry(&mut self) -> Result<(), Ended> {
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                delivered = self.inbox.recv() => {
+                    let Some((from, bytes, room)) = delivered else { return Ok(()) };
+                    if let Some(message) = Message::decode(&bytes) {
+                        self.take(from, message).await?;
+                    } else {
+                        tracing::warn!(%from, "a peer sent a message that is none");
+                    }
+                    drop(room);
+                }
+                _ = ticks.tick() => {
+                    self.check_following().await?;
+                    self.check_fetching().await?;
+                }
+            }
+        }
+    }
+
+    async fn take(&mut self, from: ReplicaId, message: Message) -> Result<(), Ended> {
+        match message {
+            Message::AskEntries(first) => self.give_entries(from, first).await,
+            Message::Bodies { first } => {
+                self.bodies.insert(from, first);
+                self.check_following().await
+            }
+            Message::Entries(entries) => self.on_entries(from, *entries).await,
+            Message::AskSnapshots => self.offer(from).await,
+            Message::Snapshots(offered) => {
+                self.on_offer(from, offered);
+                Ok(())
+            }
+            Message::AskChunk { snapshot, index } => self.give_chunk(from, snapshot, index).await,
+            Message::Chunk {
+                snapshot,
+                index,
+                bytes,
+            } => self.on_chunk(from, (snapshot, index), &bytes).await,
+        }
+    }
+
+    async fn give_entries(&self, to: ReplicaId, first: Sequence) -> Result<(), Ended> {
+        let bodies = self.parts.ledger.first_bodies();
+        self.send(to, Message::Bodies { first: bodies }).await?;
+        let ledger = Arc::clone(&self.parts.ledger);
+        // A liar may have led the peer past this end: the last certificate makes that final so far.
+        let first = first.min(ledger.sequence());
+        match beside(move || ledger.bare_entries(first)).await? {
+            Some(entries) => self.send(to, Message::Entries(Box::new(entries))).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn offer(&self, to: ReplicaId) -> Result<(), Ended> {
+        let stored = self.parts.snapshots.newest_first().into_iter();
+        // What is still to be shown is nobody's to offer.
+        let offered = stored.filter(|stored| stored.expected.is_none());
+        let manifests = offered.map(|stored| stored.manifest).collect();
+        self.send(to, Message::Snapshots(manifests)).await
+    }
+
+    async fn give_chunk(
+        &self,
+        to: ReplicaId,
+        snapshot: byzantine_proof::Digest,
+        index: u32,
+    ) -> Result<(), Ended> {
+        let snapshots = Arc::clone(&self.parts.snapshots);
+        let Some(chunk) = beside(move || snapshots.chunk(snapshot, index)).await else {
+            // It is superseded; the next offers say by which.
+            return Ok(());
+        };
+        let chunk = Message::Chunk {
+            snapshot,
+            index,
+            bytes: Bytes::from(chunk),
+        };
+        self.send(to, chunk).await
+    }
+
+    async fn send(&self, to: ReplicaId, message: Message) -> Result<(), Ended> {
+        self.command(Command::Send(to, message)).await
+    }
+
+    async fn command(&self, command: Command) -> Result<(), Ended> {
+        self.commands.send(command).await.map_err(|_| Ended::Driver)
+    }
+
+    fn weak_quorum(&self) -> usize {
+        self.parts.membership.f() + 1
+    }
+}

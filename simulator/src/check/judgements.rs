@@ -1,0 +1,109 @@
+//! Exactly once: each request of the log came to what rule 11 says, by a table of this checker's
+//! own. And whatever that table says: a change with an end runs once, and nothing after its 408.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use byzantine_consensus::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, KEY_GRACE};
+use byzantine_consensus::{Digest, KnownRequest, RequestId, Settled, SettledAnswer, UnixMillis};
+use byzantine_proof::LeafKind;
+
+use super::Violation;
+use crate::executor::LATE;
+use crate::plan::KEY_RETENTION;
+
+/// Judges the whole log once more.
+pub fn judged_rightly(log: &[Rc<Settled>]) -> Result<(), Violation> {
+    let mut table = Table::default();
+    log.iter().try_for_each(|settled| table.follow(settled))
+}
+
+/// What a leaf is, and until when it is remembered.
+type Judged = (LeafKind, UnixMillis);
+
+#[derive(Default)]
+struct Table {
+    /// Until when each key and each request is remembered.
+    keys: BTreeMap<Digest, UnixMillis>,
+    ids: BTreeMap<RequestId, UnixMillis>,
+    /// Requests that must never run from now on.
+    barred: BTreeSet<RequestId>,
+}
+
+impl Table {
+    fn follow(&mut self, settled: &Settled) -> Result<(), Violation> {
+        let (sequence, mut answers) = (settled.sequence, settled.answers.iter().peekable());
+        let requests: Vec<_> = settled
+            .requests
+            .iter()
+            .filter_map(KnownRequest::parse)
+            .collect();
+        Violation::unless(fit_a_batch(&requests), "bounds", || {
+            format!("the batch of sequence {sequence} is too long")
+        })?;
+        for request in requests {
+            let found = answers
+                .next_if(|it| it.request_id == request.id)
+                .map(judged);
+            let due = self.judge(&request, settled.time);
+            found.map_or(Ok(()), |found| self.remember(&request, found))?;
+            Violation::unless(found == due, "judgement", || {
+                format!(
+                    "sequence {sequence}, {}: {found:?} where {due:?} is due",
+                    request.id
+                )
+            })?;
+        }
+        Violation::unless(answers.next().is_none(), "validity", || {
+            format!("sequence {sequence} has an answer without a request")
+        })
+    }
+
+    fn judge(&self, request: &KnownRequest, time: UnixMillis) -> Option<Judged> {
+        let (soon, latest) = (time.after(KEY_GRACE), time.after(KEY_RETENTION + KEY_GRACE));
+        let remembered = |until: Option<&UnixMillis>| until.is_some_and(|until| *until >= time);
+        match request.end {
+            Some(end) if end.after(KEY_GRACE) < time || end > latest => None,
+            _ if remembered(self.ids.get(&request.id)) => None,
+            Some(end) if end < time => Some((LeafKind::Late, soon)),
+            _ if remembered(self.keys.get(&request.key_hash)) => Some((LeafKind::Reused, soon)),
+            _ if request.safe => Some((LeafKind::App, soon)),
+            end => Some((
+                LeafKind::App,
+                end.map_or(latest, |end| end.after(KEY_GRACE)),
+            )),
+        }
+    }
+
+    fn remember(&mut self, request: &KnownRequest, (kind, until): Judged) -> Result<(), Violation> {
+        let (id, called) = (request.id, kind == LeafKind::App);
+        Violation::unless(
+            !called || !self.barred.contains(&id),
+            "exactly-once",
+            || format!("{id} has an end, and runs after its call or its 408"),
+        )?;
+        if kind == LeafKind::Late || (called && request.end.is_some() && !request.safe) {
+            self.barred.insert(id);
+        }
+        if called {
+            self.keys.insert(request.key_hash, until);
+        }
+        self.ids.insert(id, until);
+        Ok(())
+    }
+}
+
+fn fit_a_batch(requests: &[KnownRequest]) -> bool {
+    let bytes: usize = requests.iter().map(|it| it.bytes.len()).sum();
+    let blobs: u64 = requests.iter().filter_map(|it| Some(it.blob?.length)).sum();
+    requests.len() == 1 || (bytes <= BATCH_BYTES && blobs <= BATCH_BLOB_BYTES)
+}
+
+fn judged(settled: &SettledAnswer) -> Judged {
+    let kind = match settled.call {
+        Some(_) => LeafKind::App,
+        None if settled.answer.content == LATE => LeafKind::Late,
+        None => LeafKind::Reused,
+    };
+    (kind, settled.until)
+}
