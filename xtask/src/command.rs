@@ -116,3 +116,24 @@ pub(crate) fn output(command: &mut Command) -> Result<String, String> {
     let last = said.lines().last().unwrap_or("without a word");
     Err(format!("{program} does not work ({last})"))
 }
+
+/// The files that match git's patterns, are there and are not ignored, relative to the root.
+pub(crate) fn files(patterns: &str) -> Result<Vec<String>, String> {
+    let line = format!("git ls-files --cached --others --exclude-standard {patterns}");
+    let listed = output(&mut command(&line))?;
+    let there = listed.lines().filter(|file| root().join(file).is_file());
+    Ok(there.map(str::to_owned).collect())
+}
+
+/// The text of a file of the workspace.
+pub(crate) fn read(file: &str) -> Result<String, String> {
+    std::fs::read_to_string(root().join(file)).map_err(|error| format!("{file}: {error}"))
+}
+
+/// Fails with a list of what is wrong, unless it is empty.
+pub(crate) fn unless_any(heading: &str, wrong: &[String]) -> Done {
+    if wrong.is_empty() {
+        return Ok(());
+    }
+    Err(format!("{heading}:\n  {}", wrong.join("\n  ")))
+}

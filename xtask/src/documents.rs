@@ -1,15 +1,14 @@
 //! Documents name what exists: each file in a code span, and each target of a link.
 
 use crate::Done;
-use crate::command::{command, output, root};
+use crate::command::{files, read, root, unless_any};
 
-/// Looks at every Markdown file that git knows.
+/// Looks at every Markdown file.
 pub(crate) fn check() -> Done {
-    let documents = output(&mut command("git ls-files *.md"))?;
     let mut missing = Vec::new();
-    for document in documents.lines() {
-        let path = root().join(document);
-        let text = std::fs::read_to_string(&path).unwrap_or_default();
+    for document in files("*.md")? {
+        let path = root().join(&document);
+        let text = read(&document)?;
         let spans = spans(&text, "`", "`").filter(|span| is_path(span));
         let paths = spans
             .flat_map(expanded)
@@ -18,13 +17,7 @@ pub(crate) fn check() -> Done {
         let absent = paths.chain(links).filter(|(target, _)| !target.exists());
         missing.extend(absent.map(|(_, name)| format!("{document}: {name}")));
     }
-    if missing.is_empty() {
-        return Ok(());
-    }
-    Err(format!(
-        "documents name what does not exist:\n  {}",
-        missing.join("\n  ")
-    ))
+    unless_any("documents name what does not exist", &missing)
 }
 
 /// What stands between two marks on one line.

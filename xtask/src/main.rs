@@ -2,6 +2,7 @@
 //!
 //! What cargo, clippy, cargo-deny and others do is theirs; a chore here puts commands together.
 
+mod bugs;
 mod ci;
 mod cluster;
 mod command;
@@ -11,6 +12,7 @@ mod documents;
 mod fuzz;
 mod images;
 mod nightly;
+mod rules;
 mod stories;
 
 use std::process::ExitCode;
@@ -28,11 +30,16 @@ Usage: cargo xtask CHORE
   e2e [WORD]                     the stories on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
   kind up|load|down              a cluster of kind, with the images
-  check                          which crate links which, and which files documents name
+  check                          which crate links which; what documents, rules and bugs name
+  rules                          the functions that implement each rule of the protocol
+  models                         small models of the rules, searched to the end
+  bugs [NAME...]                 built-in bugs: each must be found
   ci                             everything that must pass before a change lands
   nightly                        everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
   soak [OPTIONS]                 the wallet for long, under load and kills";
+
+const MODELS: &str = "cargo run --locked --release --package byzantine-models";
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
@@ -46,7 +53,10 @@ fn main() -> ExitCode {
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest),
         Some("kind") => cluster::kind(&rest),
-        Some("check") => directions::check().and_then(|()| documents::check()),
+        Some("check") => check(),
+        Some("rules") => rules::run(),
+        Some("models") => command::run(&mut command::command(MODELS)),
+        Some("bugs") => bugs::run(&rest),
         Some("ci") => ci::run(),
         Some("nightly") => nightly::run(),
         Some("fuzz") => fuzz::run(&rest),
@@ -63,4 +73,11 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn check() -> Done {
+    directions::check()?;
+    bugs::check()?;
+    documents::check()?;
+    rules::check()
 }

@@ -8,7 +8,8 @@ use crate::{Done, ci};
 const SEARCHES: &str = "
     schedules: {sim} swarm --n 4,4,5,4,6,4,7,4,9,4,10 --schedules 200000 --jobs 2 --from {seed}
     attacks: {sim} attack --all --n 4 --seeds 25 --measured 10
-    built-in bugs: {sim} sabotage --times 5 --from {seed}
+    built-in bugs: cargo xtask bugs
+    models: cargo xtask models
     looks of the operator: env BYZANTINE_LOOKS=100000 cargo test --workspace --test scripted
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
     byz as it is shipped: cargo build --locked --release --package byz
