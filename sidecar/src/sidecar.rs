@@ -83,8 +83,10 @@ pub async fn run_until(
     };
     let _affirming = affirming(&config, &credentials)?;
     let foundation = Foundation::lay(config, credentials, lock)?;
+    // Reading a long ledger takes time, in which clients had better be refused than kept waiting.
+    let stores = foundation.stores()?;
     let listeners = Listeners::bind(&foundation.config, admin).await?;
-    let running = foundation.start(listeners, inputs, Arc::from(interposer))?;
+    let running = foundation.start(stores, listeners, inputs, Arc::from(interposer))?;
     running.until(stop).await
 }
 
@@ -194,11 +196,11 @@ impl Foundation {
 
     fn start(
         self,
+        (stores, journal): (Stores, (JournalLog, Vec<Record>)),
         listeners: Listeners,
         inputs: Inputs,
         interposer: Arc<dyn Interposer>,
     ) -> Result<Running, SidecarError> {
-        let (stores, journal) = self.stores()?;
         let (health, seen_health) = watch::channel(AppHealth::default());
         let (snapshot, seen_snapshot) = watch::channel(Snapshot::default());
         let (stop_driver, stop) = mpsc::channel(1);
