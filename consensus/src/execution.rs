@@ -130,9 +130,6 @@ impl Answer {
 
     /// The name of its content, where that is long.
     pub fn blob(&self) -> Option<Blob> {
-        if !self.content.is_empty() {
-            return None;
-        }
         blob_of(&self.parsed_leaf()?)
     }
 
