@@ -83,25 +83,24 @@ impl Order {
         out.broadcast(Frame::PrePrepare(signed, known.bytes.clone()));
     }
 
-    /// Takes a PRE-PREPARE of this view, and tells whether it is news.
+    /// Takes a PRE-PREPARE of this view, from any member.
     pub(crate) fn on_pre_prepare(
         &mut self,
         cx: &Context,
         signed: Signed<Vote>,
         out: &mut Outbox,
-    ) -> Result<bool, Rejection> {
+    ) -> Result<(), Rejection> {
         if signed.sender != cx.members.primary(signed.body.view) {
             return Err(Rejection::NotPrimary);
         }
         let known = self
             .proposal(signed.body.sequence)
             .is_some_and(|it| it.signed.body == signed.body);
-        let news = !known && is_current(cx, signed.body)?;
-        if news {
+        if !known && is_current(cx, signed.body)? {
             cx.members.check(&signed)?;
             self.slot(signed.body.sequence).accept(cx, signed, out);
         }
-        Ok(news)
+        Ok(())
     }
 
     pub(crate) fn on_prepare(
@@ -116,7 +115,6 @@ impl Order {
         if cx.in_window(signed.body.sequence)? {
             let slot = self.slot(signed.body.sequence);
             slot.votes.add_prepare(cx, signed, out);
-            slot.show_dissenters(out);
         }
         Ok(())
     }
@@ -189,11 +187,15 @@ impl Order {
         Ok(!ahead && !reserved && fits(batch)?)
     }
 
-    /// Sends a backup's PREPARE.
+    /// Rule 7: sends a backup's PREPARE, and passes the proposal on. So a primary gains nothing by
+    /// leaving out some backups, and is convicted if it tells them different things.
     pub(crate) fn prepare(&mut self, cx: &Context, known: &KnownBatch, out: &mut Outbox) {
         let (signed, slot) = (vote_for(cx, known, out), self.slot(known.id.sequence));
         slot.decide(Stance::AgreedAt(cx.now.monotonic));
         slot.votes.add_prepare(cx, signed, out);
+        if let Some(proposal) = &slot.proposal {
+            out.broadcast(Frame::PrePrepare(proposal.signed, known.if_short()));
+        }
         out.broadcast(Frame::Prepare(signed));
         out.phase("pre_prepare", known.id.sequence);
     }
@@ -287,12 +289,6 @@ impl Order {
         self.proposals().map(|it| it.signed.body.batch())
     }
 
-    /// The first sequence whose proposal others prepared and this replica lacks, and one of them.
-    pub(crate) fn missed(&self, cx: &Context) -> Option<(Sequence, ReplicaId)> {
-        let mut without = self.slots.iter().filter(|(_, it)| it.proposal.is_none());
-        without.find_map(|(sequence, slot)| Some((*sequence, slot.votes.witness(cx)?)))
-    }
-
     fn proposal(&self, sequence: Sequence) -> Option<&Proposal> {
         self.slots.get(&sequence)?.proposal.as_ref()
     }
@@ -380,16 +376,6 @@ impl Slot {
         if first.signed.body != signed.body {
             first.contradicted = true;
             out.equivocated(signed.sender, signed.body.sequence, "PRE-PREPARE");
-        }
-        self.show_dissenters(out);
-    }
-
-    /// Shows the proposal to members that prepared another, so that they can convict the primary.
-    fn show_dissenters(&mut self, out: &mut Outbox) {
-        if let Some(Proposal { signed, .. }) = self.proposal {
-            for member in self.votes.take_dissenters(signed.body) {
-                out.send(member, Frame::PrePrepare(signed, Bytes::new()));
-            }
         }
     }
 

@@ -13,7 +13,7 @@ use crate::limits::{
     SLOWNESS_FLOOR,
 };
 use crate::stopwatch::Stopwatch;
-use crate::{KnownRequest, ReplicaId, RequestId};
+use crate::{KnownRequest, RequestId};
 
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
@@ -22,8 +22,6 @@ pub(crate) struct Pace {
     /// What it read when this replica gave the primary a request.
     given: BTreeMap<RequestId, Duration>,
     delays: Recent,
-    /// A bit for each of the last 16 proposals: whether another member brought it first.
-    second_hand: u16,
     /// From the own vote until the batch committed.
     agreements: Recent,
     /// The median delay of each of the last n views that were measured.
@@ -59,11 +57,6 @@ impl Pace {
         self.given.is_empty() && cx.has_come(came + self.limit(cx))
     }
 
-    /// Notes on whose link a proposal came first.
-    pub(crate) fn proposed(&mut self, cx: &Context, from: ReplicaId) {
-        self.second_hand = self.second_hand << 1 | u16::from(from != cx.primary());
-    }
-
     pub(crate) fn agreed(&mut self, took: Duration) {
         self.agreements.note(took);
     }
@@ -79,16 +72,12 @@ impl Pace {
             self.views.pop_front();
         }
         self.given.clear();
-        self.second_hand = 0;
     }
 
-    /// Rule 26: whether the primary is slow: by its delays, once the network was measured too; or
-    /// because most of its proposals had to be fetched from others.
+    /// Rule 26: whether the primary is slow, once the network was measured too.
     pub(crate) fn is_slow(&self, cx: &Context) -> bool {
         let delay = self.agreements.usual().and(self.delays.usual());
-        let withholds = self.second_hand.count_ones() > u16::BITS / 2;
         delay.is_some_and(|it| it > self.limit(cx))
-            || (withholds && self.doublings(cx) < SLOWNESS_DOUBLINGS)
     }
 
     /// Doubles the limit, so that primaries which are all slow alike are kept in the end.

@@ -13,7 +13,6 @@ use crate::{BatchId, Frame, ReplicaId, Sequence, View};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lack {
     NewView(View),
-    Proposal(Sequence, ReplicaId),
     Batch(BatchId, ReplicaId),
     Bodies(BatchId, ReplicaId),
     Order(View, Sequence),

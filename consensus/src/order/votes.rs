@@ -16,8 +16,6 @@ struct Prepare {
     signed: Signed<Vote>,
     /// It came on its sender's link, so its signature matters only once it goes into a proof.
     checked: bool,
-    /// Whether its sender was shown the PRE-PREPARE that it contradicts.
-    shown: bool,
 }
 
 impl Votes {
@@ -25,12 +23,8 @@ impl Votes {
         let before = self.prepare_of(signed.sender).map(|it| it.body);
         if replaces(signed.sender, before, signed.body, "PREPARE", out) {
             self.prepares.retain(|it| it.signed.sender != signed.sender);
-            let (checked, shown) = (signed.sender == cx.own(), false);
-            self.prepares.push(Prepare {
-                signed,
-                checked,
-                shown,
-            });
+            let checked = signed.sender == cx.own();
+            self.prepares.push(Prepare { signed, checked });
         }
     }
 
@@ -78,23 +72,6 @@ impl Votes {
         self.prepares
             .iter()
             .filter(move |it| it.signed.body == vote)
-    }
-
-    /// The members that prepared another batch in the view of `vote`, each once.
-    pub(super) fn take_dissenters(&mut self, vote: Vote) -> impl Iterator<Item = ReplicaId> {
-        self.prepares.iter_mut().filter_map(move |it| {
-            let other = it.signed.body.view == vote.view && it.signed.body != vote;
-            (other && !std::mem::replace(&mut it.shown, true)).then_some(it.signed.sender)
-        })
-    }
-
-    /// The member whose PREPARE of this view came last.
-    pub(super) fn witness(&self, cx: &Context) -> Option<ReplicaId> {
-        let mut current = self
-            .prepares
-            .iter()
-            .filter(|it| it.signed.body.view == cx.view);
-        current.next_back().map(|it| it.signed.sender)
     }
 
     pub(super) fn prepare_of(&self, member: ReplicaId) -> Option<Signed<Vote>> {

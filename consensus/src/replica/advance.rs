@@ -435,15 +435,11 @@ impl Replica {
             (closed < self.order.last(cx)).then_some(Lack::Order(cx.view, closed.next())),
             (cx.certified < self.state.executed()).then_some(Lack::Results(cx.certified.next())),
         ];
-        let data = [
-            self.order
-                .missed(cx)
-                .map(|(at, witness)| Lack::Proposal(at, witness)),
-            self.answers
-                .first_missing()
-                .map(|(at, by)| Lack::Answers(at, by.unwrap_or(cx.own()))),
-        ];
-        let data = data.into_iter().flatten().chain(self.lacking_batches());
+        let answers = self
+            .answers
+            .first_missing()
+            .map(|(at, by)| Lack::Answers(at, by.unwrap_or(cx.own())));
+        let data = answers.into_iter().chain(self.lacking_batches());
         let votes = votes.into_iter().flatten().map(|lack| (lack, late));
         votes
             .chain(data.map(|lack| (lack, ASK_SOON)))
@@ -490,7 +486,6 @@ impl Replica {
             Lack::NewView(_) => return self.out.broadcast(Frame::Status(self.status())),
             Lack::Order(_, first) => return self.out.broadcast(Frame::Ask(Ask::Order(first))),
             Lack::Results(first) => return self.out.broadcast(Frame::Ask(Ask::Results(first))),
-            Lack::Proposal(at, witness) => (in_turn(witness), Ask::Order(at)),
             Lack::Batch(id, holder) => (in_turn(holder), Ask::Batch(id)),
             Lack::Bodies(id, holder) => (
                 in_turn(holder),

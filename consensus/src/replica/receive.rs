@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::Replica;
-use crate::limits::{LIST_FRAME, WINDOW};
+use crate::limits::WINDOW;
 use crate::requests::Source;
 use crate::run::Ran;
 use crate::wire::KnownBatch;
@@ -58,9 +58,7 @@ impl Replica {
         match frame {
             Frame::Requests(all) => self.on_requests(Source::Gateway(from), &all, world)?,
             Frame::PrePrepare(signed, batch) => {
-                if self.order.on_pre_prepare(cx, signed, out)? {
-                    self.pace.proposed(cx, from);
-                }
+                self.order.on_pre_prepare(cx, signed, out)?;
                 self.on_batch(batch)?;
             }
             Frame::Prepare(signed) => self.order.on_prepare(cx, signed, out)?,
@@ -365,12 +363,11 @@ impl Replica {
         })
     }
 
-    /// All members may be asked at once, so a long batch is left for a question of its own.
     fn show_order(&self, to: ReplicaId, first: Sequence) -> Vec<Frame> {
         self.order.show(&self.cx, to, first, |id| {
-            let bytes = self.batches.whole(id).map(|it| it.known.bytes.clone());
-            bytes
-                .filter(|it| it.len() <= LIST_FRAME)
+            self.batches
+                .whole(id)
+                .map(|it| it.known.if_short())
                 .unwrap_or_default()
         })
     }

@@ -7,7 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 
 use super::counted::at_most;
-use crate::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, BATCH_REQUESTS, SEQUENCES};
+use crate::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, BATCH_REQUESTS, LIST_FRAME, SEQUENCES};
 use crate::{Digest, KnownRequest, RequestId, Resolution, Sequence, UnixMillis};
 
 /// What one sequence orders.
@@ -129,6 +129,16 @@ impl KnownBatch {
     pub(crate) fn of(batch: Batch) -> Self {
         let bytes = batch.encode();
         Self::new(batch, bytes)
+    }
+
+    /// Its bytes as backups pass them on. All of them do, so a long batch has to be asked for.
+    pub(crate) fn if_short(&self) -> Bytes {
+        let short = self.bytes.len() <= LIST_FRAME;
+        if short {
+            self.bytes.clone()
+        } else {
+            Bytes::new()
+        }
     }
 
     fn new(batch: Batch, bytes: Bytes) -> Self {

@@ -127,7 +127,7 @@ fn requests_that_lapse_before_the_primary_can_have_them_evict_nobody() {
 
 #[test]
 fn a_primary_that_proposes_to_one_backup_alone_leaves_most_of_the_throughput() {
-    // It stays, since that backup has no reason to suspect it. The others ask for each proposal.
+    // It stays, since that backup passes each proposal on.
     let answered = |lying: bool| {
         let (mut group, mut clients) = (Group::of_four(), Clients::new(BACKUPS, 3));
         group.network.latency = millis(2);
@@ -138,7 +138,25 @@ fn a_primary_that_proposes_to_one_backup_alone_leaves_most_of_the_throughput() {
         clients.run(&mut group, 2_000)
     };
     let (fair, attacked) = (answered(false), answered(true));
-    assert!(2 * attacked > fair, "{attacked} answers in place of {fair}");
+    assert!(
+        5 * attacked > 4 * fair,
+        "{attacked} answers in place of {fair}"
+    );
+}
+
+#[test]
+fn a_backup_that_passes_proposals_on_faster_than_the_primarys_links_evicts_nobody() {
+    let mut group = Group::of_four();
+    group.network.latency = millis(5);
+    let suspicion = group.sign(1, Suspicion { view: View(0) });
+    group.forge(1, &[0, 2, 3], &Frame::Suspect(suspicion));
+    for _ in 0..40 {
+        group.serve(0, 1);
+        let proposal = group.said(0, "PRE-PREPARE").pop().unwrap();
+        group.forge(1, &[2, 3], &proposal);
+        group.advance(50);
+    }
+    assert_eq!((group.views(), group.calls()), (vec![0; 4], vec![40; 4]));
 }
 
 #[test]
@@ -147,7 +165,6 @@ fn a_request_that_is_proposed_to_one_backup_in_vain_again_and_again_ends_the_vie
     group.crash(0);
     let censored = [group.new_request()];
     group.submit(2, &censored[0]);
-    group.network.withhold("PRE-PREPARE", &[1]);
     for sequence in 1..50 {
         group.propose(0, &[1], &group.batch(sequence + 1, &censored), &[]);
         group.propose_new(0, &[2, 3], sequence);

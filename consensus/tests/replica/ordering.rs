@@ -54,6 +54,24 @@ fn a_primary_that_proposes_two_batches_is_named_and_the_first_stands() {
 }
 
 #[test]
+fn a_primary_that_tells_backups_different_things_is_convicted_by_all_at_once() {
+    let mut group = Group::of_four();
+    group.crash(0);
+    let requests = [group.new_request()];
+    group.forge(0, BACKUPS, &group.requests(&requests));
+    group.forge(0, &[1], &group.pre_prepare(0, &Batch::empty(Sequence(1))));
+    group.forge(
+        0,
+        &[2, 3],
+        &group.pre_prepare(0, &group.batch(1, &requests)),
+    );
+    group.stabilize();
+    for id in BACKUPS {
+        assert_eq!(group.reasons(*id), [Reason::Equivocation]);
+    }
+}
+
+#[test]
 fn a_backup_that_was_shown_another_batch_commits_by_the_proof_of_the_others() {
     let mut group = Group::of_four();
     group.crash(0);

@@ -32,6 +32,10 @@ impl Heard {
         let Some((_, kept)) = self.0.iter_mut().find(|it| it.0 == kind) else {
             return self.0.push((kind, [Rc::clone(frame)].into()));
         };
+        // Each backup passes a proposal on, and the copies would crowd out earlier ones.
+        if matches!(**frame, Frame::PrePrepare(..)) && kept.contains(frame) {
+            return;
+        }
         if kept.len() == KEPT {
             kept.pop_front();
         }

@@ -75,9 +75,11 @@ impl Group {
         )
     }
 
-    /// Proposes a batch as the primary of a view, and gives its bodies.
+    /// Proposes a batch as the primary of a view, and gives its bodies. The network loses it on
+    /// the way to all others, since backups pass it on.
     pub fn propose(&mut self, view: u64, to: &[usize], batch: &Batch, bodies: &[Request]) {
         let bodies = Give::Bodies(bodies.iter().map(Request::encode).collect());
+        self.network.confine(vote(view, batch), to);
         self.forge(self.primary(view), to, &self.pre_prepare(view, batch));
         self.forge(self.primary(view), to, &Frame::Give(bodies));
         self.stabilize();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use byzantine_consensus::{Event, Frame, Give};
+use byzantine_consensus::{Event, Frame, Give, Vote};
 
 use super::replica_id;
 
@@ -63,6 +63,15 @@ impl Network {
     pub fn withhold(&mut self, kind: &str, senders: &[usize]) {
         let (kind, senders) = (kind.to_owned(), senders.to_vec());
         self.lose(move |sent| sent.is(&kind) && senders.contains(&sent.from));
+    }
+
+    /// Lets a proposal reach these members only.
+    pub(super) fn confine(&mut self, vote: Vote, to: &[usize]) {
+        let to = to.to_vec();
+        self.lose(move |sent| {
+            matches!(sent.frame, Frame::PrePrepare(it, _) if it.body == vote)
+                && !to.contains(&sent.to)
+        });
     }
 
     pub fn heal(&mut self) {
