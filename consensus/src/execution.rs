@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use byzantine_proof::{LeafKind, ResponseLeaf, tree};
+use byzantine_proof::{ResponseLeaf, tree};
 
 use crate::{Blob, Digest, Place, Request, RequestId, Sequence, UnixMillis};
 
@@ -120,12 +120,6 @@ impl Answer {
     /// The hash of the leaf in the tree.
     pub fn leaf_hash(&self) -> Digest {
         tree::leaf_hash(&self.leaf)
-    }
-
-    /// Whether the replicas' apps differed, and this says so.
-    pub fn is_verdict(&self) -> bool {
-        let leaf = self.parsed_leaf();
-        leaf.is_some_and(|leaf| leaf.kind == LeafKind::Verdict)
     }
 
     /// The name of its content, where that is long.

@@ -11,7 +11,6 @@ mod answers;
 mod batches;
 mod config;
 mod context;
-mod divergence;
 mod execution;
 mod follower;
 pub mod limits;

@@ -49,12 +49,6 @@ pub const PROMISE_BYTES: usize = 5 << 10;
 pub const PROMISED_FIELDS: usize = 4 << 10;
 /// The most header fields that a certified 502 names.
 pub const NAMED_FIELDS: usize = 16;
-/// Certified sequences whose answers are still compared with those of late members.
-pub const COMPARED_SEQUENCES: u64 = 3 * WINDOW;
-/// What the answers kept for that may come to, in bytes.
-pub const COMPARED_BYTES: usize = 4 << 20;
-/// The most answers of one member and sequence that are fetched to show people what differs.
-pub const DIFFERENCES: usize = 8;
 
 /// How often T doubles before it stays as it is.
 pub const TIMEOUT_DOUBLINGS: u32 = 3;

@@ -1,6 +1,6 @@
 //! What a replica tells its gateway, people and metrics.
 
-use crate::{Answer, Rejection, ReplicaId, RequestId, Sequence, View};
+use crate::{Rejection, ReplicaId, RequestId, Sequence, View};
 
 /// Why a replica wants a view to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,10 +68,6 @@ pub enum Dropped {
 
 /// Something that people who watch the service want to know.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(
-    clippy::large_enum_variant,
-    reason = "notices are few and live for one turn"
-)]
 pub enum Notice {
     /// A request of this gateway ends without a new leaf.
     Dropped(RequestId, Dropped),
@@ -90,30 +86,6 @@ pub enum Notice {
         replica: ReplicaId,
         /// Where.
         sequence: Sequence,
-    },
-    /// A peer's app answered differently from this replica's.
-    Differs {
-        /// The peer.
-        replica: ReplicaId,
-        /// Where.
-        sequence: Sequence,
-        /// The leaf's place in the batch.
-        index: u32,
-        /// Method and target of the request.
-        request: String,
-        /// This replica's answer.
-        ours: Answer,
-        /// The peer's.
-        theirs: Answer,
-    },
-    /// A replica's RESULT is not what a quorum settled.
-    Outvoted {
-        /// Whose RESULT.
-        replica: ReplicaId,
-        /// Where.
-        sequence: Sequence,
-        /// The leaf's place in the batch.
-        index: u32,
     },
     /// This replica suspects the primary.
     Suspected {

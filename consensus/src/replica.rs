@@ -13,7 +13,6 @@ use std::time::Duration;
 use crate::answers::Answers;
 use crate::batches::Batches;
 use crate::context::Context;
-use crate::divergence::Divergence;
 use crate::limits::WINDOW;
 use crate::order::Order;
 use crate::outbox::Outbox;
@@ -47,11 +46,10 @@ pub struct Replica {
     pace: Pace,
     peers: Peers,
 
-    // What was lost, or went wrong.
+    // What was lost.
     repair: Repair,
     follower: Follower,
     abstention: Option<Abstention>,
-    divergence: Divergence,
 }
 
 impl Replica {
@@ -82,7 +80,6 @@ impl Replica {
             peers: Peers::default(),
             repair: Repair::default(),
             abstention: None,
-            divergence: Divergence::default(),
         };
         replica.recover(recovered.records);
         replica

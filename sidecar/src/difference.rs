@@ -53,7 +53,7 @@ fn differs(part: &str, ours: String, theirs: String) -> Differs {
     }
 }
 
-fn leaf(answer: &Answer) -> Option<ResponseLeaf> {
+pub(crate) fn leaf(answer: &Answer) -> Option<ResponseLeaf> {
     ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).ok()?).ok()
 }
 
@@ -169,13 +169,13 @@ fn excerpt(bytes: &[u8]) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use bytes::Bytes;
     use byzantine_proof::{LeafKind, RequestFields, ServiceName};
 
     use super::*;
 
-    fn answer(status: u16, fields: &[(&str, &str)], content: &str) -> Answer {
+    pub(crate) fn answer(status: u16, fields: &[(&str, &str)], content: &str) -> Answer {
         let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
         let block = FieldBlock::build(RequestFields::default(), fields).unwrap();
         let leaf = ResponseLeaf {

@@ -5,6 +5,7 @@
 
 mod apart;
 mod clients;
+mod comparison;
 mod following;
 mod history;
 mod inbox;
@@ -188,10 +189,13 @@ impl Driver {
         }
         let renews = self.is_renewal_due();
         events.extend(renews.then_some(Event::Renew));
+        self.world.comparison.begin_turn(&events);
         let turned = self
             .replica
             .turn(time(self.started), events, &mut self.world);
         turned.map_err(|_| self.world.failure())?;
+        self.world.comparison.end_turn();
+        self.world.report_comparison();
         if renews { self.after_renewal() } else { Ok(()) }
     }
 

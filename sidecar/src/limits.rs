@@ -1,6 +1,8 @@
 //! What of a sidecar's memory clients and peers can fill, in one place. `docs/limits.md` is made from
 //! this and from the limits of the agreement, and adds them up.
 
+use byzantine_consensus::limits::WINDOW;
+
 /// The most connections of clients; fewer where the system gives fewer descriptors.
 pub(crate) const CLIENT_CONNECTIONS: usize = 512;
 
@@ -37,15 +39,21 @@ pub(crate) const JOURNAL_BYTES: u32 = 6 << 20;
 /// Pages of the ledger that are kept in memory; the rest is the operating system's to keep.
 pub(crate) const LEDGER_BYTES: usize = 8 << 20;
 
+/// Certified sequences whose answers are still compared with those of late members.
+pub(crate) const COMPARED_SEQUENCES: u64 = 3 * WINDOW;
+
+/// What the answers kept for that may take.
+pub(crate) const COMPARED_BYTES: usize = 4 << 20;
+
 #[cfg(test)]
 mod tests {
     use std::fmt::Write as _;
     use std::path::Path;
 
     use byzantine_consensus::limits::{
-        BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, COMPARED_BYTES, GATEWAY_REQUESTS, HELD_BYTES,
-        INLINE_BYTES, LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES, SEQUENCES,
-        UNCERTIFIED_BYTES_AT_MOST, frame_bytes,
+        BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES,
+        LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES, SEQUENCES, UNCERTIFIED_BYTES_AT_MOST,
+        frame_bytes,
     };
 
     use super::*;

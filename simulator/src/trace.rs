@@ -66,8 +66,6 @@ pub const fn label(notice: &Notice) -> &'static str {
     match notice {
         Notice::Rejected { rejection, .. } => rejection.label(),
         Notice::Equivocated { .. } => "notice equivocated",
-        Notice::Differs { .. } => "notice differs",
-        Notice::Outvoted { .. } => "notice outvoted",
         Notice::ViewEntered(_) => "notice view entered",
         Notice::Proposed { .. } => "notice proposed",
         Notice::CaughtUp(_) => "notice caught up",
@@ -80,9 +78,6 @@ pub const fn label(notice: &Notice) -> &'static str {
 /// A notice in one line.
 pub fn tell(notice: &Notice) -> String {
     match notice {
-        Notice::Differs {
-            replica, sequence, ..
-        } => format!("differs from r{replica} at s{sequence}"),
         Notice::Dropped(id, why) => format!("drops {}: {why:?}", short(id.0)),
         other => format!("{other:?}"),
     }

@@ -261,7 +261,6 @@ impl Replica {
         }
         if execution.recorded.is_none() {
             self.state.running(execution.sequence);
-            self.divergence.started(&execution);
         }
         self.out.run(execution);
     }
@@ -272,7 +271,6 @@ impl Replica {
         for settled in &certified.sequences {
             self.out
                 .write(Record::Entry(settled.sequence, settled.entry()));
-            self.divergence.certified(settled, &mut self.out);
         }
         self.out
             .write(Record::Certified(certified.checkpoint.clone()));

@@ -66,10 +66,7 @@ impl Replica {
                 let agreement = self.order.on_commit(cx, from, vote, out)?;
                 self.note_agreement(agreement);
             }
-            Frame::Result(signed) => {
-                self.divergence.on_result(cx, from, &signed.body, out);
-                self.answers.on_result(cx, signed, out)?;
-            }
+            Frame::Result(signed) => self.answers.on_result(cx, signed, out)?,
             Frame::Promise(signed) => self.answers.on_promise(cx, signed, out)?,
             Frame::Attest(says) => self.answers.on_attest(cx, from, says, out)?,
             Frame::Suspect(signed) => self.views.on_suspect(cx, signed)?,
@@ -221,8 +218,6 @@ impl Replica {
     fn on_ran(&mut self, sequence: Sequence, outcomes: Vec<Outcome>) {
         let ran = Ran::new(outcomes);
         self.state.ran(sequence);
-        self.divergence
-            .on_ran(&self.cx, sequence, ran.clone(), &mut self.out);
         self.answers.on_ran(sequence, ran);
     }
 
@@ -237,8 +232,6 @@ impl Replica {
             if !answer.is_consistent() {
                 return Err(Rejection::Supply);
             }
-            self.divergence
-                .on_answer(from, sequence, answer, &mut self.out);
             self.answers
                 .on_answer(sequence, answer, |blob| world.has(blob, from));
         }
@@ -352,10 +345,7 @@ impl Replica {
                 Give::Bodies(asked.map(|(_, it)| it.bytes.clone()).collect())
             }
             Ask::Answers(sequence, places) => {
-                let ran = self
-                    .answers
-                    .ran(*sequence)
-                    .or(self.divergence.ours(*sequence))?;
+                let ran = self.answers.ran(*sequence)?;
                 let asked = places.iter().filter_map(|at| ran.answer(usize::from(*at)));
                 Give::Answers(*sequence, Give::fitting(asked.cloned()))
             }

@@ -1,7 +1,7 @@
 //! RESULTs, PROMISEs and ATTESTs: rules 13 to 17 and 22.
 
-use byzantine_consensus::limits::{BATCH_REQUESTS, DIFFERENCES, INLINE_BYTES, UNCERTIFIED_BYTES};
-use byzantine_consensus::{Event, Frame, Give, Notice, Rejection};
+use byzantine_consensus::limits::{BATCH_REQUESTS, INLINE_BYTES, UNCERTIFIED_BYTES};
+use byzantine_consensus::{Event, Frame, Give, Rejection};
 
 use crate::group::forge::digest;
 use crate::group::{ALL, Group, TIMEOUT, millis};
@@ -10,13 +10,6 @@ fn submit_full_batch(group: &mut Group, gateway: usize) {
     let requests = (0..BATCH_REQUESTS).map(|_| group.new_request()).collect();
     group.handle(gateway, Event::Submitted(requests));
     group.advance(100);
-}
-
-fn differences(group: &Group, id: usize) -> usize {
-    group
-        .told(id)
-        .filter(|it| matches!(it, Notice::Differs { .. }))
-        .count()
 }
 
 /// Replicas 0 and 1 answered alike, 2 otherwise, and 3 is a liar that has said nothing yet.
@@ -141,16 +134,13 @@ fn an_outvoted_replica_takes_only_the_content_that_the_settled_leaf_names() {
 }
 
 #[test]
-fn some_answers_of_an_app_that_differs_are_shown_also_if_it_is_late() {
-    for late in [false, true] {
-        let mut group = Group::of_four();
-        group.odd(&[2], true);
-        group.pause(&[2], late);
-        submit_full_batch(&mut group, 0);
-        group.pause(&[2], false);
-        group.advance(TIMEOUT);
-        assert_eq!(differences(&group, 0), DIFFERENCES, "late: {late}");
-    }
+fn an_outvoted_replica_is_given_the_settled_answer_before_any_ledger_has_it() {
+    let mut group = Group::of_four();
+    group.odd(&[2], true);
+    group.network.lose(|it| it.to != 2 && it.is("ATTEST"));
+    group.serve(0, 1);
+    group.advance(10);
+    assert_eq!(group.certified(), [0, 0, 1, 0]);
 }
 
 #[test]

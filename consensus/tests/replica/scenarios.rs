@@ -46,7 +46,7 @@ fn run(group: &mut Group, words: &[&str]) -> Vec<String> {
                 group
                     .notices
                     .drain(..)
-                    .filter_map(|(id, it)| Some((id, notice(it)?))),
+                    .filter_map(|(id, it)| Some((id, notice(&it)?))),
             )
         }
     }
@@ -164,9 +164,9 @@ fn label(frame: &Frame) -> String {
 }
 
 /// What an observer would be told. Late votes are no news.
-fn notice(notice: Notice) -> Option<String> {
+fn notice(notice: &Notice) -> Option<String> {
     use Rejection::{OutsideWindow, WrongView};
-    Some(match notice {
+    Some(match *notice {
         Notice::Phase {
             phase: "attest",
             sequence,
@@ -183,17 +183,6 @@ fn notice(notice: Notice) -> Option<String> {
         } => format!("rejects {kind} of {replica}: {rejection}"),
         Notice::Dropped(_, why) => format!("drops a request: {why:?}"),
         Notice::Equivocated { replica, sequence } => format!("{replica} equivocated at {sequence}"),
-        Notice::Differs {
-            replica,
-            request,
-            theirs,
-            ..
-        } => format!("{replica} answered {request} with {:?}", theirs.content),
-        Notice::Outvoted {
-            replica,
-            sequence,
-            index,
-        } => format!("{replica} is outvoted at {sequence}/{index}"),
         Notice::Suspected { view, reason } => format!("suspects view {view}: {}", reason.label()),
         Notice::ViewChangeStarted { view, reason } => {
             format!("leaves for view {view}: {}", reason.label())

@@ -5,6 +5,7 @@
 
 use byzantine_consensus::{Event, Frame, Recipients, Recovered, Replica};
 
+use super::comparison::Comparison;
 use super::{Driver, time};
 use crate::error::SidecarError;
 use crate::transfer::Command;
@@ -42,6 +43,7 @@ impl Driver {
         };
         let (config, authority) = (self.config.clone(), self.authority.clone());
         self.replica = Replica::new(config, authority, recovered, time(self.started));
+        self.world.comparison = Comparison::new(self.config.replica, parts.ledger.sequence());
         self.suspended = false;
         let links = self.world.others.iter().map(|peer| {
             if parts.peers.is_connected(*peer) {

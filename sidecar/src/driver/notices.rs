@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use byzantine_consensus::{Answer, Notice, Rejection, Sequence, View};
+use byzantine_consensus::{Notice, Rejection, Sequence, View};
 use byzantine_proof::ReplicaId;
 
-use crate::difference::differences;
-use crate::status::{Divergence, ObservationKind};
+use crate::status::ObservationKind;
 use crate::telemetry::{Metrics, PHASES, Sighting, Telemetry};
 
 /// Sequences whose phases are timed; more than the core's window.
@@ -35,9 +34,8 @@ impl Notices {
         }
     }
 
-    /// Takes one notice; tells the sequence when it was this replica's answer that was wrong.
-    pub(super) fn take(&mut self, notice: Notice) -> Option<Sequence> {
-        match notice {
+    pub(super) fn take(&mut self, notice: &Notice) {
+        match *notice {
             Notice::Dropped(id, why) => tracing::debug!(%id, ?why, "a request ends without a leaf"),
             Notice::Rejected {
                 replica,
@@ -47,24 +45,6 @@ impl Notices {
                 self.rejected(replica, rejection, kind);
             }
             Notice::Equivocated { replica, sequence } => self.equivocated(replica, sequence),
-            Notice::Differs {
-                replica,
-                sequence,
-                index,
-                request,
-                ours,
-                theirs,
-            } => {
-                self.differs(replica, (sequence, index), request, (&ours, &theirs));
-            }
-            Notice::Outvoted {
-                replica,
-                sequence,
-                index,
-            } => {
-                self.outvoted(replica, sequence, index);
-                return (replica == self.own).then_some(sequence);
-            }
             Notice::Suspected { view, reason } => {
                 tracing::info!(%view, reason = reason.label(), "suspecting the primary");
             }
@@ -87,7 +67,6 @@ impl Notices {
                 tracing::debug!(%sequence, "took a sequence from a peer's ledger");
             }
         }
-        None
     }
 
     pub(super) fn malformed(&self, from: ReplicaId) {
@@ -137,27 +116,7 @@ impl Notices {
         });
     }
 
-    fn differs(
-        &self,
-        peer: ReplicaId,
-        (sequence, index): (Sequence, u32),
-        request: String,
-        (ours, theirs): (&Answer, &Answer),
-    ) {
-        let Some(differs) = differences(ours, theirs).into_iter().next() else {
-            return;
-        };
-        self.telemetry.diverged(Divergence {
-            replica: peer.0,
-            sequence: sequence.0,
-            index,
-            request,
-            settled: false,
-            differs,
-        });
-    }
-
-    fn outvoted(&self, replica: ReplicaId, sequence: Sequence, index: u32) {
+    pub(super) fn outvoted(&self, replica: ReplicaId, sequence: Sequence, index: u32) {
         Metrics::count_for(&self.telemetry.metrics().divergences, replica);
         self.telemetry
             .outvoted(replica.0, self.own.0, sequence.0, index);

@@ -13,6 +13,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::apart::Lacking;
 use super::clients::Clients;
+use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
 use super::{CallHistory, JournalLog};
 use crate::blobs::BlobStore;
@@ -51,6 +52,7 @@ pub(super) struct Surroundings {
     pub(super) parts: WorldParts,
     pub(super) clients: Clients,
     pub(super) notices: Notices,
+    pub(super) comparison: Comparison,
     pub(super) lacking: Lacking,
     /// The long bodies that each peer has just asked for.
     pub(super) owed: BTreeMap<ReplicaId, Vec<Blob>>,
@@ -68,6 +70,7 @@ impl Surroundings {
         Self {
             clients: Clients::default(),
             notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
+            comparison: Comparison::new(own, parts.ledger.sequence()),
             lacking: Lacking::default(),
             owed: BTreeMap::new(),
             others: membership.ids().filter(|id| *id != own).collect(),
@@ -109,6 +112,22 @@ impl Surroundings {
             members,
         }) {
             self.parts.peers.queue(outgoing);
+        }
+    }
+
+    /// Sends and tells what the comparison of answers has come to.
+    pub(super) fn report_comparison(&mut self) {
+        for effect in self.comparison.take_effects() {
+            match effect {
+                Effect::Send(to, frame) => self.queue(Recipients::One(to), &frame),
+                Effect::Differs(divergence) => self.parts.telemetry.diverged(divergence),
+                Effect::Outvoted(replica, sequence, index) => {
+                    self.notices.outvoted(replica, sequence, index);
+                    if replica == self.own {
+                        self.parts.diverged.send_replace(Some(sequence));
+                    }
+                }
+            }
         }
     }
 
@@ -216,18 +235,25 @@ impl World for Surroundings {
     }
 
     fn send(&mut self, to: Recipients, frame: Frame) -> Result<(), Stopped> {
+        self.comparison.sent(&frame);
         self.queue(to, &frame);
         Ok(())
     }
 
     fn run(&mut self, execution: Execution) -> Result<(), Stopped> {
         self.parts.history.started(&execution);
+        self.comparison.started(&execution);
         self.undelivered.push_back(execution);
         self.deliver();
         Ok(())
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
+        for settled in &certified.sequences {
+            let answers = settled.answers.iter().map(|it| &it.answer);
+            self.comparison.certified(settled.sequence, answers);
+        }
+        self.report_comparison();
         self.answer(certified).map_err(|error| self.stop(error))
     }
 
@@ -235,8 +261,6 @@ impl World for Surroundings {
         if let Notice::Dropped(id, why) = notice {
             self.clients.dropped(&id, why);
         }
-        if let Some(sequence) = self.notices.take(notice) {
-            self.parts.diverged.send_replace(Some(sequence));
-        }
+        self.notices.take(&notice);
     }
 }

@@ -1,7 +1,8 @@
 //! No correct replica is ever named by another correct one.
 
-use byzantine_consensus::{Notice, ReplicaId};
+use byzantine_consensus::{Notice, ReplicaId, Settled};
 
+use super::verdicts::is_verdict;
 use super::{Checks, Violation};
 
 impl Checks {
@@ -16,14 +17,27 @@ impl Checks {
             Notice::Equivocated { replica, sequence } => {
                 (*replica, format!("equivocation at sequence {sequence}"))
             }
-            Notice::Outvoted {
-                replica, sequence, ..
-            } if !self.odd_apps => (*replica, format!("a wrong answer at sequence {sequence}")),
             _ => return Ok(()),
         };
         if self.is_correct(named) {
             let detail = format!("replica {by} names replica {named}, which is correct: {what}");
             return Err(Violation::new("blame", detail));
+        }
+        Ok(())
+    }
+
+    /// Unless apps are odd, a correct replica's RESULT names the certified leaves. Sidecars blame
+    /// a member whose RESULT does not.
+    pub fn outvotes_nobody(&self, settled: &Settled) -> Result<(), Violation> {
+        let sequence = settled.sequence;
+        let results = self.results.get(&sequence).into_iter().flatten();
+        for (by, leaves) in results.filter(|(by, _)| !self.odd_apps && self.is_correct(**by)) {
+            let right = leaves.iter().zip(&settled.answers).all(|(leaf, it)| {
+                leaf.is_none_or(|leaf| leaf == it.answer.leaf_hash()) || is_verdict(&it.answer)
+            });
+            Violation::unless(right, "blame", || {
+                format!("replica {by}, which is correct, is outvoted at sequence {sequence}")
+            })?;
         }
         Ok(())
     }

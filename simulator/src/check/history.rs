@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use byzantine_consensus::{RequestId, Settled, SettledAnswer};
 
+use super::verdicts::is_verdict;
 use super::{HOUR, Violation};
 use crate::app::Bank;
 use crate::client::Call;
@@ -39,7 +40,7 @@ pub fn witness(
 fn is_the_banks(settled: &SettledAnswer, bank: &Bank, odd_apps: bool) -> Result<(), Violation> {
     let (call, content) = (settled.call, &settled.answer.content);
     let marked = odd_apps && content.starts_with(format!("{} at ", bank.last).as_bytes());
-    let right = *content == bank.last || marked || settled.answer.is_verdict();
+    let right = *content == bank.last || marked || is_verdict(&settled.answer);
     Violation::unless(
         right && call == Some(bank.applied) && bank.is_sound(),
         "linearizability",

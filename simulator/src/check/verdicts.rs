@@ -3,7 +3,8 @@
 
 use std::rc::Rc;
 
-use byzantine_consensus::{Digest, ReplicaId, Sequence, Settled};
+use byzantine_consensus::{Answer, Digest, ReplicaId, Sequence, Settled};
+use byzantine_proof::{LeafKind, ResponseLeaf};
 
 use super::{Checks, HOUR, Violation};
 
@@ -34,7 +35,7 @@ impl Checks {
             }
             before = entry.time.0;
             let answers = entry.answers.iter().enumerate();
-            for (index, _) in answers.filter(|(_, settled)| settled.answer.is_verdict()) {
+            for (index, _) in answers.filter(|(_, settled)| is_verdict(&settled.answer)) {
                 if self.is_needless(entry, index) {
                     let detail = format!("sequence {sequence}, leaf {index}: all apps agreed");
                     return Err(Violation::new("needless-verdict", detail));
@@ -54,4 +55,10 @@ impl Checks {
         let most = leaves.iter().map(alike).max().unwrap_or(0);
         most >= self.members - self.tolerated
     }
+}
+
+/// Whether an answer is a certified 502.
+pub(super) fn is_verdict(answer: &Answer) -> bool {
+    let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&answer.leaf));
+    leaf.is_ok_and(|it| it.kind == LeafKind::Verdict)
 }

@@ -197,6 +197,8 @@ impl World {
             .judged(&log, wall_clock(self.now, self.days + ahead).0)?;
         self.checks.ran_the_log(&log)?;
         self.checks.only_the_log_has_proofs(&log)?;
+        log.iter()
+            .try_for_each(|it| self.checks.outvotes_nobody(it))?;
         judged_rightly(&log)?;
         let (bank, runs) = witness(&log, &self.clients.calls, self.checks.odd_apps)?;
         if runs.values().any(|places| places.len() > 1) {

@@ -1,0 +1,166 @@
+//! Whose app answered otherwise, and how. Agreement does not rest on this: it tells people, and
+//! tells a sidecar that its own app has gone wrong.
+//!
+//! It watches what goes into the core and what comes out. A certificate does not wait for the last
+//! member, so sequences are kept here for a while after.
+
+mod slot;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::{
+    Answer, Ask, Event, Execution, Frame, Give, Outcome, ResultVote, Sequence,
+};
+use byzantine_proof::ReplicaId;
+
+use crate::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
+use crate::status::Divergence;
+use slot::Slot;
+
+/// The answers of recent sequences: the own, those that members claim, and the certified ones.
+pub(super) struct Comparison {
+    own: ReplicaId,
+    certified: Sequence,
+    slots: BTreeMap<Sequence, Slot>,
+    /// What the app has run in this turn.
+    ran: Vec<Sequence>,
+    /// Who has asked for which answers in this turn.
+    questions: Vec<(ReplicaId, Sequence, Vec<u8>)>,
+    effects: Vec<Effect>,
+}
+
+/// What the driver has to send or tell.
+#[derive(Debug, PartialEq)]
+pub(super) enum Effect {
+    Send(ReplicaId, Frame),
+    /// A member's app answered otherwise than the own.
+    Differs(Divergence),
+    /// A member's answer at this place is not the certified one.
+    Outvoted(ReplicaId, Sequence, u32),
+}
+
+impl Comparison {
+    pub(super) const fn new(own: ReplicaId, certified: Sequence) -> Self {
+        Self {
+            own,
+            certified,
+            slots: BTreeMap::new(),
+            ran: Vec::new(),
+            questions: Vec::new(),
+            effects: Vec::new(),
+        }
+    }
+
+    pub(super) fn begin_turn(&mut self, events: &[Event]) {
+        for event in events {
+            match event {
+                Event::Ran { sequence, outcomes } => self.on_ran(*sequence, outcomes),
+                Event::Received { from, frame } => self.on_frame(*from, frame),
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn started(&mut self, execution: &Execution) {
+        if execution.recorded.is_none() {
+            self.update(execution.sequence, |slot| slot.started(&execution.items));
+        }
+    }
+
+    /// Takes the hashes of the own leaves from the own RESULT, which saves hashing them again.
+    pub(super) fn sent(&mut self, frame: &Frame) {
+        if let Frame::Result(signed) = frame
+            && self.ran.contains(&signed.body.sequence)
+        {
+            self.on_result(self.own, &signed.body);
+        }
+    }
+
+    pub(super) fn certified<'a>(
+        &mut self,
+        sequence: Sequence,
+        answers: impl Iterator<Item = &'a Answer>,
+    ) {
+        self.certified = sequence;
+        self.update(sequence, |slot| slot.certified(answers));
+        let is_old = |at: &Sequence| *at + COMPARED_SEQUENCES <= sequence;
+        while let Some(oldest) = self.slots.first_entry().filter(|it| is_old(it.key())) {
+            oldest.remove();
+        }
+    }
+
+    /// Does what the core has not: it sends no RESULT and gives no answers of what is certified.
+    pub(super) fn end_turn(&mut self) {
+        let ran = std::mem::take(&mut self.ran);
+        for sequence in &ran {
+            self.update(*sequence, Slot::claim_ours);
+        }
+        if !ran.is_empty() {
+            self.bound_answers();
+        }
+        for (member, sequence, places) in std::mem::take(&mut self.questions) {
+            if let Some(slot) = self.slots.get_mut(&sequence) {
+                self.effects.extend(slot.give(member, &places));
+            }
+        }
+    }
+
+    pub(super) fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
+    }
+
+    fn on_ran(&mut self, sequence: Sequence, outcomes: &[Outcome]) {
+        if let Some(slot) = self.slots.get_mut(&sequence) {
+            slot.ran(outcomes);
+            self.ran.push(sequence);
+        }
+    }
+
+    fn on_frame(&mut self, from: ReplicaId, frame: &Frame) {
+        match frame {
+            Frame::Result(signed) if signed.sender == from => self.on_result(from, &signed.body),
+            Frame::Ask(Ask::Answers(at, places)) => {
+                self.questions.push((from, *at, places.clone()));
+            }
+            Frame::Give(Give::Answers(at, answers)) => self.on_answers(from, *at, answers),
+            _ => {}
+        }
+    }
+
+    fn on_result(&mut self, from: ReplicaId, result: &ResultVote) {
+        let sequence = result.sequence;
+        if sequence <= self.certified + WINDOW && sequence + COMPARED_SEQUENCES > self.certified {
+            self.update(sequence, |slot| slot.claim(from, result.leaves.clone()));
+        }
+    }
+
+    fn on_answers(&mut self, from: ReplicaId, sequence: Sequence, answers: &[Answer]) {
+        if let Some(slot) = self.slots.get_mut(&sequence) {
+            let found = answers.iter().filter_map(|it| slot.difference(from, it));
+            self.effects.extend(found.map(Effect::Differs));
+        }
+    }
+
+    /// Changes a slot, and compares what that made comparable.
+    fn update(&mut self, sequence: Sequence, change: impl FnOnce(&mut Slot)) {
+        let new = || Slot::new(self.own, sequence);
+        let slot = self.slots.entry(sequence).or_insert_with(new);
+        change(slot);
+        slot.ask(&mut self.effects);
+        slot.judge(&mut self.effects);
+    }
+
+    /// Keeps the newest of the own answers.
+    fn bound_answers(&mut self) {
+        let mut bytes = 0;
+        for slot in self.slots.values_mut().rev() {
+            bytes += slot.bytes();
+            if bytes > COMPARED_BYTES {
+                slot.drop_answers();
+            }
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! The answers of one sequence. Each member's claim is held once against the own answers, and once
+//! against the certified ones.
+
+use std::collections::BTreeMap;
+
+use byzantine_consensus::limits::GIVE_BYTES;
+use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Give, Outcome, Sequence};
+use byzantine_proof::{Digest, LeafKind, ReplicaId};
+
+use super::Effect;
+use crate::difference::{differences, leaf};
+use crate::status::Divergence;
+
+/// The most answers of one member that are fetched to show people what differs.
+pub(super) const DIFFERENCES: usize = 8;
+
+/// The most questions of one member that are answered. It can still ask for the ledger's entry.
+pub(super) const QUESTIONS: usize = 4;
+
+/// Hashes by place; `None` where there is nothing to compare.
+type Leaves = Vec<Option<Digest>>;
+
+pub(super) struct Slot {
+    own: ReplicaId,
+    sequence: Sequence,
+    /// Place, method and target of each request that the own app was given.
+    requests: Vec<(u32, String)>,
+    /// Its outcomes, by place.
+    ours: Vec<Outcome>,
+    /// What they take of memory.
+    bytes: usize,
+    certified: Option<Leaves>,
+    /// The first of each member.
+    claims: BTreeMap<ReplicaId, Claim>,
+    /// The places at which a member's answer differs from ours and has not come yet.
+    awaited: BTreeMap<ReplicaId, Vec<u8>>,
+    questions: BTreeMap<ReplicaId, usize>,
+}
+
+struct Claim {
+    leaves: Leaves,
+    judged: bool,
+}
+
+impl Slot {
+    pub(super) const fn new(own: ReplicaId, sequence: Sequence) -> Self {
+        Self {
+            own,
+            sequence,
+            requests: Vec::new(),
+            ours: Vec::new(),
+            bytes: 0,
+            certified: None,
+            claims: BTreeMap::new(),
+            awaited: BTreeMap::new(),
+            questions: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn started(&mut self, items: &[ExecutionItem]) {
+        let line = |it: &ExecutionItem| [&it.request.method, " ", &it.request.target].concat();
+        self.requests = items.iter().map(|it| (it.index, line(it))).collect();
+    }
+
+    /// Puts outcomes in their places. Of a followed sequence the app is not given 408s and 422s.
+    pub(super) fn ran(&mut self, outcomes: &[Outcome]) {
+        self.ours = Vec::with_capacity(outcomes.len());
+        for ((place, _), outcome) in self.requests.iter().zip(outcomes) {
+            self.ours.resize(*place as usize, Outcome::Lost);
+            self.ours.push(outcome.clone());
+        }
+        self.bytes = self
+            .ours
+            .iter()
+            .filter_map(Outcome::answer)
+            .map(length)
+            .sum();
+    }
+
+    pub(super) fn claim(&mut self, member: ReplicaId, leaves: Leaves) {
+        let judged = false;
+        self.claims
+            .entry(member)
+            .or_insert(Claim { leaves, judged });
+    }
+
+    /// Hashes the own leaves, unless a RESULT has named them.
+    pub(super) fn claim_ours(&mut self) {
+        if !self.ours.is_empty() && !self.claims.contains_key(&self.own) {
+            self.claim(self.own, self.ours.iter().map(Outcome::leaf_hash).collect());
+        }
+    }
+
+    pub(super) fn certified<'a>(&mut self, answers: impl Iterator<Item = &'a Answer>) {
+        self.claim_ours();
+        let leaves = answers.enumerate().map(|(at, it)| self.hash(at, it));
+        self.certified = Some(leaves.collect());
+    }
+
+    /// Asks members for answers that differ from ours.
+    pub(super) fn ask(&mut self, effects: &mut Vec<Effect>) {
+        let Some(ours) = self.claims.get(&self.own).filter(|_| !self.ours.is_empty()) else {
+            return;
+        };
+        for (member, claim) in &self.claims {
+            self.awaited.entry(*member).or_insert_with(|| {
+                let places: Vec<u8> = claim.differences(&ours.leaves).take(DIFFERENCES).collect();
+                if !places.is_empty() {
+                    let ask = Ask::Answers(self.sequence, places.clone());
+                    effects.push(Effect::Send(*member, Frame::Ask(ask)));
+                }
+                places
+            });
+        }
+    }
+
+    /// Names the members whose answers are not the certified ones.
+    pub(super) fn judge(&mut self, effects: &mut Vec<Effect>) {
+        let Some(certified) = &self.certified else {
+            return;
+        };
+        for (member, claim) in self.claims.iter_mut().filter(|(_, it)| !it.judged) {
+            claim.judged = true;
+            let first = claim.differences(certified).next();
+            effects.extend(first.map(|at| Effect::Outvoted(*member, self.sequence, at.into())));
+        }
+    }
+
+    /// What differs, if the answer is one that was asked for.
+    pub(super) fn difference(&mut self, member: ReplicaId, theirs: &Answer) -> Option<Divergence> {
+        let place = self.take_awaited(member, theirs)?;
+        let (index, request) = self.requests.iter().find(|it| it.0 == u32::from(place))?;
+        let found = differences(self.answer(place.into())?, theirs);
+        Some(Divergence {
+            replica: member.0,
+            sequence: self.sequence.0,
+            index: *index,
+            request: request.clone(),
+            settled: false,
+            differs: found.into_iter().next()?,
+        })
+    }
+
+    /// Gives a member own answers, once they are certified. Until then the core does.
+    pub(super) fn give(&mut self, member: ReplicaId, places: &[u8]) -> Option<Effect> {
+        self.certified.as_ref()?;
+        let questions = self.questions.entry(member).or_default();
+        *questions += 1;
+        (*questions <= QUESTIONS).then(|| {
+            let give = Give::Answers(self.sequence, self.fitting(places));
+            Effect::Send(member, Frame::Give(give))
+        })
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn drop_answers(&mut self) {
+        (self.ours, self.bytes) = (Vec::new(), 0);
+    }
+
+    fn answer(&self, place: usize) -> Option<&Answer> {
+        self.ours.get(place)?.answer()
+    }
+
+    /// The hash of a certified leaf; `None` for a certified 502, which outvotes no member.
+    fn hash(&self, place: usize, certified: &Answer) -> Option<Digest> {
+        if self
+            .answer(place)
+            .is_some_and(|it| it.leaf == certified.leaf)
+        {
+            return *self.claims.get(&self.own)?.leaves.get(place)?;
+        }
+        (leaf(certified)?.kind != LeafKind::Verdict).then(|| certified.leaf_hash())
+    }
+
+    fn take_awaited(&mut self, member: ReplicaId, theirs: &Answer) -> Option<u8> {
+        let awaited = self.awaited.get_mut(&member).filter(|it| !it.is_empty())?;
+        let (claimed, hash) = (&self.claims.get(&member)?.leaves, Some(theirs.leaf_hash()));
+        let found = awaited
+            .iter()
+            .position(|at| claimed[usize::from(*at)] == hash)?;
+        theirs.is_consistent().then(|| awaited.remove(found))
+    }
+
+    /// The own answers at these places, each once, as far as one GIVE takes them.
+    fn fitting(&self, places: &[u8]) -> Vec<Answer> {
+        let asked = (0..=u8::MAX).filter(|at| places.contains(at));
+        let mut bytes = 0;
+        let fits = |answer: &&Answer| {
+            bytes += length(answer);
+            bytes <= GIVE_BYTES
+        };
+        let answers = asked.filter_map(|at| self.answer(at.into()));
+        answers.take_while(fits).cloned().collect()
+    }
+}
+
+impl Claim {
+    fn differences(&self, others: &[Option<Digest>]) -> impl Iterator<Item = u8> {
+        let pairs = (0..=u8::MAX).zip(self.leaves.iter().zip(others));
+        pairs.filter_map(|(at, (one, other))| ((*one)? != (*other)?).then_some(at))
+    }
+}
+
+fn length(answer: &Answer) -> usize {
+    borsh::object_length(answer).expect("counting bytes cannot fail")
+}

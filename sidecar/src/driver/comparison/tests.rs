@@ -1,0 +1,179 @@
+//! One replica's comparison, with the test in the place of core and peers.
+
+use bytes::Bytes;
+use byzantine_consensus::limits::{GIVE_BYTES, INLINE_BYTES};
+use byzantine_consensus::{ExecutionItem, Judgement, Request, Signed, UnixMillis};
+use byzantine_proof::{Digest, LeafKind, Signature};
+
+use super::slot::{DIFFERENCES, QUESTIONS};
+use super::*;
+use crate::difference::{leaf, tests::answer};
+
+const OWN: ReplicaId = ReplicaId(0);
+const PEER: ReplicaId = ReplicaId(1);
+const FIRST: Sequence = Sequence(1);
+
+fn answers(content: &str, count: usize) -> Vec<Answer> {
+    vec![answer(200, &[], content); count]
+}
+
+fn result(sender: ReplicaId, sequence: Sequence, answers: &[Answer]) -> Frame {
+    let leaves = answers.iter().map(|it| Some(it.leaf_hash())).collect();
+    Frame::Result(Signed {
+        sender,
+        body: ResultVote { sequence, leaves },
+        signature: Signature::from_bytes([0; 64]),
+    })
+}
+
+fn give(answers: &[Answer]) -> Frame {
+    Frame::Give(Give::Answers(FIRST, answers.to_vec()))
+}
+
+fn ask(places: impl IntoIterator<Item = u8>) -> Frame {
+    Frame::Ask(Ask::Answers(FIRST, places.into_iter().collect()))
+}
+
+fn item(index: u32) -> ExecutionItem {
+    let request = Request {
+        method: "GET".into(),
+        target: format!("/{index}"),
+        headers: Vec::new(),
+        body: Bytes::new().into(),
+        key: "k".into(),
+    };
+    ExecutionItem {
+        index,
+        request_id: request.id(),
+        request,
+        judgement: Judgement::Call { ordinal: 1 },
+        until: UnixMillis(0),
+    }
+}
+
+fn fresh() -> Comparison {
+    Comparison::new(OWN, Sequence(0))
+}
+
+/// The own answers to the first sequence are the certified ones.
+fn agreed(ours: &[Answer]) -> Comparison {
+    let mut comparison = fresh();
+    comparison.run(FIRST, 0, ours);
+    comparison.sent(&result(OWN, FIRST, ours));
+    assert_eq!(comparison.certify(FIRST, ours), []);
+    comparison
+}
+
+impl Comparison {
+    /// Begins a turn in which the app has answered, from the place `first` on.
+    fn run(&mut self, sequence: Sequence, first: u32, ours: &[Answer]) {
+        self.started(&Execution {
+            sequence,
+            time: UnixMillis(0),
+            batch: Digest::of(b""),
+            items: (first..).take(ours.len()).map(item).collect(),
+            recorded: None,
+        });
+        let outcomes = ours.iter().cloned().map(Outcome::Answer).collect();
+        self.begin_turn(&[Event::Ran { sequence, outcomes }]);
+    }
+
+    fn hear(&mut self, frame: Frame) -> Vec<Effect> {
+        self.begin_turn(&[Event::Received { from: PEER, frame }]);
+        self.finish()
+    }
+
+    fn certify(&mut self, sequence: Sequence, answers: &[Answer]) -> Vec<Effect> {
+        self.certified(sequence, answers.iter());
+        self.finish()
+    }
+
+    fn finish(&mut self) -> Vec<Effect> {
+        self.end_turn();
+        self.take_effects()
+    }
+}
+
+#[test]
+fn some_answers_of_an_app_that_differs_are_shown_once_also_if_it_is_late() {
+    let (ours, theirs) = (answers("a", 20), answers("b", 20));
+    for late in [false, true] {
+        let mut comparison = if late { agreed(&ours) } else { fresh() };
+        let mut effects = comparison.hear(result(PEER, FIRST, &theirs));
+        if !late {
+            comparison.run(FIRST, 0, &ours);
+            effects.extend(comparison.certify(FIRST, &ours));
+        }
+        let asks = Effect::Send(PEER, ask((0..).take(DIFFERENCES)));
+        assert_eq!(effects, [asks, Effect::Outvoted(PEER, FIRST, 0)]);
+        let shown = comparison.hear(give(&theirs));
+        assert_eq!(shown.len(), DIFFERENCES);
+        assert!(matches!(&shown[1], Effect::Differs(it) if it.request == "GET /1"));
+        assert_eq!(comparison.hear(result(PEER, FIRST, &theirs)), []);
+        assert_eq!(comparison.hear(give(&theirs)), []);
+    }
+}
+
+#[test]
+fn only_the_answer_that_a_member_itself_has_claimed_is_shown() {
+    let (mut comparison, theirs) = (agreed(&answers("a", 1)), answers("b", 1));
+    assert_eq!(comparison.hear(result(ReplicaId(2), FIRST, &theirs)), []);
+    comparison.hear(result(PEER, FIRST, &theirs));
+    let mut altered = theirs.clone();
+    altered[0].content = "c".into();
+    assert_eq!(comparison.hear(give(&altered)), []);
+    assert_eq!(comparison.hear(give(&answers("c", 1))), []);
+    assert_eq!(comparison.hear(give(&theirs)).len(), 1);
+}
+
+#[test]
+fn the_own_app_is_outvoted_in_a_followed_sequence_of_which_it_ran_a_part() {
+    let mut comparison = fresh();
+    comparison.certify(FIRST, &answers("a", 3));
+    comparison.run(FIRST, 2, &answers("b", 1));
+    assert_eq!(comparison.finish(), [Effect::Outvoted(OWN, FIRST, 2)]);
+}
+
+#[test]
+fn a_certified_502_outvotes_nobody() {
+    let (mut comparison, mut certified) = (fresh(), answer(502, &[], ""));
+    let mut verdict = leaf(&certified).unwrap();
+    verdict.kind = LeafKind::Verdict;
+    certified.leaf = verdict.to_text().into();
+    comparison.run(FIRST, 0, &answers("a", 1));
+    assert_eq!(comparison.certify(FIRST, &[certified]), []);
+}
+
+#[test]
+fn a_question_is_left_to_the_core_unless_its_sequence_is_certified_when_the_turn_ends() {
+    let (mut comparison, ours) = (fresh(), answers("a", 1));
+    comparison.run(FIRST, 0, &ours);
+    assert_eq!(comparison.hear(ask([0])), []);
+    let frame = ask([0, 0, 9]);
+    comparison.begin_turn(&[Event::Received { from: PEER, frame }]);
+    let effects = comparison.certify(FIRST, &ours);
+    assert_eq!(effects, [Effect::Send(PEER, give(&ours))]);
+}
+
+#[test]
+fn a_member_that_asks_for_ever_gets_a_few_frames_of_limited_length() {
+    let mut comparison = agreed(&answers(&"a".repeat(INLINE_BYTES), 256));
+    let given = (0..20).flat_map(|_| comparison.hear(ask(0..=255)));
+    let fit = given.map(|it| matches!(it, Effect::Send(_, it) if it.encode().len() <= GIVE_BYTES));
+    assert!(fit.eq([true; QUESTIONS]));
+}
+
+#[test]
+fn sequences_and_answers_take_limited_memory() {
+    let (mut comparison, ours) = (fresh(), answers(&"a".repeat(INLINE_BYTES), 16));
+    for sequence in (1..200).map(Sequence) {
+        comparison.run(sequence, 0, &ours);
+        comparison.certify(sequence, &ours);
+    }
+    for sequence in (0..400).chain([u64::MAX]).map(Sequence) {
+        comparison.hear(result(PEER, sequence, &[]));
+    }
+    assert_eq!(comparison.slots.len() as u64, COMPARED_SEQUENCES + WINDOW);
+    let bytes = comparison.slots.values().map(Slot::bytes).sum();
+    assert!((COMPARED_BYTES / 2..=COMPARED_BYTES).contains(&bytes));
+}
