@@ -37,14 +37,19 @@ pub fn key_of(headers: &HeaderMap, now: UnixMillis) -> Result<IdempotencyKey, Pr
 /// hear of that request, or a liar could have it run later.
 pub(crate) fn check_end(key: &str, now: UnixMillis, retention: Duration) -> Result<(), Problem> {
     let horizon = retention.max(REQUEST_LIFETIME);
-    if key_end(key).is_none_or(|end| end <= now.after(horizon)) {
+    let latest = now.after(horizon);
+    let Some(end) = key_end(key).filter(|end| *end > latest) else {
         return Ok(());
-    }
-    let (horizon, now) = (humantime::format_duration(horizon), now.0);
-    Err(refused(&format!(
-        "The end that the key names is more than {horizon} after {now}, the time here in \
-         milliseconds. Name an earlier one, and check your clock."
-    )))
+    };
+    let detail = format!(
+        "The key ends at {}, in milliseconds since 1970. It is {} here, and an end may be {} \
+         ahead: {} at the latest. The request was not run.",
+        end.0,
+        now.0,
+        humantime::format_duration(horizon),
+        latest.0
+    );
+    Err(Problem::new(ProblemKind::KeyEndsTooLate, detail))
 }
 
 /// Rule 2: a key that a gateway makes ends when its request is not held any more.
@@ -103,7 +108,9 @@ mod tests {
     fn an_end_is_at_most_as_far_ahead_as_keys_are_remembered() {
         let passes = |key| check_end(key, NOW, Duration::from_hours(1)).is_ok();
         assert!(passes("k") && passes("until-0000000000001-k") && passes("until-1800003600000-k"));
-        assert!(!passes("until-1800003600001-k"));
+        let problem = check_end("until-1800003600001-k", NOW, Duration::from_hours(1)).unwrap_err();
+        assert_eq!(problem.kind, ProblemKind::KeyEndsTooLate);
+        assert!(problem.detail.contains("1h ahead: 1800003600000"));
     }
 
     #[test]

@@ -26,6 +26,8 @@ pub enum ProblemKind {
     ContentDigestMismatch,
     /// 400: the `Idempotency-Key` cannot be read.
     InvalidIdempotencyKey,
+    /// 400: the end that the key names is further ahead than keys are remembered.
+    KeyEndsTooLate,
     /// 403: a page of another origin had a browser send what changes something.
     CrossOrigin,
     /// 404: nothing lives at this well-known path.
@@ -70,7 +72,8 @@ impl ProblemKind {
             | Self::InvalidTarget
             | Self::InvalidHeader
             | Self::ContentDigestMismatch
-            | Self::InvalidIdempotencyKey => StatusCode::BAD_REQUEST,
+            | Self::InvalidIdempotencyKey
+            | Self::KeyEndsTooLate => StatusCode::BAD_REQUEST,
             Self::CrossOrigin => StatusCode::FORBIDDEN,
             Self::NotFound => StatusCode::NOT_FOUND,
             Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
@@ -102,6 +105,10 @@ impl ProblemKind {
             Self::InvalidIdempotencyKey => (
                 "invalid-idempotency-key",
                 "The Idempotency-Key is malformed",
+            ),
+            Self::KeyEndsTooLate => (
+                "key-ends-too-late",
+                "This Idempotency-Key ends too far ahead",
             ),
             Self::CrossOrigin => ("cross-origin", "Another site's page sent this request"),
             Self::NotFound => ("not-found", "There is no such page"),
@@ -147,6 +154,7 @@ impl ProblemKind {
             Self::InvalidIdempotencyKey => {
                 "Send one key of 1 to 128 printable ASCII characters in double quotes, or none."
             }
+            Self::KeyEndsTooLate => "Check your clock, and name an earlier end after `until-`.",
             Self::CrossOrigin => {
                 "If the page may do this, ask the operator to name its origin in \
                  spec.http.cors.allowOrigins."
