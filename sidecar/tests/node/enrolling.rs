@@ -1,18 +1,17 @@
 //! A sidecar process without keys or operator: alive, started, not ready, and saying why.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 
 use byzantine_sidecar::status::{EnrolmentState, Status};
 use serde_json::json;
 
-use crate::support::{Members, eventually, free_address, key_directory, page};
+use crate::support::{Members, Sidecar, eventually, free_address, key_directory, page};
 
 /// One sidecar whose operator is nowhere.
 struct Lonely {
+    process: Sidecar,
     directory: tempfile::TempDir,
     admin: std::net::SocketAddr,
-    process: Child,
 }
 
 impl Lonely {
@@ -40,17 +39,10 @@ impl Lonely {
         });
         let path = directory.path().join("sidecar.json");
         std::fs::write(&path, config.to_string()).unwrap();
-        let process = Command::new(env!("CARGO_BIN_EXE_byzantine-sidecar"))
-            .args(["--replica", "1", "--config"])
-            .arg(&path)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
         Self {
+            process: Sidecar::start(1, &path),
             directory,
             admin,
-            process,
         }
     }
 
@@ -64,14 +56,6 @@ impl Lonely {
 
     fn state(&self) -> Option<EnrolmentState> {
         Some(self.status()?.enrolment?.state)
-    }
-}
-
-impl Drop for Lonely {
-    fn drop(&mut self) {
-        // Nothing can be done about a process that is gone already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 
@@ -104,9 +88,7 @@ fn without_an_operator_it_waits_alive_and_stops_when_asked() {
     assert_eq!(status.service, "echo.local.test.example");
     assert!(status.reasons[0].contains("token"), "{:?}", status.reasons);
     assert!(lonely.volume().join("keys/vote.key").exists());
-    let id = lonely.process.id().to_string();
-    assert!(Command::new("kill").arg(id).status().unwrap().success());
-    assert!(lonely.process.wait().unwrap().success());
+    lonely.process.stop();
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The parts of a node together: links, ledger, metrics, and a whole sidecar without an operator.
+//! The parts of a node together: links, ledger, metrics, and whole sidecars.
 
 #![allow(
     clippy::unwrap_used,
@@ -9,4 +9,5 @@ mod enrolling;
 mod ledger;
 mod links;
 mod metrics;
+mod restarts;
 mod support;

@@ -1,8 +1,9 @@
-//! Members with keys on disk, and plain HTTP over a socket.
+//! Members with keys on disk, sidecar processes, and plain HTTP over a socket.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
@@ -28,6 +29,46 @@ impl Members {
         let membership = Arc::new(Membership::new(service, 0, 1, 3, members).unwrap());
         std::fs::write(directory.join("membership"), membership.to_text()).unwrap();
         Self { membership, keys }
+    }
+}
+
+/// A process that is killed when this is dropped.
+pub(crate) struct Sidecar(Child);
+
+impl Sidecar {
+    pub(crate) fn start(replica: u8, config: &Path) -> Self {
+        let process = Command::new(env!("CARGO_BIN_EXE_byzantine-sidecar"))
+            .args(["--replica", &replica.to_string(), "--config"])
+            .arg(config)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+        Self(process.unwrap())
+    }
+
+    pub(crate) fn signal(&self, name: &str) {
+        let arguments = ["-s", name, &self.0.id().to_string()];
+        assert!(
+            Command::new("kill")
+                .args(arguments)
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+
+    /// Asks it to end, and asserts that it ends well.
+    pub(crate) fn stop(&mut self) {
+        self.signal("TERM");
+        assert!(self.0.wait().unwrap().success());
+    }
+}
+
+impl Drop for Sidecar {
+    fn drop(&mut self) {
+        // Nothing can be done about a process that is gone already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 
