@@ -16,7 +16,7 @@ use http_body_util::Full;
 use crate::exchange::{Http, Received};
 
 /// For one gateway's answer. A gateway may need longer, and the next one then answers for it.
-const PATIENCE: Duration = Duration::from_secs(15);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// For one request at all gateways together.
 const DEADLINE: Duration = Duration::from_mins(4);
@@ -184,7 +184,10 @@ impl Client {
         }
         let request = request.body(Full::new(call.body.clone()));
         self.http
-            .send(request.expect("the test's request is valid"), PATIENCE)
+            .send(
+                request.expect("the test's request is valid"),
+                ANSWER_TIMEOUT,
+            )
             .await
     }
 

@@ -35,7 +35,7 @@ const ADMINISTRATION: u16 = 2;
 const PEERS: u16 = 1;
 
 /// For a page of the administration.
-const PATIENCE: Duration = Duration::from_secs(10);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What is to be run, and how.
 #[derive(Debug, Clone)]
@@ -210,7 +210,7 @@ impl Service {
         eventually(&what, async || {
             let ended = self.group.as_mut().and_then(Group::ended);
             assert!(ended.is_none(), "byz run ended: {ended:?}");
-            let page = self.http.get(&url, PATIENCE).await.ok()?;
+            let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
             (page.status == 200).then_some(())
         })
         .await;
@@ -368,14 +368,14 @@ impl Service {
     /// What a replica says of itself; none while it does not answer.
     pub async fn status(&self, replica: u8) -> Option<Status> {
         let url = format!("{}/status", self.administration(replica));
-        let page = self.http.get(&url, PATIENCE).await.ok()?;
+        let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
         Some(serde_json::from_slice(&page.body).expect("/status is what the type says"))
     }
 
     /// A replica's metrics; none while it does not answer.
     pub async fn metrics(&self, replica: u8) -> Option<Metrics> {
         let url = format!("{}/metrics", self.administration(replica));
-        let page = self.http.get(&url, PATIENCE).await.ok()?;
+        let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
         Some(Metrics::new(page.text()))
     }
 

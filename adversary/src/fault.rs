@@ -21,7 +21,7 @@ pub enum Fault {
     WrongAnswer,
     /// Alters what it returns to clients and keeps the proof.
     LyingGateway,
-    /// Its votes, and those that it relays, reach some peers damaged.
+    /// Its votes, and those that it passes on, reach some peers damaged.
     CorruptVotes,
     /// Offers snapshots of a state that nobody has, and damages true ones.
     FalseSnapshot,

@@ -11,7 +11,7 @@ use http::{HeaderMap, StatusCode};
 use tokio::sync::watch;
 
 /// How often the file is looked for; a file system tells nobody that one has come.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A replica that is cut off from its peers while a file exists.
 pub(crate) struct Isolated {
@@ -25,7 +25,7 @@ impl Isolated {
         let (switch, isolation) = watch::channel(file.exists());
         thread::spawn(move || {
             while !switch.is_closed() {
-                thread::sleep(LOOK_INTERVAL);
+                thread::sleep(CHECK_INTERVAL);
                 let isolated = file.exists();
                 switch.send_if_modified(|last| std::mem::replace(last, isolated) != isolated);
             }

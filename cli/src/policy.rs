@@ -14,7 +14,7 @@ use crate::files;
 use crate::http_client::{HttpClient, parse_url};
 use crate::output;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where a gateway shows its copy.
 const WELL_KNOWN: &str = "/.well-known/byzantine/policy";
@@ -67,7 +67,7 @@ async fn fetched(address: &str) -> Result<Policy, CliError> {
         why,
     };
     let answer = HttpClient::of([&url].into_iter())?
-        .get(&url, PATIENCE)
+        .get(&url, ANSWER_TIMEOUT)
         .await;
     let answer = answer.map_err(|error| failed(error.to_string()))?;
     if answer.status() != 200 {

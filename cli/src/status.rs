@@ -19,7 +19,7 @@ use crate::http_client::{HttpClient, document, parse_url};
 use crate::output;
 use crate::run::ReplicaDirectory;
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const PERIOD: Duration = Duration::from_secs(1);
 
@@ -55,7 +55,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     let addresses = addresses(&arguments, directory.as_deref())?;
     let client = HttpClient::of(addresses.iter())?;
     loop {
-        let mut statuses = ask(&client, &addresses, PATIENCE).await;
+        let mut statuses = ask(&client, &addresses, ANSWER_TIMEOUT).await;
         if let Some(directory) = &directory {
             add_excerpts(directory, &mut statuses);
         }
@@ -93,14 +93,14 @@ fn add_excerpts(directory: &Path, statuses: &mut [Option<Status>]) {
 pub(crate) async fn ask(
     client: &HttpClient,
     addresses: &[Uri],
-    patience: Duration,
+    timeout: Duration,
 ) -> Vec<Option<Status>> {
     let asked: Vec<_> = addresses
         .iter()
         .map(|address| {
             let (client, address) = (client.clone(), address.clone());
             tokio::spawn(async move {
-                let answer = client.get(&address, patience).await.ok()?;
+                let answer = client.get(&address, timeout).await.ok()?;
                 document(&answer)
             })
         })

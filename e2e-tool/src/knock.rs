@@ -11,20 +11,20 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme, StreamOwned};
 
 /// Longer than a peer keeps silent: it says its status four times a second.
-const PATIENCE: Duration = Duration::from_secs(3);
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Tries to be let in, and says how that went; an error if the peer sent anything at all.
 pub(crate) fn knock(address: &str) -> Result<String, String> {
     let found = address.to_socket_addrs().map(|mut all| all.next());
     let found = found.map_err(|error| format!("{address}: {error}"))?;
     let found = found.ok_or_else(|| format!("{address} has no address"))?;
-    let socket = match TcpStream::connect_timeout(&found, PATIENCE) {
+    let socket = match TcpStream::connect_timeout(&found, SOCKET_TIMEOUT) {
         Ok(socket) => socket,
         // Where network policies are enforced, this is as far as an intruder comes.
         Err(error) => return Ok(format!("refused: no connection: {error}")),
     };
     socket
-        .set_read_timeout(Some(PATIENCE))
+        .set_read_timeout(Some(SOCKET_TIMEOUT))
         .map_err(|error| error.to_string())?;
     let name = ServerName::try_from("byzantine").map_err(|error| error.to_string())?;
     let connection = ClientConnection::new(Arc::new(config()?), name);

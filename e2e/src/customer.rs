@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use crate::door::Door;
 
 /// A request that no gateway answers for so long has failed.
-const PATIENCE: Duration = Duration::from_secs(90);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Between two tries, and between two requests.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -157,7 +157,7 @@ pub async fn persist(
             Err(refusal) => refusal,
         };
         *refusals.entry(refusal.clone()).or_default() += 1;
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > REQUEST_TIMEOUT {
             return Err(refusal);
         }
         door.turn();

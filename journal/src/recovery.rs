@@ -51,7 +51,7 @@ pub(crate) fn segment_numbers<D: Disk>(disk: &mut D) -> Result<Vec<SegmentNumber
     Ok(numbers)
 }
 
-/// Reads the journal and takes up its last segment.
+/// Reads the journal and reopens its last segment.
 pub(crate) fn recover<D: Disk>(
     disk: &mut D,
     limits: Limits,

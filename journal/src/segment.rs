@@ -63,7 +63,7 @@ impl<F: DiskFile> Segment<F> {
         Ok(segment)
     }
 
-    /// Takes up an existing segment at the end of its valid groups, clearing what was torn.
+    /// Reopens an existing segment at the end of its valid groups, clearing what was torn.
     pub(crate) fn resume(
         file: F,
         limits: Limits,

@@ -87,7 +87,7 @@ pub struct Plan {
     pub actions: Vec<Action>,
     /// What the resource says after them; nothing, if it is being deleted.
     pub statement: Option<Statement>,
-    /// Seconds after which to look again, if nothing happens before.
+    /// Seconds after which to reconcile again, if nothing happens before.
     pub again: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Looks at a service whenever something of it changed, and from time to time.
+//! Reconciles a service whenever something of it changed, and from time to time.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,13 +27,13 @@ use crate::reconcile::carry_out;
 use crate::refusals::{Refusals, pause};
 use crate::settings::Settings;
 
-/// Changes that come in quick succession are one look.
+/// Changes that come in quick succession are one reconcile.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 
-/// The most services that are looked at at the same time.
+/// The most services that are reconciled at the same time.
 const CONCURRENCY: u16 = 16;
 
-/// How soon it is looked again after others came first.
+/// How soon it is reconciled again after others came first.
 const AFTER_CONFLICT: Duration = Duration::from_millis(500);
 
 /// The most services of which something is remembered.
@@ -42,18 +42,18 @@ const MAX_MEMORIES: usize = 10_000;
 /// A service as it is watched: one that cannot be read hides no other.
 type Watched = DeserializeGuard<ByzantineService>;
 
-/// What is remembered of a service from one look to the next.
+/// What is remembered of a service from one reconcile to the next.
 #[derive(Default, PartialEq)]
 pub struct Memory {
     refusals: Refusals,
-    /// Looks in a row that failed.
+    /// Reconciles in a row that failed.
     failures: u32,
 }
 
 /// What is remembered of all services.
 pub type Memories = HashMap<ObjectRef<Watched>, Memory>;
 
-/// What every look needs.
+/// What every reconcile needs.
 pub struct Context {
     /// The API server and the sidecars.
     pub cluster: Cluster,
@@ -81,7 +81,7 @@ impl Context {
     }
 
     /// Takes what is remembered of a service.
-    fn recall(&self, service: &Watched) -> Memory {
+    fn memory_of(&self, service: &Watched) -> Memory {
         let memory = self.memories().remove(&ObjectRef::from_obj(service));
         memory.unwrap_or_default()
     }
@@ -125,9 +125,9 @@ pub async fn run(
         let labelled = watcher::Config::default().labels(names::SERVICE_LABEL);
         controller.watches_with(objects, kind, labelled, service_of)
     });
-    let looks = controller.graceful_shutdown_on(stop);
-    let looks = looks.run(look, after_failure, context);
-    looks.for_each(|_| std::future::ready(())).await;
+    let reconciles = controller.graceful_shutdown_on(stop);
+    let reconciles = reconciles.run(reconcile, after_failure, context);
+    reconciles.for_each(|_| std::future::ready(())).await;
 }
 
 /// The service whose label an object bears, whoever owns it.
@@ -140,13 +140,13 @@ fn service_of(object: DynamicObject) -> Option<ObjectRef<Watched>> {
     Some(ObjectRef::new(service).within(object.namespace().as_deref()?))
 }
 
-/// One look at one service.
-async fn look(service: Arc<Watched>, context: Arc<Context>) -> Result<Again, OperatorError> {
-    let (began, mut memory) = (Instant::now(), context.recall(&service));
-    let outcome = look_at(&service, &context, &mut memory.refusals).await;
+/// Reconciles one service.
+async fn reconcile(service: Arc<Watched>, context: Arc<Context>) -> Result<Again, OperatorError> {
+    let (began, mut memory) = (Instant::now(), context.memory_of(&service));
+    let outcome = observe_and_act(&service, &context, &mut memory.refusals).await;
     context
         .metrics
-        .looked(result(&outcome, &memory), began.elapsed());
+        .reconciled(result(&outcome, &memory), began.elapsed());
     match &outcome {
         Ok(_) => memory.failures = 0,
         Err(error) if error.is_conflict() => {}
@@ -159,7 +159,7 @@ async fn look(service: Arc<Watched>, context: Arc<Context>) -> Result<Again, Ope
     outcome
 }
 
-/// What came of a look, as the metric calls it.
+/// What came of a reconcile, as the metric calls it.
 fn result<T>(outcome: &Result<T, OperatorError>, memory: &Memory) -> &'static str {
     match outcome {
         Ok(_) if memory.refusals.is_empty() => "ok",
@@ -169,7 +169,7 @@ fn result<T>(outcome: &Result<T, OperatorError>, memory: &Memory) -> &'static st
     }
 }
 
-async fn look_at(
+async fn observe_and_act(
     service: &Watched,
     context: &Context,
     refusals: &mut Refusals,

@@ -7,14 +7,14 @@ use prometheus::{
     register_histogram_vec_with_registry, register_int_counter_vec_with_registry,
 };
 
-/// Upper bounds in seconds: a look takes a few round trips to the API server.
+/// Upper bounds in seconds: a reconcile takes a few round trips to the API server.
 const BUCKETS: [f64; 10] = [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
 /// The operator's own numbers.
 #[derive(Clone)]
 pub struct Metrics {
     registry: Registry,
-    looks: IntCounterVec,
+    reconciles: IntCounterVec,
     durations: HistogramVec,
     /// What became of enrolments.
     pub enrolments: IntCounterVec,
@@ -27,7 +27,7 @@ impl Metrics {
     /// What the library says of names that are not valid or taken twice.
     pub fn new() -> Result<Self, prometheus::Error> {
         let registry = Registry::new();
-        let looks = register_int_counter_vec_with_registry!(
+        let reconciles = register_int_counter_vec_with_registry!(
             "byzantine_operator_reconciles_total",
             "Looks at a service, by result: ok, refused (a write was), conflict (others wrote \
              first) or error.",
@@ -50,21 +50,21 @@ impl Metrics {
         )?;
         // Series that are there from the start can be alerted on.
         for result in ["ok", "refused", "conflict", "error"] {
-            looks.with_label_values(&[result]);
+            reconciles.with_label_values(&[result]);
             durations.with_label_values(&[result]);
         }
         enrolments.with_label_values(&["complete"]);
         Ok(Self {
             registry,
-            looks,
+            reconciles,
             durations,
             enrolments,
         })
     }
 
-    /// Counts a look at a service.
-    pub fn looked(&self, result: &str, took: Duration) {
-        self.looks.with_label_values(&[result]).inc();
+    /// Counts a reconcile of a service.
+    pub fn reconciled(&self, result: &str, took: Duration) {
+        self.reconciles.with_label_values(&[result]).inc();
         self.durations
             .with_label_values(&[result])
             .observe(took.as_secs_f64());

@@ -25,10 +25,10 @@ pub use claims::{ClaimTrouble, Claims};
 pub use desired::{Desired, HeldBack};
 pub use replacement::{Course, Step};
 
-/// Seconds between looks at a service with which nothing is wrong.
+/// Seconds between reconciles of a service with which nothing is wrong.
 const STEADY: u64 = 15;
 
-/// Seconds between looks at one that is changing.
+/// Seconds between reconciles of one that is changing.
 const BUSY: u64 = 2;
 
 /// What the plan and the status are both made from.

@@ -63,10 +63,10 @@ pub async fn run(environment: Environment) -> Result<(), OperatorError> {
     if namespaces.is_empty() {
         namespaces.push(None);
     }
-    let looks = namespaces
+    let controllers = namespaces
         .into_iter()
         .map(|namespace| controller::run(&client, namespace, Arc::clone(&context), stop.clone()));
-    join_all(looks).await;
+    join_all(controllers).await;
     Ok(())
 }
 

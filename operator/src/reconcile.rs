@@ -1,4 +1,4 @@
-//! Observe, plan, do: one look at one service.
+//! Observe, plan, do: one reconcile of one service.
 
 use crate::action::{Action, Note, Plan, Statement};
 use crate::assess;
@@ -20,7 +20,7 @@ pub trait Target {
 }
 
 /// Does what is planned, in order, and says on the resource what was refused; returns what is worth
-/// an Event. `refusals` are those of the looks before, and become those of this one.
+/// an Event. `refusals` are those of the reconciles before, and become those of this one.
 ///
 /// # Errors
 /// When others wrote meanwhile or the API server does not answer: that ends it at once, for the

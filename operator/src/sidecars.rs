@@ -12,7 +12,7 @@ use crate::names;
 use crate::report::{MAX_REPORT_BYTES, Report};
 
 /// How long a sidecar may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A client for sidecars' administration ports.
 #[derive(Clone)]
@@ -23,7 +23,7 @@ pub struct Sidecars {
 impl Default for Sidecars {
     fn default() -> Self {
         let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(PATIENCE));
+        connector.set_connect_timeout(Some(PAGE_TIMEOUT));
         // A pod's address may be another pod's a second later: connections are not kept.
         let client = Client::builder(TokioExecutor::new())
             .pool_max_idle_per_host(0)
@@ -36,7 +36,7 @@ impl Sidecars {
     /// What the sidecar at that address says; nothing, if it does not answer in time or makes no
     /// sense.
     pub async fn report(&self, address: &str) -> Option<Report> {
-        tokio::time::timeout(PATIENCE, self.ask(address))
+        tokio::time::timeout(PAGE_TIMEOUT, self.ask(address))
             .await
             .ok()?
     }

@@ -1,4 +1,4 @@
-//! Thousands of looks at services whose API server is scripted: reads that are old, events that
+//! Thousands of reconciles of services whose API server is scripted: old reads, events that
 //! never come, writes that others came before, crashes between any two writes, an operator that
 //! slept and wakes up with an old plan, pods and volumes that vanish, users who change their minds.
 //!
@@ -21,24 +21,25 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use story::Story;
 
-/// Looks at services, over all stories; `BYZANTINE_LOOKS` asks for more.
-const LOOKS: usize = 2_500;
+/// Reconciles of services, over all stories; `BYZANTINE_RECONCILES` asks for more.
+const RECONCILES: usize = 2_500;
 
 /// Counted over all stories.
 #[derive(Default)]
 struct Told {
     stories: AtomicUsize,
-    looks: AtomicUsize,
+    reconciles: AtomicUsize,
     replacements: AtomicUsize,
 }
 
 impl Told {
-    /// Tells stories until there were enough looks.
-    fn on(&self, looks: usize) {
-        while self.looks.load(Ordering::Relaxed) < looks {
+    /// Tells stories until there were enough reconciles.
+    fn on(&self, reconciles: usize) {
+        while self.reconciles.load(Ordering::Relaxed) < reconciles {
             let seed = self.stories.fetch_add(1, Ordering::Relaxed);
             let ended = story(seed as u64).told();
-            self.looks.fetch_add(ended.looks, Ordering::Relaxed);
+            self.reconciles
+                .fetch_add(ended.reconciles, Ordering::Relaxed);
             self.replacements
                 .fetch_add(ended.replacements, Ordering::Relaxed);
         }
@@ -57,7 +58,7 @@ fn story(seed: u64) -> Story {
 
 /// A stopped test says which seed stopped it; `BYZANTINE_SEED` tells that story alone.
 #[test]
-fn all_looks_converge_and_never_act_on_two_replicas_at_once() {
+fn all_reconciles_converge_and_never_act_on_two_replicas_at_once() {
     if let Some(seed) = std::env::var("BYZANTINE_SEED")
         .ok()
         .and_then(|seed| seed.parse().ok())
@@ -65,19 +66,19 @@ fn all_looks_converge_and_never_act_on_two_replicas_at_once() {
         story(seed).told();
         return;
     }
-    let (told, looks) = (Told::default(), std::env::var("BYZANTINE_LOOKS"));
-    let looks = looks.map_or(LOOKS, |looks| looks.parse().unwrap());
+    let (told, reconciles) = (Told::default(), std::env::var("BYZANTINE_RECONCILES"));
+    let reconciles = reconciles.map_or(RECONCILES, |reconciles| reconciles.parse().unwrap());
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
         for _ in 0..cores {
-            scope.spawn(|| told.on(looks));
+            scope.spawn(|| told.on(reconciles));
         }
     });
-    let (looks, stories) = (told.looks.into_inner(), told.stories.into_inner());
+    let (reconciles, stories) = (told.reconciles.into_inner(), told.stories.into_inner());
     let replacements = told.replacements.into_inner();
-    println!("{looks} looks in {stories} stories, {replacements} pods replaced");
+    println!("{reconciles} reconciles in {stories} stories, {replacements} pods replaced");
     assert!(
-        replacements > looks / 20,
+        replacements > reconciles / 20,
         "the stories are too quiet: {replacements} replacements"
     );
 }

@@ -41,7 +41,7 @@ impl Frontier {
         Self::default()
     }
 
-    /// Takes up a stored frontier.
+    /// Restores a stored frontier.
     ///
     /// # Errors
     /// [`ProofError::Frontier`] unless there is one hash per bit of `size`, below 2^63.

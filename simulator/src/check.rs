@@ -63,7 +63,7 @@ pub struct Checks {
     pub faulty: BTreeSet<ReplicaId>,
     /// Replicas that f bounds: the faulty, and correct ones that cannot serve, since
     /// they are down for good or abstain.
-    pub spent: BTreeSet<ReplicaId>,
+    pub impaired: BTreeSet<ReplicaId>,
     /// f.
     pub tolerated: usize,
     /// n.

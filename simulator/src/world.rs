@@ -147,7 +147,7 @@ impl World {
         let places = Place::all(&plan, &notary, &log);
         let mut checks = Checks::default();
         checks.faulty = plan.liars.iter().map(|liar| replica_id(*liar)).collect();
-        checks.spent.clone_from(&checks.faulty);
+        checks.impaired.clone_from(&checks.faulty);
         checks.tolerated = plan.faulty;
         checks.members = members;
         let mut trace = Trace::default();
@@ -342,7 +342,7 @@ impl World {
     fn note_abstaining(&mut self, slot: usize, lost: String) -> Result<(), Violation> {
         self.checks.lost_journal(self.places[slot].node.id);
         self.trace.count("abstaining");
-        if self.checks.spent.contains(&self.places[slot].node.id) {
+        if self.checks.impaired.contains(&self.places[slot].node.id) {
             return Ok(());
         }
         Err(Violation::new("journal", lost))

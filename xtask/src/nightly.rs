@@ -10,7 +10,7 @@ const SEARCHES: &str = "
     attacks: {sim} attack --all --n 4 --seeds 25 --measured 10
     built-in bugs: cargo xtask bugs
     models: cargo xtask models
-    looks of the operator: env BYZANTINE_LOOKS=100000 cargo test --workspace --test scripted
+    reconciles: env BYZANTINE_RECONCILES=100000 cargo test --workspace --test scripted
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
     byz as it is shipped: cargo build --locked --release --package byz
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd

@@ -11,20 +11,20 @@ use crate::common::{SIDECAR_BYTES, most_memory, target};
 use crate::stranger::crowd;
 
 /// How long anybody else may have to wait.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What an HTTP/2 client says first, with an empty SETTINGS frame.
 const HTTP_2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 async fn is_served(service: &Service, replica: u8, why: &str) {
     let url = format!("{}/", service.gateway(replica));
-    let answer = Http::default().get(&url, PATIENCE).await;
+    let answer = Http::default().get(&url, ANSWER_TIMEOUT).await;
     assert_eq!(answer.map(|answer| answer.status), Ok(200), "{why}");
 }
 
 /// The most memory that a sidecar has had, once it had time to take in what was sent.
 async fn peak(service: &Service) -> u64 {
-    tokio::time::sleep(PATIENCE).await;
+    tokio::time::sleep(ANSWER_TIMEOUT).await;
     most_memory(service, |_| true)
 }
 
@@ -110,7 +110,7 @@ async fn strangers_at_the_peers_port_keep_no_replica_out() {
         link.connected.then_some(())
     };
     // Strangers have five seconds each, and there are three times as many as places.
-    let patience = Duration::from_secs(7);
-    within(patience, "replica 1 is linked to replica 0 again", linked).await;
+    let timeout = Duration::from_secs(7);
+    within(timeout, "replica 1 is linked to replica 0 again", linked).await;
     service.stop().await;
 }

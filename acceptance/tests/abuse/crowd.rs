@@ -23,7 +23,7 @@ const RUDE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
 const POLITE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 3));
 
 /// How long the polite one may wait for nearly every answer.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LATENCY_LIMIT: Duration = Duration::from_secs(1);
 
 /// How much more a sidecar may use after the last round than after the first.
 const GROWTH: u64 = 10_000_000;
@@ -54,7 +54,10 @@ async fn one_rude_client_costs_a_polite_one_nothing() {
             took.len()
         );
         assert!(most < SIDECAR_BYTES, "a sidecar uses {most} bytes");
-        assert!(slow < slack * PATIENCE, "one of 100 answers takes {slow:?}");
+        assert!(
+            slow < slack * LATENCY_LIMIT,
+            "one of 100 answers takes {slow:?}"
+        );
         tokio::time::sleep(time / 3).await;
         after.push(present_memory(&service));
     }

@@ -10,7 +10,7 @@ use http_body_util::Full;
 
 use crate::common::target;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The status of a POST that counts, with these fields.
 async fn posted(service: &Service, fields: &[(&str, &str)]) -> u16 {
@@ -21,7 +21,7 @@ async fn posted(service: &Service, fields: &[(&str, &str)]) -> u16 {
     });
     let request = request.body(Full::new(Bytes::from_static(b"0")));
     let request = request.expect("the test's fields are valid");
-    let answer = Http::default().send(request, PATIENCE).await;
+    let answer = Http::default().send(request, ANSWER_TIMEOUT).await;
     answer.expect("the gateway answers").status
 }
 
@@ -49,7 +49,7 @@ async fn other_sites_pages_change_nothing() {
     let page = [("origin", own.as_str()), ("sec-fetch-site", "same-site")];
     assert_eq!(posted(&service, &page).await, 200, "the service's own page");
     let count = format!("{}/count", service.gateway(2));
-    let count = Http::default().get(&count, PATIENCE).await;
+    let count = Http::default().get(&count, ANSWER_TIMEOUT).await;
     assert_eq!(count.map(|count| count.text()), Ok("1\n".to_owned()));
     service.stop().await;
 }

@@ -32,7 +32,7 @@ async fn a_slow_request_costs_others_no_answer_and_the_app_no_restart() {
     }
     let slow = slow.await.expect("it is answered");
     assert_eq!(slow.status(), 502, "nobody knew the answer in time");
-    // Whoever is rebuilt runs it again, and is as patient.
+    // Whoever is rebuilt runs it again, and waits as long.
     service.kill(3, Part::App);
     eventually("the app of replica 3 is rebuilt", async || {
         let status = service.status(3).await?;

@@ -10,13 +10,13 @@ use byzantine_acceptance::programs::byz;
 
 use crate::common::target;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_tells_where_answers_differ_and_not_what_they_say() {
     let mut service = target().start().await;
     let url = format!("{}/odd?token=s3cret", service.gateway(0));
-    let answer = Http::default().get(&url, PATIENCE).await;
+    let answer = Http::default().get(&url, ANSWER_TIMEOUT).await;
     assert!(answer.is_ok_and(|answer| answer.text().contains("IBAN")));
     let differs = async || {
         let status = service.status(0).await?;
@@ -26,7 +26,7 @@ async fn the_status_tells_where_answers_differ_and_not_what_they_say() {
     assert!(named.request.starts_with("GET /odd"), "{named:?}");
     assert_eq!(named.differs.place(), "content at `/owner`");
     let page = format!("{}/status", service.administration(0));
-    let page = Http::default().get(&page, PATIENCE).await;
+    let page = Http::default().get(&page, ANSWER_TIMEOUT).await;
     let page = page.expect("the status is there").text();
     assert!(!page.contains("IBAN") && !page.contains("s3cret"), "{page}");
     let data = service.data().display().to_string();

@@ -20,9 +20,9 @@ pub(crate) async fn crowd(to: SocketAddr, count: usize, hello: &[u8]) -> Vec<Tcp
             .bind(ADDRESS.parse().expect("it is an address"))
             .expect("loopback has all addresses of 127.0.0.0/8");
         // A full backlog drops the attempt, and that does for an attack.
-        let dialled = tokio::time::timeout(PATIENCE, socket.connect(to)).await;
+        let dialled = tokio::time::timeout(STEP_TIMEOUT, socket.connect(to)).await;
         let Ok(Ok(mut stream)) = dialled else { break };
-        let written = tokio::time::timeout(PATIENCE, stream.write_all(hello)).await;
+        let written = tokio::time::timeout(STEP_TIMEOUT, stream.write_all(hello)).await;
         drop(written);
         crowd.push(stream);
     }
@@ -30,4 +30,4 @@ pub(crate) async fn crowd(to: SocketAddr, count: usize, hello: &[u8]) -> Vec<Tcp
 }
 
 /// For one step of an attack.
-const PATIENCE: std::time::Duration = std::time::Duration::from_millis(200);
+const STEP_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(200);

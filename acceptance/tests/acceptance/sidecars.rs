@@ -8,7 +8,7 @@ use byzantine_acceptance::programs::{byz, program};
 use http_body_util::Full;
 
 /// For a page of the administration.
-const PATIENCE: Duration = Duration::from_secs(10);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_that_are_in_use_or_of_another_version_are_refused() {
@@ -46,7 +46,7 @@ async fn the_administration_port_tells_and_changes_nothing() {
             .uri(format!("{port}{path}"));
         let request = request.body(Full::default()).expect("the request is valid");
         let page = Http::default()
-            .send(request, PATIENCE)
+            .send(request, PAGE_TIMEOUT)
             .await
             .expect("the port answers");
         (page.status, page.text())

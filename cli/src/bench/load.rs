@@ -13,7 +13,7 @@ use crate::doctor::Exchange;
 use crate::error::CliError;
 use crate::http_client::{HttpClient, header};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where requests go.
 #[derive(Clone)]
@@ -71,7 +71,7 @@ impl Target {
         } else {
             request.request(address, number)?
         };
-        let answer = self.client.send(&request, PATIENCE).await;
+        let answer = self.client.send(&request, ANSWER_TIMEOUT).await;
         let took = start.elapsed();
         let failed = |why: String| CliError::NoAnswer {
             attempts: format!("  {}: {why}", request.uri()),

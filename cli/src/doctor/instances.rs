@@ -15,7 +15,7 @@ use crate::run::{Instance, TEMPORARY, Template, provided};
 /// Longer than the second that most clocks show.
 const PAUSE: Duration = Duration::from_millis(1100);
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Every request is sent so often to each instance: what is random may be equal once.
 pub(super) const ROUNDS: usize = 3;
@@ -58,7 +58,7 @@ async fn ask(
         inputs
             .as_mut()
             .map_or(Ok(()), |inputs| inputs.begin(ordinal))?;
-        let answer = client.send(&request, PATIENCE).await;
+        let answer = client.send(&request, ANSWER_TIMEOUT).await;
         answers.push(answer.map_err(|error| error.to_string()));
     }
     instance.stop().await;
@@ -82,7 +82,8 @@ impl Inputs {
         byzantine_determinism::install(&library).map_err(failed)?;
         std::fs::create_dir_all(place.join(TEMPORARY)).map_err(failed)?;
         Ok(Self {
-            page: Page::open(&page, &Start::Agreed { time, key }, PATIENCE).map_err(failed)?,
+            page: Page::open(&page, &Start::Agreed { time, key }, ANSWER_TIMEOUT)
+                .map_err(failed)?,
             variables: provided(&library, &page, &[]),
             secret,
         })

@@ -122,11 +122,11 @@ impl Process {
         tail.iter().cloned().collect()
     }
 
-    /// Asks it to end, by SIGTERM or the end of its input, and waits for `patience`.
+    /// Asks it to end, by SIGTERM or the end of its input, and waits for `timeout`.
     pub(super) async fn stop(
         mut self,
         by: Ending,
-        patience: Duration,
+        timeout: Duration,
         now: impl Future<Output = ()>,
     ) {
         match by {
@@ -136,7 +136,7 @@ impl Process {
         }
         tokio::select! {
             _ = self.child.wait() => {}
-            () = tokio::time::sleep(patience) => {}
+            () = tokio::time::sleep(timeout) => {}
             () = now => {}
         }
         self.bury().await;

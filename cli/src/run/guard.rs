@@ -22,7 +22,7 @@ use crate::files;
 use crate::output;
 
 /// How long an app may take to end.
-const PATIENCE: Duration = Duration::from_secs(8);
+const STOP_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Arguments of `byz guard`.
 #[derive(Debug, Args)]
@@ -56,7 +56,7 @@ pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> 
         Ok(Event::Abandoned) | Err(_) => {
             // It may have ended in this moment.
             let _ = kill(id, Signal::SIGTERM);
-            let _ = received.recv_timeout(PATIENCE);
+            let _ = received.recv_timeout(STOP_TIMEOUT);
             // This ends the guard, too.
             let _ = killpg(getpgrp(), Signal::SIGKILL);
             Ok(ExitCode::FAILURE)

@@ -20,7 +20,7 @@ use crate::status::{ask, faults_left};
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// A replica that does not answer for this long is not counted.
-const PATIENCE: Duration = Duration::from_millis(800);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// After this long without a quorum, and again, the reasons are shown.
 const SLOW_START: Duration = Duration::from_secs(15);
@@ -43,7 +43,7 @@ pub(super) async fn wants_restart(status: &Uri) -> Wanted {
     loop {
         ticks.tick().await;
         // A sidecar that is down wants nothing.
-        let Ok(answer) = client.get(status, PATIENCE).await else {
+        let Ok(answer) = client.get(status, STATUS_TIMEOUT).await else {
             continue;
         };
         let status: Option<Status> = document(&answer);
@@ -99,10 +99,10 @@ impl Watcher {
         let client = HttpClient::new();
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut said, mut patient_until, mut executed) = (false, Instant::now() + SLOW_START, 0);
+        let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
         loop {
             ticks.tick().await;
-            let statuses = ask(&client, &self.admins, PATIENCE).await;
+            let statuses = ask(&client, &self.admins, STATUS_TIMEOUT).await;
             let ready = statuses
                 .iter()
                 .flatten()
@@ -111,9 +111,9 @@ impl Watcher {
             if ready >= self.quorum && !said {
                 self.console.announce(self.ready_text()).await;
                 said = true;
-            } else if !said && Instant::now() > patient_until {
+            } else if !said && Instant::now() > slow_after {
                 self.console.announce(Self::reasons(&statuses)).await;
-                patient_until = Instant::now() + SLOW_START;
+                slow_after = Instant::now() + SLOW_START;
             }
             let now = statuses
                 .iter()

@@ -23,10 +23,10 @@ use crate::error::CliError;
 use crate::http_client::parse_url;
 
 /// How long a sidecar may take to answer what it accepted.
-const SIDECAR_PATIENCE: Duration = Duration::from_secs(20);
+const SIDECAR_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a guard may take to end its app.
-const APP_PATIENCE: Duration = Duration::from_secs(10);
+const APP_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How far the run has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -126,7 +126,7 @@ async fn first_error(keepers: &mut JoinSet<Result<(), CliError>>) -> Result<(), 
 struct Keeper {
     launch: Launch,
     ending: Ending,
-    patience: Duration,
+    stop_timeout: Duration,
     until: Phase,
     backoff: Backoff,
     shared: Arc<Shared>,
@@ -161,7 +161,7 @@ impl Keeper {
         Ok(Self {
             launch: app::app(plan, run, ports, replica)?,
             ending: Ending::Input,
-            patience: APP_PATIENCE,
+            stop_timeout: APP_STOP_TIMEOUT,
             until: Phase::StoppingApps,
             backoff: Backoff::new(false),
             shared,
@@ -178,7 +178,7 @@ impl Keeper {
         Self {
             launch: app::sidecar(plan, run, replica),
             ending: Ending::Signal,
-            patience: SIDECAR_PATIENCE,
+            stop_timeout: SIDECAR_STOP_TIMEOUT,
             until: Phase::StoppingSidecars,
             backoff: Backoff::new(meant_to),
             shared,
@@ -201,14 +201,14 @@ impl Keeper {
             match end {
                 End::Phase => {
                     let now = wait_for_killing(phase.clone());
-                    process.stop(self.ending, self.patience, now).await;
+                    process.stop(self.ending, self.stop_timeout, now).await;
                     return Ok(());
                 }
                 End::Restart(Wanted { why, without_data }) => {
                     let text = format!("{} is started again: {why}", self.launch.what);
                     self.shared.console.announce(text).await;
                     let now = wait_for_killing(phase.clone());
-                    process.stop(self.ending, self.patience, now).await;
+                    process.stop(self.ending, self.stop_timeout, now).await;
                     if let Some(app) = self.app.as_ref().filter(|_| without_data) {
                         let aside = app::put_data_aside(&app.data)?;
                         let text = format!("its data were put aside, in {}", aside.display());

@@ -76,12 +76,12 @@ fn requests_that_lapse_do_not_hide_another_from_the_primary() {
     let mut group = Group::of_four();
     group.crash(3);
     group.network.latency = millis(2);
-    for life in [vec![TIMEOUT / 2 + 1; NAMES], vec![2 * TIMEOUT]].concat() {
+    for lifetime in [vec![TIMEOUT / 2 + 1; NAMES], vec![2 * TIMEOUT]].concat() {
         let request = group.new_request();
         group.forge(
             3,
             &[1, 2],
-            &Frame::Requests(vec![lapsing_in(life, &group, &request)]),
+            &Frame::Requests(vec![lapsing_in(lifetime, &group, &request)]),
         );
     }
     group.advance(2 * TIMEOUT);

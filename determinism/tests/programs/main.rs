@@ -33,7 +33,7 @@ fn ask(page: &mut Page, program: &mut Program, number: u8) -> String {
 }
 
 /// All that a program says about three requests.
-fn life(directory: &TempDir) -> Vec<String> {
+fn transcript(directory: &TempDir) -> Vec<String> {
     let path = directory.path().join("page");
     let mut page = Page::open(&path, &agreed(), STANDS).expect("a page");
     let (mut program, first) = Program::start(&path);
@@ -44,7 +44,7 @@ fn life(directory: &TempDir) -> Vec<String> {
 #[test]
 fn equal_requests_find_equal_moments() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let [one, other] = directories.each_ref().map(life);
+    let [one, other] = directories.each_ref().map(transcript);
     assert_eq!(one, other);
     let times: Vec<_> = one.iter().map(|said| &said[..13]).collect();
     assert_eq!(
@@ -64,14 +64,14 @@ fn equal_requests_find_equal_moments() {
     drawn.dedup();
     assert_eq!(drawn.len(), 20, "nothing random came twice: {one:?}");
     // It is killed, started again, and fed its history.
-    assert_eq!(life(&directories[0]), one);
+    assert_eq!(transcript(&directories[0]), one);
 }
 
 /// Computed with another implementation of HMAC and `ChaCha20`.
 #[test]
 fn random_bytes_are_those_of_chacha20() {
     let directory = tempfile::tempdir().unwrap();
-    let said = life(&directory);
+    let said = transcript(&directory);
     // What streams read is buffered, and so takes more.
     let said = said[1].rsplit_once(' ').expect("five numbers").0;
     assert_eq!(
@@ -95,7 +95,7 @@ fn what_follows_an_answer_belongs_to_its_request() {
 #[test]
 fn a_sidecar_that_starts_again_goes_on() {
     let directory = tempfile::tempdir().unwrap();
-    let expected = life(&tempfile::tempdir().unwrap());
+    let expected = transcript(&tempfile::tempdir().unwrap());
     let path = directory.path().join("page");
     let mut page = Page::open(&path, &agreed(), STANDS).unwrap();
     let (mut program, _) = Program::start(&path);

@@ -41,7 +41,7 @@ pub(crate) fn command(page: Option<&Path>, what: &str) -> Command {
     command
 }
 
-/// What it says in a life without requests.
+/// What it says in a run without requests.
 pub(crate) fn once(page: Option<&Path>, what: &str) -> String {
     let said = command(page, what)
         .output()

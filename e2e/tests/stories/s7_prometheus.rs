@@ -18,7 +18,7 @@ use serde_json::Value;
 /// Set it where Prometheus cannot be had: the story is then not told, and says so.
 const WITHOUT: &str = "BYZANTINE_WITHOUT_PROMETHEUS";
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s7_prometheus_scrapes_by_annotations_alone() {
@@ -155,7 +155,7 @@ impl Prometheus {
     async fn get(&self, path: &str) -> Value {
         let received = self
             .http
-            .get(&format!("{}{path}", self.url), PATIENCE)
+            .get(&format!("{}{path}", self.url), ANSWER_TIMEOUT)
             .await;
         let text = received.expect("Prometheus answers").text();
         let mut answer: Value = serde_json::from_str(&text).expect("Prometheus writes JSON");
@@ -169,7 +169,7 @@ impl Prometheus {
             encoded
         });
         let url = format!("{}/api/v1/query?query={query}", self.url);
-        let Ok(received) = self.http.get(&url, PATIENCE).await else {
+        let Ok(received) = self.http.get(&url, ANSWER_TIMEOUT).await else {
             return Vec::new();
         };
         let answer: Value = serde_json::from_str(&received.text()).unwrap_or_default();

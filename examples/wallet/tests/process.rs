@@ -66,7 +66,7 @@ fn a_wallet_killed_in_mid_load_resumes_at_its_ordinal_and_runs_nothing_twice() {
     open(&mut client, "alice", 100_000);
     open(&mut client, "bob", 0);
     let mut answered = 0;
-    for life in 0..4_u64 {
+    for instance in 0..4_u64 {
         let mut client = wallet.connect();
         let applied = client.call(None, "GET /byzantine/applied", "").body;
         let applied: u64 = applied
@@ -79,7 +79,7 @@ fn a_wallet_killed_in_mid_load_resumes_at_its_ordinal_and_runs_nothing_twice() {
         );
         let mut killer = Some(wallet);
         let mut ordinal = answered + 1;
-        let kill_at = ordinal + 40 + life * 17;
+        let kill_at = ordinal + 40 + instance * 17;
         loop {
             if ordinal == kill_at {
                 // Killed from the side, while requests keep coming.

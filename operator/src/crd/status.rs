@@ -55,7 +55,7 @@ pub struct Status {
     pub conditions: Vec<Condition>,
 }
 
-/// A word that a newer version of the operator wrote counts as none: each look writes it anew.
+/// A word that a newer version of the operator wrote counts as none: it is written anew.
 fn known<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,

@@ -27,7 +27,7 @@ const SUFFIX: &str = "enrolment";
 const MAX_ATTEMPTS: usize = 10;
 
 /// How often another certificate is issued, and the authority renewed if that is due.
-const LOOK_INTERVAL: Duration = Duration::from_hours(1);
+const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Why there is no authority.
 #[derive(Debug, thiserror::Error)]
@@ -130,9 +130,9 @@ impl Authority {
 
     /// Renews certificates before they expire, until it is dropped.
     pub(super) async fn keep_fresh(&self) {
-        let mut looks = tokio::time::interval(LOOK_INTERVAL);
+        let mut checks = tokio::time::interval(CHECK_INTERVAL);
         loop {
-            looks.tick().await;
+            checks.tick().await;
             if let Err(error) = self.refresh().await {
                 tracing::warn!(%error, "cannot renew the enrolment server's certificate yet");
             }

@@ -31,18 +31,18 @@ const KINDS: [Kind; 8] = [
     Kind::Pod,
 ];
 
-/// Looks while everything goes wrong.
+/// Reconciles while everything goes wrong.
 const TROUBLED: usize = 60;
 
-/// Looks after which peace must have come.
-const PATIENCE: usize = 600;
+/// Reconciles after which peace must have come.
+const MAX_RECONCILES: usize = 600;
 
 pub(crate) struct Story {
     seed: u64,
     random: Random,
     server: ScriptedServer,
     now: i64,
-    looks: usize,
+    reconciles: usize,
     /// The plan of an operator that fell asleep before doing it.
     asleep: Option<Plan>,
     /// What the operator remembers.
@@ -52,7 +52,7 @@ pub(crate) struct Story {
 }
 
 pub(crate) struct Ended {
-    pub(crate) looks: usize,
+    pub(crate) reconciles: usize,
     pub(crate) replacements: usize,
 }
 
@@ -71,7 +71,7 @@ impl Story {
             random: Random::new(seed),
             server: ScriptedServer::new(service),
             now: 1_000_000,
-            looks: 0,
+            reconciles: 0,
             asleep: None,
             refusals: Refusals::default(),
             webhook: None,
@@ -89,9 +89,9 @@ impl Story {
         self.server.with(change);
     }
 
-    /// Looks in peace, once a second, until something is so.
+    /// Reconciles in peace, once a second, until something is so.
     pub(crate) fn until(&mut self, what: &str, is_so: impl Fn(&Inner) -> bool) {
-        for _ in 0..PATIENCE {
+        for _ in 0..MAX_RECONCILES {
             self.now += 1;
             self.step();
             let plan = plan(&self.observe(false));
@@ -110,17 +110,17 @@ impl Story {
             self.trouble();
             self.now += i64::try_from(self.random.below(8)).unwrap();
             self.step();
-            self.troubled_look();
+            self.troubled_reconcile();
         }
         self.server.with(|inner| inner.refused.clear());
         self.server.with(|inner| settle(inner, self.seed));
-        for _ in 0..PATIENCE {
+        for _ in 0..MAX_RECONCILES {
             self.now += 1;
             self.step();
-            self.server.with(obey);
+            self.server.with(revert_http);
             if self.is_at_peace() {
                 return Ended {
-                    looks: self.looks,
+                    reconciles: self.reconciles,
                     replacements: self.server.with(|inner| inner.replacements),
                 };
             }
@@ -135,7 +135,7 @@ impl Story {
     }
 
     /// Old reads, crashes between writes, and operators that wake up.
-    fn troubled_look(&mut self) {
+    fn troubled_reconcile(&mut self) {
         let observed = self.observe(true);
         let plan = plan(&observed);
         if self.random.one_in(5) {
@@ -155,7 +155,7 @@ impl Story {
         self.server.with(|inner| inner.writes_left = None);
     }
 
-    /// Whether one more look finds nothing to do, and everything is as the user wants it.
+    /// Whether one more reconcile finds nothing to do, and everything is as the user wants it.
     fn is_at_peace(&mut self) -> bool {
         let plan = plan(&self.observe(false));
         let quiet = plan.actions.is_empty();
@@ -164,8 +164,8 @@ impl Story {
     }
 
     fn carry_out(&mut self, plan: &Plan) {
-        self.looks += 1;
-        // Whatever fails is seen by the next look.
+        self.reconciles += 1;
+        // Whatever fails is seen by the next reconcile.
         let _ = carry_out(&self.server, plan, &mut self.refusals)
             .now_or_never()
             .expect("the scripted server never waits");
@@ -346,7 +346,7 @@ fn agreed_http(inner: &Inner) -> Http {
 }
 
 /// The user is told that a change of HTTP is held back, and puts the old value back.
-fn obey(inner: &mut Inner) {
+fn revert_http(inner: &mut Inner) {
     let http = agreed_http(inner);
     if inner.state.service.spec.http != http {
         inner.edit(|service| service.spec.0.http = http);

@@ -11,20 +11,20 @@ use crate::tasks::lock;
 /// So many bytes for everybody together.
 pub(super) struct Budget {
     limit: usize,
-    spent: Mutex<Spent>,
+    usage: Mutex<Usage>,
 }
 
 #[derive(Default)]
-struct Spent {
+struct Usage {
     all: usize,
     by: BTreeMap<IpAddr, usize>,
 }
 
 impl Budget {
-    /// Nothing of it is spent.
+    /// Nothing of it is in use.
     pub(super) fn new(limit: usize) -> Arc<Self> {
-        let spent = Mutex::default();
-        Arc::new(Self { limit, spent })
+        let usage = Mutex::default();
+        Arc::new(Self { limit, usage })
     }
 
     /// What `address` takes from now on, beginning with `bytes`; `None` when there is no room.
@@ -49,14 +49,14 @@ impl Charge {
     /// Takes more, unless the address would then have more than is left for all others. So the
     /// first has half at most, the next a quarter, and there is always something left.
     pub(super) fn add(&mut self, bytes: usize) -> bool {
-        let mut spent = lock(&self.budget.spent);
-        let own = spent.by.get(&self.address).copied().unwrap_or(0) + bytes;
-        let all = spent.all + bytes;
+        let mut usage = lock(&self.budget.usage);
+        let own = usage.by.get(&self.address).copied().unwrap_or(0) + bytes;
+        let all = usage.all + bytes;
         if own > self.budget.limit.saturating_sub(all) {
             return false;
         }
-        spent.all = all;
-        spent.by.insert(self.address, own);
+        usage.all = all;
+        usage.by.insert(self.address, own);
         self.bytes += bytes;
         true
     }
@@ -76,13 +76,13 @@ impl Charge {
     }
 
     fn give_back(&mut self, bytes: usize) {
-        let mut spent = lock(&self.budget.spent);
-        spent.all -= bytes;
+        let mut usage = lock(&self.budget.usage);
+        usage.all -= bytes;
         self.bytes -= bytes;
-        let own = spent.by.get(&self.address).copied().unwrap_or(0);
+        let own = usage.by.get(&self.address).copied().unwrap_or(0);
         match own - bytes {
-            0 => drop(spent.by.remove(&self.address)),
-            left => drop(spent.by.insert(self.address, left)),
+            0 => drop(usage.by.remove(&self.address)),
+            left => drop(usage.by.insert(self.address, left)),
         }
     }
 
@@ -134,6 +134,6 @@ mod tests {
         assert!(budget.charge(address(1), 301).is_none());
         drop(part);
         assert!(budget.charge(address(1), 400).is_some());
-        assert!(lock(&budget.spent).by.is_empty());
+        assert!(lock(&budget.usage).by.is_empty());
     }
 }

@@ -186,7 +186,7 @@ pub(crate) struct Bench {
     kind: StateKind,
     concurrent_reads: bool,
     next: (u64, u64),
-    lives: u64,
+    instances: u64,
     directory: TempDir,
     executor: JoinHandle<()>,
 }
@@ -206,7 +206,7 @@ impl Bench {
         let app = (address, kind, concurrent_reads);
         let started = start(app, directory.path(), &calls, Sequence(0));
         let (executions, outcomes, diverged, health, executor) = started;
-        let (next, lives) = ((1, 1), 0);
+        let (next, instances) = ((1, 1), 0);
         Self {
             address,
             health,
@@ -217,7 +217,7 @@ impl Bench {
             kind,
             concurrent_reads,
             next,
-            lives,
+            instances,
             directory,
             executor,
         }
@@ -225,10 +225,10 @@ impl Bench {
 
     /// Starts the app as `byz run` does: a fresh number first.
     pub(crate) async fn start_app(&mut self, state: &Shared) -> Process {
-        self.lives += 1;
+        self.instances += 1;
         std::fs::write(
             self.directory.path().join("instance"),
-            self.lives.to_string(),
+            self.instances.to_string(),
         )
         .unwrap();
         Process::start(self.address, state).await

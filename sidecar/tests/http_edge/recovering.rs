@@ -6,7 +6,7 @@ use byzantine_sidecar::config::StateKind;
 use crate::app::{Bench, Shared};
 
 #[tokio::test]
-async fn a_new_life_in_memory_is_rebuilt_by_replay() {
+async fn a_new_instance_in_memory_is_rebuilt_by_replay() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&first).await;
     assert_eq!(
@@ -21,7 +21,7 @@ async fn a_new_life_in_memory_is_rebuilt_by_replay() {
 }
 
 #[tokio::test]
-async fn an_idle_new_life_is_rebuilt_before_it_is_needed() {
+async fn an_idle_new_instance_is_rebuilt_before_it_is_needed() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;
@@ -34,7 +34,7 @@ async fn an_idle_new_life_is_rebuilt_before_it_is_needed() {
 }
 
 #[tokio::test]
-async fn a_call_lost_in_a_crash_runs_on_the_next_life() {
+async fn a_call_lost_in_a_crash_runs_on_the_next_instance() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;
@@ -52,7 +52,7 @@ async fn a_call_lost_in_a_crash_runs_on_the_next_life() {
 }
 
 #[tokio::test]
-async fn a_response_lost_without_a_new_life_spoils_the_app() {
+async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     first.lock().unwrap().break_after = Some(2);
     let app = bench.start_app(&first).await;
@@ -73,7 +73,7 @@ async fn a_response_lost_without_a_new_life_spoils_the_app() {
 }
 
 #[tokio::test]
-async fn a_life_used_before_the_sidecar_restarted_is_not_used_again() {
+async fn an_instance_used_before_the_sidecar_restarted_is_not_used_again() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;
@@ -88,7 +88,7 @@ async fn a_life_used_before_the_sidecar_restarted_is_not_used_again() {
 }
 
 #[tokio::test]
-async fn divergence_spoils_a_life() {
+async fn divergence_invalidates_an_instance() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&first).await;
     bench.run(&["POST /a"]).await;

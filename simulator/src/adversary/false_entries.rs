@@ -9,13 +9,13 @@ use super::{Attack, Scene};
 
 pub(super) fn false_entries() -> impl Attack {
     alters(|scene, _, frame| match frame {
-        Frame::Give(Give::Entries(given)) => spoil_entries(scene, given),
-        Frame::Give(Give::Answers(_, answers)) => spoil_answers(scene, answers),
+        Frame::Give(Give::Entries(given)) => corrupt_entries(scene, given),
+        Frame::Give(Give::Answers(_, answers)) => corrupt_answers(scene, answers),
         _ => {}
     })
 }
 
-fn spoil_entries(scene: &mut Scene<'_>, given: &mut Entries) {
+fn corrupt_entries(scene: &mut Scene<'_>, given: &mut Entries) {
     let place = scene.random.place(given.entries.len());
     let entry = &mut given.entries[place];
     match scene.random.below(14) {
@@ -27,13 +27,13 @@ fn spoil_entries(scene: &mut Scene<'_>, given: &mut Entries) {
         5 => drop(given.entries.remove(place)),
         6 => given.first = given.first.previous(),
         7 => given.rest.push(given.checkpoint.certificate.root),
-        8..11 => spoil_checkpoint(scene, &mut given.checkpoint),
-        _ => spoil_answers(scene, &mut entry.answers),
+        8..11 => corrupt_checkpoint(scene, &mut given.checkpoint),
+        _ => corrupt_answers(scene, &mut entry.answers),
     }
 }
 
 /// Cosignatures that are too few, of one for many, in other names, or about another tree.
-pub(super) fn spoil_checkpoint(scene: &mut Scene<'_>, checkpoint: &mut CheckpointCertificate) {
+pub(super) fn corrupt_checkpoint(scene: &mut Scene<'_>, checkpoint: &mut CheckpointCertificate) {
     let certificate = &mut checkpoint.certificate;
     let all = &mut certificate.cosignatures;
     match scene.random.below(7) {
@@ -48,7 +48,7 @@ pub(super) fn spoil_checkpoint(scene: &mut Scene<'_>, checkpoint: &mut Checkpoin
 }
 
 /// Answers that are missing, out of order, not their leaves', or sound and yet not the true ones.
-fn spoil_answers(scene: &mut Scene<'_>, answers: &mut Vec<Answer>) {
+fn corrupt_answers(scene: &mut Scene<'_>, answers: &mut Vec<Answer>) {
     match (scene.random.below(5), answers.first_mut()) {
         (0, Some(first)) => first.content = Bytes::from_static(b"moved 7 7"),
         (1, Some(first)) => first.fields.clear(),

@@ -3,7 +3,7 @@
 use byzantine_consensus::{Frame, Give, NewView, Promise, ReplicaId, ViewChange};
 use byzantine_proof::Signature;
 
-use super::false_entries::spoil_checkpoint;
+use super::false_entries::corrupt_checkpoint;
 use super::simple::alters;
 use super::{Attack, Scene};
 
@@ -29,7 +29,7 @@ fn forge_view_change(scene: &mut Scene<'_>, change: &mut ViewChange) {
         (1, Some(first), _) => first.vote.view = change.suspicions.view.next(),
         (2, Some(first), _) => change.prepared = vec![first.clone(); 2],
         (3, Some(_), checkpoint) => *checkpoint = None,
-        (..6, _, Some(checkpoint)) => spoil_checkpoint(scene, checkpoint),
+        (..6, _, Some(checkpoint)) => corrupt_checkpoint(scene, checkpoint),
         _ => forge_quorum(scene, &mut change.suspicions.signatures),
     }
 }

@@ -93,25 +93,25 @@ impl World {
     /// A replica whose disk may be broken: one that is already, or one more while f allows.
     fn victim(&mut self) -> Option<usize> {
         let members = self.plan.options.members;
-        let spent: Vec<usize> = (0..members)
-            .filter(|slot| self.checks.spent.contains(&self.places[*slot].node.id))
+        let impaired: Vec<usize> = (0..members)
+            .filter(|slot| self.checks.impaired.contains(&self.places[*slot].node.id))
             .filter(|slot| !self.plan.liars.contains(slot))
             .collect();
-        let spare = self.checks.spent.len() < self.plan.faulty;
-        if spare && (spent.is_empty() || self.random.chance(300)) {
+        let spare = self.checks.impaired.len() < self.plan.faulty;
+        if spare && (impaired.is_empty() || self.random.chance(300)) {
             let whole = self.whole();
             let slot = whole[self.random.place(whole.len())];
-            self.checks.spent.insert(self.places[slot].node.id);
+            self.checks.impaired.insert(self.places[slot].node.id);
             return Some(slot);
         }
-        (!spent.is_empty()).then(|| spent[self.random.place(spent.len())])
+        (!impaired.is_empty()).then(|| impaired[self.random.place(impaired.len())])
     }
 
     /// Replicas that f does not need to excuse.
     pub(super) fn whole(&self) -> Vec<usize> {
         let members = 0..self.plan.options.members;
         members
-            .filter(|slot| !self.checks.spent.contains(&self.places[*slot].node.id))
+            .filter(|slot| !self.checks.impaired.contains(&self.places[*slot].node.id))
             .collect()
     }
 
@@ -300,12 +300,12 @@ impl World {
         if !self.plan.faults.has(Fault::Remain) {
             return;
         }
-        while self.checks.spent.len() < self.plan.faulty {
+        while self.checks.impaired.len() < self.plan.faulty {
             let whole = self.whole();
             let slot = whole[self.random.place(whole.len())];
             self.trace.count(Fault::Remain.name());
             let id = self.places[slot].node.id;
-            self.checks.spent.insert(id);
+            self.checks.impaired.insert(id);
             self.places[slot].remains = true;
             self.crash(slot, true);
         }

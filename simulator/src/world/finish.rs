@@ -66,7 +66,7 @@ impl World {
         let mut waits = nodes.filter_map(|node| Some((node, node.replica()?)));
         if waits.any(|(node, replica)| {
             (replica.is_waiting() || !node.submitted.is_empty())
-                && !self.checks.spent.contains(&node.id)
+                && !self.checks.impaired.contains(&node.id)
         }) {
             return false;
         }

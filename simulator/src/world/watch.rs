@@ -86,7 +86,7 @@ impl World {
             Notice::Dropped(id, Dropped::Gone) => self.is_long_over(slot, *id),
             Notice::Proposed { sequence, .. } => self.proposes_news(slot, *sequence, turn),
             Notice::VotesAgain { .. } => {
-                self.checks.spent.remove(&place.node.id);
+                self.checks.impaired.remove(&place.node.id);
                 Ok(())
             }
             _ => self.checks.noticed(place.node.id, notice),

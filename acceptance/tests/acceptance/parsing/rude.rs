@@ -17,7 +17,7 @@ const REQUEST: &[u8] = b"GET /rude HTTP/1.1\r\nHost: localhost\r\n\r\n";
 const RESETS: usize = 300;
 
 /// Longer than a gateway waits for a head.
-const PATIENCE: Duration = Duration::from_mins(1);
+const READ_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(crate) async fn clients_do_no_harm(service: &Service) {
     let address = service.gateway_address(0);
@@ -46,7 +46,7 @@ fn stalled(address: SocketAddr) -> TcpStream {
 }
 
 fn answer_to(mut stream: TcpStream) -> Vec<u8> {
-    let _ = stream.set_read_timeout(Some(PATIENCE));
+    let _ = stream.set_read_timeout(Some(READ_TIMEOUT));
     let mut answer = Vec::new();
     let _ = stream.read_to_end(&mut answer);
     answer

@@ -19,7 +19,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A running `byz proxy`; dropping it ends it.
 pub(super) struct Proxy {
@@ -95,6 +95,6 @@ async fn pass(head: Parts) -> Result<Response<Full<Bytes>>, Infallible> {
 }
 
 async fn send(request: Request<Full<Bytes>>) -> Received {
-    let received = Http::default().send(request, PATIENCE).await;
+    let received = Http::default().send(request, ANSWER_TIMEOUT).await;
     received.expect("a response comes")
 }
