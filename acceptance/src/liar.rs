@@ -64,7 +64,7 @@ impl Liar {
             id,
             others,
             peers,
-            members: Members::new(membership, Arc::new(keys)),
+            members: Members::new(&membership, Arc::new(keys)),
             _heard: heard,
         }
     }
@@ -74,7 +74,7 @@ impl Liar {
     }
 
     pub fn cosign(&self, size: u64, root: &Digest) -> Cosignature {
-        self.members.cosign(size, root, 1)
+        self.members.cosign((size, *root), 1)
     }
 
     /// Sends a frame to every other replica, as fast as each reads.

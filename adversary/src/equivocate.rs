@@ -40,7 +40,7 @@ fn contradiction(outbound: &Outbound<'_>) -> Option<(Vote, Frame)> {
     match outbound.frame {
         Frame::PrePrepare(vote, batch) if vote.sender == outbound.own => {
             let other = other_batch(Batch::decode(batch)?)?;
-            let (vote, digest) = (vote.body, other.digest());
+            let (vote, digest) = (vote.body, other.id().digest);
             let proposal = sign(Vote { digest, ..vote });
             Some((vote, Frame::PrePrepare(proposal, other.encode())))
         }
@@ -83,7 +83,7 @@ mod tests {
             panic!("a PRE-PREPARE");
         };
         assert_eq!(scene::members().check(vote), Ok(()));
-        assert_eq!(Batch::decode(batch).unwrap().digest(), vote.body.digest);
+        assert_eq!(Batch::decode(batch).unwrap().id().digest, vote.body.digest);
     }
 
     #[test]

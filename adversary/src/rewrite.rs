@@ -42,7 +42,7 @@ pub(crate) mod scene {
         let seed = Digest::of(b"byzantine test vector, vote key of r0");
         let key = || SecretKey::from_seed(seed.as_bytes());
         let keys = Keys::new(membership.clone(), key(), key());
-        Members::new(membership, Arc::new(keys))
+        Members::new(&membership, Arc::new(keys))
     }
 
     pub(crate) fn batch() -> Batch {
@@ -60,7 +60,7 @@ pub(crate) mod scene {
         let vote = Vote {
             view: View(0),
             sequence: batch().sequence,
-            digest: batch().digest(),
+            digest: batch().id().digest,
         };
         members().sign(ReplicaId(0), vote)
     }

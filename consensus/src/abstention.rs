@@ -1,13 +1,9 @@
 //! A replica that lost its journal must not vote where it may have voted. It learns from the others
 //! how far it can have got, and abstains until the order has passed that point.
 
-use std::collections::BTreeMap;
-
 use borsh::{BorshDeserialize, BorshSerialize};
 
-use crate::context::Context;
-use crate::outbox::Outbox;
-use crate::{Notice, Record, ReplicaId, Sequence, Status, View};
+use crate::{Context, Notice, Record, Sequence, Status, Statuses, View};
 
 /// Until when a replica abstains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -26,26 +22,20 @@ pub enum Abstention {
 impl Abstention {
     /// Rule 30: learns the bound, and ends once it is reached. Not between two views, since the
     /// replica may have sent a VIEW-CHANGE or a NEW-VIEW for that one before.
-    pub(crate) fn review(
-        self,
-        cx: &Context,
-        others: &BTreeMap<ReplicaId, Status>,
-        changing: bool,
-        out: &mut Outbox,
-    ) -> Option<Self> {
+    pub(crate) fn review(self, cx: &Context, others: &Statuses, changing: bool) -> Option<Self> {
         let next = match self {
             Self::Unbounded => bound(cx, others).or(Some(self)),
             Self::Until { sequence, view }
                 if cx.certified >= sequence && cx.view >= view && !changing =>
             {
-                out.tell(Notice::VotesAgain { sequence });
+                cx.tell(Notice::VotesAgain(sequence));
                 None
             }
             Self::Until { .. } => Some(self),
         };
         if next != Some(self) {
-            out.write(Record::Abstaining(next));
-            out.sync();
+            cx.out.write(Record::Abstaining(next));
+            cx.out.sync();
         }
         next
     }
@@ -67,15 +57,13 @@ impl Abstention {
 /// The replica's window rested on q ATTESTs, and its view on q SUSPECTs. q−1 of these came from
 /// others, of which f−1 may lie and n−1−q may be silent here. So 2q−n−f+1 ≥ 2 reports are true
 /// and at least as far, and a single report binds no replica.
-fn bound(cx: &Context, others: &BTreeMap<ReplicaId, Status>) -> Option<Abstention> {
-    let (n, f, q) = (cx.members.all(), cx.members.faulty(), cx.members.quorum());
+fn bound(cx: &Context, others: &Statuses) -> Option<Abstention> {
+    let (n, f, q) = (cx.members.n, cx.members.f, cx.members.quorum);
     let passed_over = (2 * q).saturating_sub(n + f);
-    let views = others
-        .values()
-        .map(|it| if it.suspects { it.view.next() } else { it.view });
-    let view = highest_but(passed_over, views)?;
-    let sequence =
-        highest_but(passed_over, others.values().map(|it| it.committed))? + cx.config.window;
+    let reached = |it: &Status| if it.suspects { it.view.next() } else { it.view };
+    let view = highest_but(passed_over, others.values().map(reached))?;
+    let committed = highest_but(passed_over, others.values().map(|it| it.committed))?;
+    let sequence = committed + cx.config.window;
     (others.len() >= q).then_some(Abstention::Until { sequence, view })
 }
 

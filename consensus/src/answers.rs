@@ -1,25 +1,20 @@
 //! Agreement on answers: from the app's outcomes by RESULTs and ATTESTs to a certificate.
 
-mod cosigners;
 mod resolve;
 mod slot;
 mod tally;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use byzantine_proof::tree::Frontier;
 
 use self::slot::Slot;
-use crate::context::Context;
-use crate::outbox::Outbox;
-use crate::run::{Ran, Run};
 use crate::{
-    Answer, Attestation, Blob, Certificate, Certified, Frame, LedgerState, Promise, Record,
-    Rejection, ReplicaId, ResultVote, Results, Sequence, Signed,
+    Answer, Attestation, Blob, Certificate, Certified, Context, Digest, Frame, LedgerState, Notice,
+    Promise, Ran, Record, ReplicaId, Result, ResultVote, Results, Run, Sequence, Settled, Signed,
 };
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Answers {
     /// The end of the certified log.
     log: LedgerState,
@@ -34,185 +29,128 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
-    pub(crate) const fn new(log: LedgerState) -> Self {
-        Self {
-            slots: BTreeMap::new(),
-            settled: log.sequence,
-            attested: Sequence(0),
-            last_resolve: Sequence(0),
-            log,
-        }
-    }
-
     fn slot(&mut self, sequence: Sequence) -> &mut Slot {
         self.slots.entry(sequence).or_default()
     }
 
     /// Takes a batch that has started. One without answers has run with that.
-    pub(crate) fn start(&mut self, cx: &Context, run: Run, out: &mut Outbox) {
-        self.resolve(cx, run.whole.batch(), out);
-        let slot = self.slot(run.sequence());
+    pub(crate) fn start(&mut self, cx: &Context, run: Run) {
+        self.resolve(cx, &run.whole.batch);
+        let slot = self.slot(run.whole.id.sequence);
         if run.items.is_empty() {
-            slot.ran = Some(Arc::default());
+            slot.ran = Some(Ran::default());
         }
         slot.run = Some(run);
     }
 
     /// Takes the app's outcomes, unless the sequence has some or is certified.
-    pub(crate) fn on_ran(&mut self, sequence: Sequence, ran: Arc<Ran>) {
+    pub(crate) fn on_ran(&mut self, sequence: Sequence, ran: Ran) {
         let slot = self.slots.get_mut(&sequence);
         if let Some(slot) = slot.filter(|it| it.answers() == Some(ran.outcomes.len())) {
             slot.ran.get_or_insert(ran);
         }
     }
 
-    pub(crate) fn ran(&self, sequence: Sequence) -> Option<&Arc<Ran>> {
+    pub(crate) fn ran(&self, sequence: Sequence) -> Option<&Ran> {
         self.slots.get(&sequence)?.ran.as_ref()
     }
 
-    pub(crate) fn on_result(
-        &mut self,
-        cx: &Context,
-        signed: Signed<ResultVote>,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if cx.in_window(signed.body.sequence)? {
-            self.slot(signed.body.sequence).tally.on_result(signed, out);
-        }
-        Ok(())
+    pub(crate) fn on_result(&mut self, cx: &Context, signed: Signed<ResultVote>) {
+        self.slot(signed.body.sequence).tally.on_result(cx, signed);
     }
 
     /// Takes RESULTs that agree, unless those that are here do.
-    pub(crate) fn on_results(
-        &mut self,
-        cx: &Context,
-        sequence: Sequence,
-        results: Results,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if let Some(slot) = self.slots.get_mut(&sequence)
+    pub(crate) fn on_results(&mut self, cx: &Context, at: Sequence, results: Results) -> Result {
+        if let Some(slot) = self.slots.get_mut(&at)
             && let Some(answers @ 1..) = slot.answers()
             && slot.tally.agreed().is_none()
         {
-            results.check(sequence, answers, &cx.members)?;
+            results.check(at, answers, &cx.members)?;
             slot.tally.replace(results);
-            slot.tally.count(cx, sequence, answers, out);
+            slot.tally.count(cx, at, answers);
         }
         Ok(())
     }
 
-    pub(crate) fn on_promise(
-        &mut self,
-        cx: &Context,
-        signed: Signed<Promise>,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if cx.in_window(signed.body.sequence)? {
-            self.slot(signed.body.sequence)
-                .tally
-                .on_promise(cx, signed, out)?;
-        }
-        Ok(())
+    pub(crate) fn on_promise(&mut self, cx: &Context, signed: Signed<Promise>) -> Result {
+        self.slot(signed.body.sequence).tally.on_promise(cx, signed)
     }
 
-    pub(crate) fn on_attest(
-        &mut self,
-        cx: &Context,
-        from: ReplicaId,
-        says: Attestation,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if cx.in_window(says.sequence)? {
-            self.slot(says.sequence).cosigners.add(cx, from, says, out);
-        }
-        Ok(())
+    pub(crate) fn on_attest(&mut self, cx: &Context, from: ReplicaId, says: Attestation) {
+        self.slot(says.sequence).on_attest(cx, from, says);
     }
 
     /// Takes a checked certificate from a NEW-VIEW: a liar may be the only member that has it.
     pub(crate) fn learn(&mut self, cx: &Context, certificate: &Certificate) {
         if cx.in_window(certificate.sequence) == Ok(true) {
-            self.slot(certificate.sequence)
-                .cosigners
-                .learn(certificate.clone());
+            self.slot(certificate.sequence).certificate = Some(certificate.clone());
         }
     }
 
-    /// Takes a consistent answer if it is settled and missing, and `has` its long body.
-    pub(crate) fn on_answer(
-        &mut self,
-        sequence: Sequence,
-        answer: &Answer,
-        has: impl FnMut(&Blob) -> bool,
-    ) {
-        if let Some(slot) = self.slots.get_mut(&sequence) {
-            slot.take_answer(answer, has);
-        }
+    /// Whether an answer is settled, and not here.
+    pub(crate) fn lacks(&self, sequence: Sequence, answer: &Answer) -> bool {
+        let hash = answer.leaf_hash();
+        self.missing(sequence).any(|(_, leaf)| leaf == hash)
+    }
+
+    /// Takes a consistent answer that it [lacks](Self::lacks).
+    pub(crate) fn on_answer(&mut self, sequence: Sequence, answer: Answer) {
+        let others = &mut self.slot(sequence).others;
+        others.insert(answer.leaf_hash(), answer);
     }
 
     /// Sends the RESULTs, PROMISEs and ATTESTs that are due.
-    pub(crate) fn vote(&mut self, cx: &Context, out: &mut Outbox) {
-        for slot in self.slots.values_mut() {
-            slot.vote(cx, self.attested, out);
+    pub(crate) fn vote(&mut self, cx: &Context) {
+        for (sequence, slot) in &mut self.slots {
+            slot.vote(cx, *sequence, self.attested);
         }
-        self.settle(cx, out);
-        self.attest(cx, out);
+        self.settle(cx);
+        self.attest(cx);
     }
 
-    fn settle(&mut self, cx: &Context, out: &mut Outbox) {
-        while let Some(leaves) = self
-            .slots
-            .get(&self.settled.next())
-            .and_then(|it| it.decided(cx))
+    fn settle(&mut self, cx: &Context) {
+        while let Some(slot) = self.slots.get(&self.settled.next())
+            && let before = self.frontier(self.settled).unwrap_or(&self.log.frontier)
+            && let Some(tree) = slot.grow(cx, before)
         {
-            let (leaves, before) = (
-                leaves.to_vec(),
-                self.frontier(self.settled)
-                    .unwrap_or(&self.log.frontier)
-                    .clone(),
-            );
             self.settled = self.settled.next();
-            self.slot(self.settled).settle(leaves, before);
-            out.phase("result", self.settled);
+            self.slot(self.settled).tree = Some(tree);
+            cx.tell(Notice::Phase("result", self.settled));
         }
     }
 
     fn frontier(&self, sequence: Sequence) -> Option<&Frontier> {
-        self.slots.get(&sequence)?.frontier()
+        Some(&self.slots.get(&sequence)?.tree.as_ref()?.frontier)
     }
 
     /// Cuts the tree before a sequence.
     fn unsettle(&mut self, first: Sequence) {
         self.settled = first.previous();
-        self.slots
-            .range_mut(first..)
-            .for_each(|(_, slot)| slot.unsettle());
+        for (_, slot) in self.slots.range_mut(first..) {
+            slot.tree = None;
+        }
     }
 
     /// Rule 15: cosigns each settled sequence above the last one cosigned. The order alone decides
     /// a tree's size, so no size is cosigned twice, whatever a RESOLVE changes.
-    fn attest(&mut self, cx: &Context, out: &mut Outbox) {
+    fn attest(&mut self, cx: &Context) {
         while cx.votes && self.attested.max(cx.certified) < self.settled {
             self.attested = self.attested.max(cx.certified).next();
-            self.slot(self.attested).attest(cx, out);
+            self.slot(self.attested).attest(cx);
         }
     }
 
     /// Rule 16: all up to the highest certificate below which no answer is missing.
-    pub(crate) fn certified(&mut self, cx: &Context, out: &mut Outbox) -> Option<Certified> {
-        let whole = self
-            .first_missing()
-            .map_or(self.settled, |(at, _)| at.previous());
-        let checkpoint = self
-            .slots
-            .range_mut(..=whole)
-            .rev()
-            .find_map(|(_, it)| it.checkpoint(cx, out))?;
+    pub(crate) fn certified(&mut self, cx: &Context) -> Option<Certified> {
+        let whole = self.first_missing().map(|(at, _)| at.previous());
+        let slots = self.slots.range_mut(..=whole.unwrap_or(self.settled));
+        let checkpoint = slots.rev().find_map(|(_, it)| it.checkpoint(cx))?;
         let covered = self.slots.range(..=checkpoint.sequence());
+        let (mut calls, mut frontier) = (self.log.ordinal, self.log.frontier.clone());
+        let read = |(_, it): (_, &Slot)| Settled::read(it.entry()?, &mut calls, &mut frontier);
         Some(Certified {
-            sequences: covered
-                .map(|(_, slot)| slot.settled())
-                .collect::<Option<_>>()?,
-            frontier: self.frontier(checkpoint.sequence())?.clone(),
+            sequences: covered.map(read).collect::<Option<_>>()?,
+            frontier,
             checkpoint,
         })
     }
@@ -234,46 +172,33 @@ impl Answers {
         })
     }
 
-    /// The places of the settled answers that a sequence lacks.
-    pub(crate) fn missing(&self, sequence: Sequence) -> Vec<u8> {
-        self.slots
-            .get(&sequence)
-            .into_iter()
-            .flat_map(Slot::missing)
-            .map(|(index, _)| index)
-            .collect()
+    /// The settled leaves of a sequence whose answers are not here, with their places.
+    pub(crate) fn missing(&self, at: Sequence) -> impl Iterator<Item = (u8, Digest)> {
+        self.slots.get(&at).into_iter().flat_map(Slot::missing)
     }
 
     /// Rules 27 and 31: the votes on answers, from `first` on, that a member may lack.
     pub(crate) fn show(&self, cx: &Context, to: ReplicaId, first: Sequence) -> Vec<Frame> {
-        self.slots
-            .range(first..)
-            .flat_map(|(at, slot)| slot.show(cx, *at, to))
-            .flatten()
-            .collect()
+        let slots = self.slots.range(first..);
+        slots.flat_map(|(at, it)| it.show(cx, *at, to)).collect()
     }
 
     /// Takes one of the records that [`Answers::records`] makes.
-    pub(crate) fn restore(&mut self, cx: &Context, record: Record, out: &mut Outbox) {
+    pub(crate) fn restore(&mut self, cx: &Context, record: Record) {
         match record {
             Record::Ran(sequence, outcomes) => self.slot(sequence).ran = Some(Ran::new(outcomes)),
             Record::Results(sequence, results) => self.slot(sequence).tally.replace(results),
             Record::Promised(own) => self.slot(own.body.sequence).tally.restore_promise(own),
             Record::Attested(own) => {
                 self.attested = self.attested.max(own.sequence);
-                self.slot(own.sequence)
-                    .cosigners
-                    .add(cx, cx.own(), own, out);
+                self.on_attest(cx, cx.own(), own);
             }
             _ => {}
         }
     }
 
     pub(crate) fn records(&self, cx: &Context) -> impl Iterator<Item = Record> {
-        self.slots
-            .iter()
-            .flat_map(|(at, slot)| slot.records(cx, *at))
-            .flatten()
+        self.slots.iter().flat_map(|(at, it)| it.records(cx, *at))
     }
 
     pub(crate) fn blobs(&self) -> impl Iterator<Item = Blob> {

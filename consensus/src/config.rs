@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::{LedgerState, Membership, Record, ReplicaId, VerdictWriter};
+use crate::{Answer, Disagreement, LedgerState, Membership, Place, Record, ReplicaId, Request};
 
 /// The settings of one replica. All members must agree on all but `replica`.
 #[derive(Debug, Clone)]
@@ -22,6 +22,12 @@ pub struct Config {
     pub key_retention: Duration,
     /// What clients read where the replicas' apps disagree.
     pub verdicts: Arc<dyn VerdictWriter>,
+}
+
+/// Writes the certified 502s. It must give the same bytes on all replicas.
+pub trait VerdictWriter: Send + Sync + std::fmt::Debug {
+    /// The answer to `request`, on which the replicas did not agree.
+    fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer;
 }
 
 /// What was on disk.

@@ -1,15 +1,20 @@
 //! What every machine may read: settings, keys, the time, the view and the window.
 
 use std::cell::Cell;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::{Config, Members, Rejection, ReplicaId, Sequence, Signed, Statement, Time, View};
+use crate::{
+    Authority, Config, Members, Notice, Outbox, Rejection, ReplicaId, Result, Sequence, Signed,
+    Statement, Time, View, ensure,
+};
 
-/// Only the replica changes it; machines are lent it.
+/// Only the replica changes it. A machine is lent it, and can add to the outbox or ask for a turn.
 pub(crate) struct Context {
     pub(crate) config: Config,
     pub(crate) members: Members,
-    pub(crate) now: Time,
+    pub(crate) out: Outbox,
+    pub(crate) time: Time,
     /// The view that this replica is in, or left for.
     pub(crate) view: View,
     /// The end of the certified log.
@@ -21,11 +26,12 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    pub(crate) const fn new(config: Config, members: Members, now: Time) -> Self {
+    pub(crate) fn new(config: Config, keys: Arc<dyn Authority>, now: Time) -> Self {
         Self {
+            members: Members::new(&config.membership, keys),
             config,
-            members,
-            now,
+            out: Outbox::default(),
+            time: now,
             view: View(0),
             certified: Sequence(0),
             votes: true,
@@ -34,21 +40,21 @@ impl Context {
     }
 
     pub(crate) fn begin_turn(&mut self, now: Time) {
-        self.now = now;
+        self.time = now;
         self.wake.set(Duration::MAX);
+    }
+
+    /// The monotonic clock.
+    pub(crate) const fn now(&self) -> Duration {
+        self.time.monotonic
     }
 
     /// Whether a moment has come. If not, a turn is due then; so no machine keeps timers.
     pub(crate) fn has_come(&self, moment: Duration) -> bool {
-        if moment > self.now.monotonic {
+        if moment > self.now() {
             self.wake_at(moment);
         }
-        moment <= self.now.monotonic
-    }
-
-    /// The same for a wait of which `waited` is over.
-    pub(crate) fn has_lasted(&self, waited: Duration, timeout: Duration) -> bool {
-        self.has_come(self.now.monotonic + timeout.saturating_sub(waited))
+        moment <= self.now()
     }
 
     pub(crate) fn wake_at(&self, moment: Duration) {
@@ -64,7 +70,7 @@ impl Context {
     }
 
     pub(crate) fn primary(&self) -> ReplicaId {
-        self.members.primary(self.view)
+        self.view.primary(self.members.n)
     }
 
     pub(crate) fn is_primary(&self) -> bool {
@@ -86,10 +92,20 @@ impl Context {
     }
 
     /// Rule 23: whether votes for a sequence are kept. Late ones are common, and no rejection.
-    pub(crate) fn in_window(&self, sequence: Sequence) -> Result<bool, Rejection> {
-        if sequence > self.last() {
-            return Err(Rejection::OutsideWindow);
-        }
+    pub(crate) fn in_window(&self, sequence: Sequence) -> Result<bool> {
+        ensure(sequence <= self.last(), Rejection::OutsideWindow)?;
         Ok(sequence > self.certified)
+    }
+
+    pub(crate) fn tell(&self, notice: Notice) {
+        self.out.act(|world| {
+            world.tell(notice);
+            Ok(())
+        });
+    }
+
+    pub(crate) fn equivocated(&self, member: ReplicaId, sequence: Sequence, kind: &'static str) {
+        self.tell(Notice::Equivocated(member, sequence));
+        self.tell(Notice::Rejected(member, Rejection::Equivocation, kind));
     }
 }

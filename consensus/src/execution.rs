@@ -4,15 +4,13 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{ResponseLeaf, tree};
 
-use crate::{Blob, Digest, Place, Request, RequestId, Sequence, UnixMillis};
+use crate::{Blob, Digest, Request, RequestId, Sequence, UnixMillis};
 
 /// One committed batch, to be run on the app strictly in the order of sequences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Execution {
     /// Its place in the order.
     pub sequence: Sequence,
-    /// The agreed time at which all its requests run.
-    pub time: UnixMillis,
     /// The batch's digest, from which seeds are derived.
     pub batch: Digest,
     /// What makes a leaf, in order. Of a sequence that is certified already, the calls alone.
@@ -22,88 +20,46 @@ pub struct Execution {
     pub recorded: Option<Vec<Outcome>>,
 }
 
-impl Execution {
-    /// Where the answer to one of its items stands.
-    pub const fn place(&self, item: &ExecutionItem) -> Place {
-        Place {
-            sequence: self.sequence,
-            index: item.index,
-            time: self.time,
-            until: item.until,
-        }
-    }
-}
-
 /// One request that makes a leaf.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutionItem {
-    /// The leaf's place in the batch, from 0.
-    pub index: u32,
+    /// Where its answer stands.
+    pub place: Place,
     /// The request's name.
     pub request_id: RequestId,
     /// The request.
     pub request: Request,
     /// What exactly-once says about it.
     pub judgement: Judgement,
-    /// The last agreed time at which it is remembered.
+}
+
+/// Where an answer stands in the order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Place {
+    /// The batch.
+    pub sequence: Sequence,
+    /// The leaf's place in the batch.
+    pub index: u32,
+    /// The agreed time.
+    pub time: UnixMillis,
+    /// When the request's key may be forgotten.
     pub until: UnixMillis,
 }
 
 /// Whether a request runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum Judgement {
-    /// Call the app.
-    Call {
-        /// The global number of the request: `Byzantine-Ordinal`, from 1.
-        ordinal: u64,
-    },
-    /// The key was used with another request: a certified 422, which is never lost.
-    Reused {
-        /// The sequence of the key's first use.
-        sequence: Sequence,
-        /// Its place there.
-        index: u32,
-    },
+    /// The app is called. Calls are numbered from 1: `Byzantine-Ordinal`.
+    Call(u64),
+    /// The key was used at this sequence and index: a certified 422, which is never lost.
+    Reused(Sequence, u32),
     /// The key's end has passed: a certified 408, which is never lost.
     Late,
 }
 
-/// What became of one item.
-#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum Outcome {
-    /// A canonical answer.
-    Answer(Answer),
-    /// This replica cannot know the answer: it supports nothing, yet counts as having answered.
-    Lost,
-}
-
-impl Outcome {
-    /// The canonical bytes.
-    pub fn encode(&self) -> Bytes {
-        crate::wire::encode(self)
-    }
-
-    /// Reads canonical bytes.
-    pub fn decode(bytes: &[u8]) -> Option<Self> {
-        borsh::from_slice(bytes).ok()
-    }
-
-    /// The answer, unless it is lost.
-    pub const fn answer(&self) -> Option<&Answer> {
-        match self {
-            Self::Answer(answer) => Some(answer),
-            Self::Lost => None,
-        }
-    }
-
-    /// The hash of the leaf, if there is one.
-    pub fn leaf_hash(&self) -> Option<Digest> {
-        match self {
-            Self::Answer(answer) => Some(answer.leaf_hash()),
-            Self::Lost => None,
-        }
-    }
-}
+/// What became of one item. `None` is *lost*: this replica cannot know the answer, so it supports
+/// none, yet counts as having answered.
+pub type Outcome = Option<Answer>;
 
 /// A response in canonical form: the leaf, and what the leaf names by digest.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -124,43 +80,26 @@ impl Answer {
 
     /// The name of its content, where that is long.
     pub fn blob(&self) -> Option<Blob> {
-        blob_of(&self.parsed_leaf()?)
-    }
-
-    /// How long its content is, wherever that lies.
-    pub fn content_length(&self) -> u64 {
-        let apart = self.blob().map(|blob| blob.length);
-        apart.unwrap_or(self.content.len() as u64)
+        Some(named_content(&parse_leaf(&self.leaf)?)).filter(Blob::is_apart)
     }
 
     /// Whether fields and content are what the leaf names.
     pub fn is_consistent(&self) -> bool {
-        self.parsed_leaf().is_some_and(|leaf| {
-            let content = match blob_of(&leaf) {
-                Some(_) => self.content.is_empty(),
-                None => named_content(&leaf) == Blob::of(&self.content),
+        parse_leaf(&self.leaf).is_some_and(|leaf| {
+            let content = match named_content(&leaf) {
+                named if named.is_apart() => self.content.is_empty(),
+                named => named == Blob::of(&self.content),
             };
             content && leaf.fields == Digest::of(&self.fields)
         })
     }
-
-    /// What it takes of memory.
-    pub(crate) fn size(&self) -> usize {
-        self.leaf.len() + self.fields.len() + self.content.len()
-    }
-
-    pub(crate) fn parsed_leaf(&self) -> Option<ResponseLeaf> {
-        ResponseLeaf::parse(std::str::from_utf8(&self.leaf).ok()?).ok()
-    }
 }
 
-fn blob_of(leaf: &ResponseLeaf) -> Option<Blob> {
-    Some(named_content(leaf)).filter(Blob::is_apart)
+pub(crate) fn parse_leaf(bytes: &[u8]) -> Option<ResponseLeaf> {
+    ResponseLeaf::parse(std::str::from_utf8(bytes).ok()?).ok()
 }
 
 const fn named_content(leaf: &ResponseLeaf) -> Blob {
-    Blob {
-        digest: leaf.content,
-        length: leaf.content_length,
-    }
+    let (digest, length) = (leaf.content, leaf.content_length);
+    Blob { digest, length }
 }

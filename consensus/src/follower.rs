@@ -4,12 +4,12 @@ use byzantine_proof::tree::Frontier;
 
 use crate::limits::WINDOW;
 use crate::{
-    Blob, Certified, CheckpointCertificate, Entries, LedgerState, Members, Rejection, Sequence,
-    Settled,
+    Blob, Certified, CheckpointCertificate, Entries, Entry, LedgerState, Members, Record,
+    Rejection, Result, Sequence, Settled, ensure,
 };
 
 /// Gathers entries from the end of a log up to the next certificate.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Follower {
     end: LedgerState,
     /// Proved entries after it, each with the tree at its end; fewer than a window.
@@ -23,8 +23,7 @@ impl Follower {
     pub fn new(end: &LedgerState) -> Self {
         Self {
             end: end.clone(),
-            gathered: Vec::new(),
-            target: None,
+            ..Self::default()
         }
     }
 
@@ -34,73 +33,72 @@ impl Follower {
     }
 
     /// Rule 32: takes entries whose leaves give a certificate's root, and returns what is gathered
-    /// once it reaches a certificate. Bodies are not looked at. Entries that do not continue the
-    /// log are ignored, and an error changes nothing.
+    /// once it reaches a certificate. It stops before a long body that `has` lacks, but shows it
+    /// all, so that they are fetched together. An error changes nothing.
     ///
     /// # Errors
     /// [`Rejection::Supply`] where the entries are not those that were certified, and those of
     /// [`CheckpointCertificate::check`].
     pub fn follow(
         &mut self,
-        given: Entries,
-        members: &Members,
-    ) -> Result<Option<Certified>, Rejection> {
-        self.follow_with(given, members, |_| true)
-    }
-
-    /// The same up to the first entry with a long body that the replica lacks. `has` sees all that are
-    /// proved, so that they are fetched together.
-    pub(crate) fn follow_with(
-        &mut self,
         mut given: Entries,
         members: &Members,
         mut has: impl FnMut(&Blob) -> bool,
-    ) -> Result<Option<Certified>, Rejection> {
+    ) -> Result<Option<Certified>> {
         let shown = given.checkpoint.clone();
         // A liar may be alone with the certificate that it showed, so one below that counts too.
         let within = shown.sequence() > self.end.sequence && shown.sequence() < self.next();
-        if !within && !given.skip_to(self.next()) {
+        let known = self.next().0.checked_sub(given.first.0);
+        let known = known.and_then(|count| usize::try_from(count).ok());
+        let all = given.entries.len();
+        given.entries.drain(..known.unwrap_or(all).min(all));
+        if !within && given.entries.is_empty() {
             return Ok(None);
         }
-        if shown.check(members)? >= self.next() + WINDOW {
-            return Err(Rejection::Supply);
+        let near = shown.check(members)? < self.next() + WINDOW;
+        ensure(near, Rejection::Supply)?;
+        if !within {
+            let mut lacking = 0;
+            for (settled, tree) in self.prove(given).ok_or(Rejection::Supply)? {
+                lacking += settled.entry().blobs().iter().filter(|it| !has(it)).count();
+                self.gathered
+                    .extend((lacking == 0).then_some((settled, tree)));
+            }
         }
-        let mut proved = if within {
-            Vec::new()
-        } else {
-            self.prove(given).ok_or(Rejection::Supply)?
-        };
-        let mut lacking = 0;
-        proved.retain(|(settled, _)| {
-            lacking += settled
-                .entry()
-                .blobs()
-                .iter()
-                .filter(|blob| !has(blob))
-                .count();
-            lacking == 0
-        });
-        let nearer = self
-            .target
-            .take()
-            .filter(|it| it.sequence() < shown.sequence());
-        self.target = nearer.or(Some(shown));
-        self.gathered.extend(proved);
+        self.target.take_if(|it| it.sequence() >= shown.sequence());
+        self.target.get_or_insert(shown);
         Ok(self.take_certified())
     }
 
-    /// Each entry with the tree after it, if all leaves together give the certified root.
-    fn prove(&self, given: Entries) -> Option<Vec<(Settled, Frontier)>> {
+    /// Rule 30: takes the next record of the own journal, whose entries need no proof.
+    pub(crate) fn restore(&mut self, record: &Record) -> Option<Certified> {
+        match record {
+            Record::Entry(at, entry) if *at == self.next() => {
+                self.gathered.extend(self.read(vec![entry.clone()])?);
+            }
+            Record::Certified(it) if it.sequence() > self.end.sequence => {
+                assert!(it.sequence() < self.next(), "a journal has no gap");
+                self.target = Some(it.clone());
+            }
+            _ => {}
+        }
+        self.take_certified()
+    }
+
+    /// The next entries, each with the tree after it.
+    fn read(&self, entries: Vec<Entry>) -> Option<Vec<(Settled, Frontier)>> {
         let (mut tree, mut calls) = match self.gathered.last() {
             Some((last, tree)) => (tree.clone(), last.ordinal),
             None => (self.end.frontier.clone(), self.end.ordinal),
         };
-        let mut proved = Vec::new();
-        for entry in given.entries {
-            let settled = Settled::read(entry, calls, &mut tree)?;
-            calls = settled.ordinal;
-            proved.push((settled, tree.clone()));
-        }
+        let read = |entry| Some((Settled::read(entry, &mut calls, &mut tree)?, tree.clone()));
+        entries.into_iter().map(read).collect()
+    }
+
+    /// The same, if all leaves together give the certified root.
+    fn prove(&self, given: Entries) -> Option<Vec<(Settled, Frontier)>> {
+        let proved = self.read(given.entries)?;
+        let mut tree = proved.last()?.1.clone();
         for leaf in given.rest {
             tree.append(leaf);
         }
@@ -111,10 +109,8 @@ impl Follower {
     fn take_certified(&mut self) -> Option<Certified> {
         let next = self.next();
         let checkpoint = self.target.take_if(|it| it.sequence() < next)?;
-        let covered = self
-            .gathered
-            .drain(..)
-            .filter(|(it, _)| it.sequence <= checkpoint.sequence());
+        let gathered = self.gathered.drain(..);
+        let covered = gathered.filter(|(it, _)| it.sequence <= checkpoint.sequence());
         let (sequences, mut trees): (Vec<_>, Vec<_>) = covered.unzip();
         let certified = Certified {
             sequences,

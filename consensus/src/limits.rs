@@ -47,8 +47,6 @@ pub const UNCERTIFIED_BYTES_AT_MOST: usize = 4 * UNCERTIFIED_BYTES;
 pub const PROMISE_BYTES: usize = 5 << 10;
 /// The longest field block that a PROMISE shows.
 pub const PROMISED_FIELDS: usize = 4 << 10;
-/// The most header fields that a certified 502 names.
-pub const NAMED_FIELDS: usize = 16;
 
 /// How often T doubles before it stays as it is.
 pub const TIMEOUT_DOUBLINGS: u32 = 3;
@@ -56,8 +54,6 @@ pub const TIMEOUT_DOUBLINGS: u32 = 3;
 pub const STARVATION: u32 = 10;
 /// Where there was no room, so many sequences must have overtaken it in the second half of that.
 pub const OVERTAKEN: u64 = 4;
-/// How long a link that ended may take to come up again before its member counts as gone.
-pub const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long the median delay of a primary may be at least, however fast others were.
 pub const SLOWNESS_FLOOR: Duration = Duration::from_millis(50);
 /// How many times as slow as the best of the last views a primary may be.
@@ -110,11 +106,7 @@ pub const fn operation_bytes(members: usize) -> usize {
 
 /// The longest frame or record among so many members, where no body is longer than `body`. It is
 /// such a body, or an entry with a RESOLVE or with 256 answers.
-pub const fn frame_bytes(members: usize, body: usize) -> usize {
-    let entry = longer(4 << 20, operation_bytes(members) + (512 << 10));
-    longer(entry, body + (64 << 10))
-}
-
-const fn longer(one: usize, other: usize) -> usize {
-    if one > other { one } else { other }
+pub fn frame_bytes(members: usize, body: usize) -> usize {
+    let entry = (4 << 20).max(operation_bytes(members) + (512 << 10));
+    entry.max(body + (64 << 10))
 }

@@ -9,7 +9,7 @@ use byzantine_proof::{BatchLeaf, LeafKind};
 
 use crate::{
     Answer, BatchId, CheckpointCertificate, Digest, Entry, Execution, ExecutionItem, Judgement,
-    Outcome, Record, Request, RequestId, Sequence, UnixMillis, request_id,
+    Place, Request, RequestId, Sequence, UnixMillis, parse_leaf, request_id,
 };
 
 /// The end of a certified log.
@@ -39,47 +39,6 @@ pub struct Certified {
 }
 
 impl Certified {
-    /// Takes out of a journal's records what is certified above the ledger's end.
-    pub(crate) fn from_journal(ledger: &LedgerState, records: &mut Vec<Record>) -> Vec<Self> {
-        let (mut end, mut entries, mut all) = (ledger.clone(), BTreeMap::new(), Vec::new());
-        for record in records.extract_if(.., |it| {
-            matches!(it, Record::Entry(..) | Record::Certified(_))
-        }) {
-            match record {
-                Record::Entry(at, entry) if at > end.sequence => drop(entries.insert(at, entry)),
-                Record::Certified(checkpoint) if checkpoint.sequence() > end.sequence => {
-                    let next = Self::read(&end, &mut entries, checkpoint);
-                    let next = next.expect("a journal goes on where its ledger ends");
-                    end = next.end();
-                    all.push(next);
-                }
-                _ => {}
-            }
-        }
-        all
-    }
-
-    fn read(
-        end: &LedgerState,
-        entries: &mut BTreeMap<Sequence, Entry>,
-        checkpoint: CheckpointCertificate,
-    ) -> Option<Self> {
-        let (mut frontier, mut sequences) = (end.frontier.clone(), Vec::<Settled>::new());
-        for at in end.sequence.next().0..=checkpoint.sequence().0 {
-            let calls = sequences.last().map_or(end.ordinal, |it| it.ordinal);
-            sequences.push(Settled::read(
-                entries.remove(&Sequence(at))?,
-                calls,
-                &mut frontier,
-            )?);
-        }
-        Some(Self {
-            sequences,
-            frontier,
-            checkpoint,
-        })
-    }
-
     /// Where the log ends with these sequences.
     pub fn end(&self) -> LedgerState {
         let last = self.sequences.last().expect("one sequence at least");
@@ -134,17 +93,15 @@ pub struct SettledAnswer {
 }
 
 impl Settled {
-    /// Rule 12: reads a sequence from its leaves, and appends them to `tree`. `calls` were made
-    /// before it. The result is true only if a certificate covers that tree.
-    pub(crate) fn read(entry: Entry, mut calls: u64, tree: &mut Frontier) -> Option<Self> {
+    /// Rule 12: reads a sequence from its leaves, and appends them to `tree`. It counts on from
+    /// `calls`. The result is true only if a certificate covers that tree.
+    pub(crate) fn read(entry: Entry, calls: &mut u64, tree: &mut Frontier) -> Option<Self> {
         let leaf = BatchLeaf::parse(std::str::from_utf8(&entry.batch_leaf).ok()?).ok()?;
         let size_before = tree.size();
-        let mut answers = Vec::with_capacity(entry.answers.len());
-        for answer in entry.answers {
-            tree.append(answer.leaf_hash());
-            answers.push(SettledAnswer::read(answer, &mut calls)?);
-        }
+        let read = |answer| SettledAnswer::read(answer, calls, tree);
+        let answers = entry.answers.into_iter().map(read).collect::<Option<_>>()?;
         tree.append(leaf_hash(&entry.batch_leaf));
+        *calls = leaf.calls;
         (leaf.batch == BatchId::digest_of(&entry.batch)).then(|| Self {
             sequence: Sequence(leaf.sequence),
             time: UnixMillis(leaf.time_ms),
@@ -171,28 +128,24 @@ impl Settled {
 
     /// Its app calls, with the settled answers as recorded; `None` where a body is missing.
     pub fn calls(&self) -> Option<Execution> {
-        let bodies: BTreeMap<_, _> = self
-            .requests
-            .iter()
-            .map(|it| (request_id(it), it))
-            .collect();
-        let (mut items, mut recorded) = (Vec::new(), Vec::new());
-        for (index, settled) in (0..).zip(&self.answers) {
-            let Some(ordinal) = settled.call else {
-                continue;
-            };
-            recorded.push(Outcome::Answer(settled.answer.clone()));
+        let named = self.requests.iter().map(|it| (request_id(it), it));
+        let (bodies, mut items, mut recorded) = (named.collect::<BTreeMap<_, _>>(), vec![], vec![]);
+        for (index, settled) in (0..).zip(&self.answers).filter(|(_, it)| it.call.is_some()) {
+            recorded.push(Some(settled.answer.clone()));
             items.push(ExecutionItem {
-                index,
+                place: Place {
+                    sequence: self.sequence,
+                    index,
+                    time: self.time,
+                    until: settled.until,
+                },
                 request_id: settled.request_id,
                 request: Request::decode(bodies.get(&settled.request_id)?)?,
-                judgement: Judgement::Call { ordinal },
-                until: settled.until,
+                judgement: Judgement::Call(settled.call?),
             });
         }
         Some(Execution {
             sequence: self.sequence,
-            time: self.time,
             batch: BatchId::digest_of(&self.batch),
             items,
             recorded: Some(recorded),
@@ -202,8 +155,9 @@ impl Settled {
 
 impl SettledAnswer {
     /// A certified 502 always stands for a call: correct replicas write a 408 or 422 alike.
-    fn read(answer: Answer, calls: &mut u64) -> Option<Self> {
-        let leaf = answer.parsed_leaf()?;
+    fn read(answer: Answer, calls: &mut u64, tree: &mut Frontier) -> Option<Self> {
+        tree.append(answer.leaf_hash());
+        let leaf = parse_leaf(&answer.leaf)?;
         let called = matches!(leaf.kind, LeafKind::App | LeafKind::Verdict);
         *calls = calls.checked_add(u64::from(called))?;
         Some(Self {

@@ -1,9 +1,12 @@
 //! What a replica tells its gateway, people and metrics.
 
+use strum::{IntoStaticStr, VariantArray};
+
 use crate::{Rejection, ReplicaId, RequestId, Sequence, View};
 
-/// Why a replica wants a view to end.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Why a replica wants a view to end. As a string it is a label of `byzantine_view_changes_total`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "snake_case")]
 pub enum Reason {
     /// A request waited for too long.
     Request,
@@ -25,36 +28,6 @@ pub enum Reason {
     Joined,
 }
 
-impl Reason {
-    /// Every reason, for metrics that must exist before the first count.
-    pub const ALL: [Self; 9] = [
-        Self::Request,
-        Self::Sequence,
-        Self::NewView,
-        Self::Slow,
-        Self::Equivocation,
-        Self::Link,
-        Self::Restart,
-        Self::Abstention,
-        Self::Joined,
-    ];
-
-    /// The label in `byzantine_view_changes_total{reason}`.
-    pub const fn label(self) -> &'static str {
-        match self {
-            Self::Request => "request",
-            Self::Sequence => "sequence",
-            Self::NewView => "new_view",
-            Self::Slow => "slow",
-            Self::Equivocation => "equivocation",
-            Self::Link => "link",
-            Self::Restart => "restart",
-            Self::Abstention => "abstention",
-            Self::Joined => "joined",
-        }
-    }
-}
-
 /// Why a gateway need not wait for a request any more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dropped {
@@ -71,69 +44,26 @@ pub enum Dropped {
 pub enum Notice {
     /// A request of this gateway ends without a new leaf.
     Dropped(RequestId, Dropped),
-    /// A message was not accepted.
-    Rejected {
-        /// Who sent it, as far as that is known.
-        replica: ReplicaId,
-        /// Why.
-        rejection: Rejection,
-        /// Which kind of message.
-        kind: &'static str,
-    },
-    /// Two signed, different votes of one replica for one phase, view and sequence.
-    Equivocated {
-        /// Who signed both.
-        replica: ReplicaId,
-        /// Where.
-        sequence: Sequence,
-    },
-    /// This replica suspects the primary.
-    Suspected {
-        /// The view.
-        view: View,
-        /// Why.
-        reason: Reason,
-    },
-    /// This replica waits for a new view.
-    ViewChangeStarted {
-        /// The view it moves to.
-        view: View,
-        /// This replica's own reason.
-        reason: Reason,
-    },
+    /// A member's message, of the kind named, was not accepted.
+    Rejected(ReplicaId, Rejection, &'static str),
+    /// A member sent two different votes for one phase, view and sequence.
+    Equivocated(ReplicaId, Sequence),
+    /// This replica suspects the primary of a view.
+    Suspected(View, Reason),
+    /// This replica left for a view, and waits for it to open.
+    ViewChangeStarted(View, Reason),
     /// A view opened here.
     ViewEntered(View),
-    /// A batch was proposed by this replica.
-    Proposed {
-        /// Its sequence.
-        sequence: Sequence,
-        /// How many requests.
-        requests: usize,
-    },
-    /// A batch was pre-prepared, prepared or committed here.
-    Phase {
-        /// `pre_prepare`, `prepare`, `commit`, `result` or `attest`.
-        phase: &'static str,
-        /// Its sequence.
-        sequence: Sequence,
-    },
+    /// This replica proposed a batch of so many requests.
+    Proposed(Sequence, usize),
+    /// A sequence passed `pre_prepare`, `prepare`, `commit`, `result` or `attest` here.
+    Phase(&'static str, Sequence),
     /// RESULTs cannot settle a sequence here; it waits for a RESOLVE or a certificate.
-    Promised {
-        /// The sequence.
-        sequence: Sequence,
-    },
-    /// A RESOLVE settled a sequence.
-    Resolved {
-        /// The sequence.
-        sequence: Sequence,
-        /// How many of its requests are answered by a certified 502.
-        verdicts: usize,
-    },
-    /// This replica had lost its votes and abstained; it votes again.
-    VotesAgain {
-        /// Above this sequence.
-        sequence: Sequence,
-    },
+    Promised(Sequence),
+    /// A RESOLVE settled a sequence, and gave so many of its requests a certified 502.
+    Resolved(Sequence, usize),
+    /// This replica had lost its votes and abstained; it votes again above this sequence.
+    VotesAgain(Sequence),
     /// A sequence was taken over from a peer's ledger.
     CaughtUp(Sequence),
 }

@@ -1,22 +1,16 @@
 //! The three phases: each sequence's PRE-PREPARE, PREPAREs and COMMITs. (OSDI'99 §4.2)
 
-mod votes;
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 
-use self::votes::Votes;
-use crate::context::Context;
-use crate::outbox::Outbox;
-use crate::wire::{Demands, KnownBatch, WholeBatch};
 use crate::{
-    Batch, BatchId, Content, Digest, Frame, Give, Prepared, Record, Rejection, ReplicaId, Sequence,
-    Signed, Time, Vote,
+    BatchId, Content, Context, Demands, Frame, Give, Notice, Prepared, Record, Rejection,
+    ReplicaId, Result, Sequence, Signed, Time, Vote, Votes, WholeBatch, ensure,
 };
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Order {
     /// Sequences of the window.
     slots: BTreeMap<Sequence, Slot>,
@@ -28,13 +22,15 @@ pub(crate) struct Order {
 struct Slot {
     /// Of the current view.
     proposal: Option<Proposal>,
-    votes: Votes,
+    /// Of each member that of its newest view.
+    prepares: Votes<Signed<Vote>>,
+    commits: Votes<Vote>,
     /// A proof of the current view that waits for its batch.
     proved: Option<Prepared>,
     /// The proof behind the newest own COMMIT. It is in the journal, with batch and bodies.
     prepared: Option<Prepared>,
     /// Never changes once it is set.
-    committed: Option<Digest>,
+    committed: Option<BatchId>,
     committed_in_view: bool,
 }
 
@@ -42,116 +38,93 @@ struct Slot {
 struct Proposal {
     signed: Signed<Vote>,
     came: Time,
-    stance: Stance,
+    /// Whether this replica has voted for it, or never will; and when it voted.
+    decided: bool,
+    voted: Option<Duration>,
     /// Whether the primary is known to have proposed another batch as well.
     contradicted: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stance {
-    Undecided,
-    Declined,
-    AgreedAt(Duration),
-}
-
-/// How long it took until a batch committed.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Agreement {
-    pub(crate) since_proposal: Duration,
-    pub(crate) since_own_vote: Option<Duration>,
-}
+/// When a committed batch was proposed, and when this replica voted for it.
+type Timing = (Duration, Option<Duration>);
 
 impl Order {
-    /// View 0 is open from the start, and demands nothing.
-    pub(crate) fn new() -> Self {
-        Self {
-            slots: BTreeMap::new(),
-            demands: Some(Demands::default()),
-        }
-    }
-
     fn slot(&mut self, sequence: Sequence) -> &mut Slot {
         self.slots.entry(sequence).or_default()
     }
 
-    /// Sends the primary's PRE-PREPARE.
-    pub(crate) fn propose(&mut self, cx: &Context, known: &KnownBatch, out: &mut Outbox) {
-        let signed = vote_for(cx, known, out);
-        let slot = self.slot(known.id.sequence);
-        slot.accept(cx, signed, out);
-        slot.decide(Stance::AgreedAt(cx.now.monotonic));
-        out.broadcast(Frame::PrePrepare(signed, known.bytes.clone()));
+    /// Rule 7: sends the primary's PRE-PREPARE, or a backup's PREPARE. A backup passes the proposal
+    /// on, so a primary gains nothing by leaving out some, and is convicted if it sends two.
+    pub(crate) fn vote(&mut self, cx: &Context, whole: &WholeBatch) {
+        let (own, slot) = (vote_for(cx, whole), self.slot(whole.id.sequence));
+        if cx.is_primary() {
+            slot.accept(cx, own);
+            cx.out
+                .broadcast(Frame::PrePrepare(own, whole.bytes.clone()));
+        } else if let Some(Proposal { signed, .. }) = slot.proposal {
+            slot.add_prepare(cx, own);
+            cx.out
+                .broadcast(Frame::PrePrepare(signed, whole.if_short()));
+            cx.out.broadcast(Frame::Prepare(own));
+            cx.tell(Notice::Phase("pre_prepare", whole.id.sequence));
+        }
+        slot.decide(Some(cx.now()));
     }
 
     /// Takes a PRE-PREPARE of this view, from any member.
-    pub(crate) fn on_pre_prepare(
-        &mut self,
-        cx: &Context,
-        signed: Signed<Vote>,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if signed.sender != cx.members.primary(signed.body.view) {
-            return Err(Rejection::NotPrimary);
-        }
-        let known = self
-            .proposal(signed.body.sequence)
-            .is_some_and(|it| it.signed.body == signed.body);
-        if !known && is_current(cx, signed.body)? {
+    pub(crate) fn on_pre_prepare(&mut self, cx: &Context, signed: Signed<Vote>) -> Result {
+        let (vote, primary) = (signed.body, signed.body.view.primary(cx.members.n));
+        ensure(signed.sender == primary, Rejection::NotPrimary)?;
+        let first = self.proposal(vote.sequence).map(|it| it.signed.body);
+        if first != Some(vote) && is_current(cx, vote)? {
             cx.members.check(&signed)?;
-            self.slot(signed.body.sequence).accept(cx, signed, out);
+            self.slot(vote.sequence).accept(cx, signed);
         }
         Ok(())
     }
 
-    pub(crate) fn on_prepare(
-        &mut self,
-        cx: &Context,
-        signed: Signed<Vote>,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if signed.sender == cx.members.primary(signed.body.view) {
-            return Err(Rejection::NotPrimary);
-        }
-        if cx.in_window(signed.body.sequence)? {
-            let slot = self.slot(signed.body.sequence);
-            slot.votes.add_prepare(cx, signed, out);
+    pub(crate) fn on_prepare(&mut self, cx: &Context, signed: Signed<Vote>) -> Result {
+        let (vote, primary) = (signed.body, signed.body.view.primary(cx.members.n));
+        ensure(signed.sender != primary, Rejection::NotPrimary)?;
+        if cx.in_window(vote.sequence)? {
+            self.slot(vote.sequence).add_prepare(cx, signed);
         }
         Ok(())
     }
 
     /// Takes a proof that another member gave, unless one of this view is here.
-    pub(crate) fn on_prepared(
-        &mut self,
-        cx: &Context,
-        proof: Prepared,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
-        if is_current(cx, proof.vote)? {
+    pub(crate) fn on_prepared(&mut self, cx: &Context, proof: Prepared) -> Result {
+        if is_current(cx, proof.vote)? && self.slot(proof.vote.sequence).proof(cx).is_none() {
             let slot = self.slot(proof.vote.sequence);
-            if slot.proof(cx).is_none() {
-                slot.accept(cx, proof.check(&cx.members)?, out);
-                slot.proved = Some(proof);
-            }
+            slot.accept(cx, proof.check(&cx.members)?);
+            slot.proved = Some(proof);
         }
         Ok(())
     }
 
-    pub(crate) fn on_commit(
-        &mut self,
-        cx: &Context,
-        from: ReplicaId,
-        vote: Vote,
-        out: &mut Outbox,
-    ) -> Result<Option<Agreement>, Rejection> {
-        let kept = cx.in_window(vote.sequence)?;
-        Ok(kept
-            .then(|| self.slot(vote.sequence).count_commit(cx, from, vote, out))
-            .flatten())
+    /// Rule 9: q COMMITs of one view commit a batch, whichever view that is.
+    pub(crate) fn on_commit(&mut self, cx: &Context, by: ReplicaId, vote: Vote) -> Option<Timing> {
+        let slot = self.slot(vote.sequence);
+        if replaces(cx, by, slot.commits.of(by), vote, "COMMIT") {
+            slot.commits.insert(cx, by, vote);
+        }
+        if slot.commits.count(|it| *it == vote) < cx.members.quorum || slot.committed_in_view {
+            return None;
+        }
+        if slot.committed.is_none() {
+            slot.committed = Some(vote.batch());
+            cx.out.write(Record::Committed(vote.batch()));
+            cx.tell(Notice::Phase("commit", vote.sequence));
+        }
+        slot.committed_in_view = vote.view == cx.view;
+        let proposal = slot.proposal.as_mut().filter(|_| slot.committed_in_view)?;
+        proposal.contradicted |= proposal.signed.body != vote;
+        Some((proposal.came.monotonic, proposal.voted))
     }
 
     /// The proposals that this replica has neither agreed to nor declined.
     pub(crate) fn undecided(&self) -> Vec<BatchId> {
-        let undecided = self.proposals().filter(|it| it.stance == Stance::Undecided);
+        let undecided = self.proposals().filter(|it| !it.decided);
         undecided.map(|it| it.signed.body.batch()).collect()
     }
 
@@ -163,85 +136,62 @@ impl Order {
         cx: &Context,
         whole: &WholeBatch,
         timeout: Duration,
-        fits: impl FnOnce(&Batch) -> Result<bool, Rejection>,
-    ) -> Result<bool, Rejection> {
-        let (BatchId { sequence, digest }, batch) = (whole.known.id, whole.batch());
+        fits: impl FnOnce() -> Result<bool>,
+    ) -> Result<bool> {
+        let (sequence, batch) = (whole.id.sequence, &whole.batch);
         let (Some(demands), Some(proposal)) = (&self.demands, self.proposal(sequence)) else {
             return Ok(false);
         };
-        if sequence <= demands.last() {
-            let demanded = demands.batches.get(&sequence) == Some(&digest);
+        if sequence <= demands.last {
+            let demanded = demands.batches.contains(&whole.id);
             return demanded.then_some(true).ok_or(Rejection::NotReproposed);
         }
-        let bound = cx.config.clock_bound;
-        if batch
-            .time()
-            .is_some_and(|time| time.after(timeout + bound) < proposal.came.unix)
-        {
-            return Err(Rejection::Clock);
+        let (bound, reserved) = (cx.config.clock_bound, sequence == cx.last());
+        match batch.content {
+            Content::Requests { time, .. } => {
+                let recent = time.after(timeout + bound) >= proposal.came.unix;
+                ensure(recent, Rejection::Clock)?;
+                Ok(time <= cx.time.unix.after(bound) && !reserved && fits()?)
+            }
+            Content::Empty => Ok(!reserved && fits()?),
+            Content::Resolve(_) => fits(),
         }
-        let ahead = batch
-            .time()
-            .is_some_and(|time| time > cx.now.unix.after(bound));
-        let reserved = sequence == cx.last() && batch.resolutions().is_empty();
-        Ok(!ahead && !reserved && fits(batch)?)
     }
 
-    /// Rule 7: sends a backup's PREPARE, and passes the proposal on. So a primary gains nothing by
-    /// leaving out some backups, and is convicted if it tells them different things.
-    pub(crate) fn prepare(&mut self, cx: &Context, known: &KnownBatch, out: &mut Outbox) {
-        let (signed, slot) = (vote_for(cx, known, out), self.slot(known.id.sequence));
-        slot.decide(Stance::AgreedAt(cx.now.monotonic));
-        slot.votes.add_prepare(cx, signed, out);
-        if let Some(proposal) = &slot.proposal {
-            out.broadcast(Frame::PrePrepare(proposal.signed, known.if_short()));
-        }
-        out.broadcast(Frame::Prepare(signed));
-        out.phase("pre_prepare", known.id.sequence);
-    }
-
-    pub(crate) fn decline(&mut self, sequence: Sequence) {
-        self.slot(sequence).decide(Stance::Declined);
+    /// Notes that this replica will never agree to a proposal, and why.
+    pub(crate) fn decline(&mut self, cx: &Context, sequence: Sequence, why: Rejection) {
+        self.slot(sequence).decide(None);
+        cx.tell(Notice::Rejected(cx.primary(), why, "PRE-PREPARE"));
     }
 
     /// The batches that have a proof in this view, and no own COMMIT yet.
-    pub(crate) fn proved(&mut self, cx: &Context, out: &mut Outbox) -> Vec<BatchId> {
-        self.slots
-            .values_mut()
-            .filter_map(|slot| slot.prove(cx, out))
-            .collect()
+    pub(crate) fn proved(&mut self, cx: &Context) -> Vec<BatchId> {
+        let slots = self.slots.values_mut();
+        slots.filter_map(|slot| slot.prove(cx)).collect()
     }
 
     /// Rule 8: sends COMMIT once the proof is on disk, also for what committed in an earlier view:
     /// COMMITs cannot be shown, so others may need new ones.
-    pub(crate) fn commit(
-        &mut self,
-        cx: &Context,
-        sequence: Sequence,
-        out: &mut Outbox,
-    ) -> Option<Agreement> {
+    pub(crate) fn commit(&mut self, cx: &Context, sequence: Sequence) -> Vote {
         let slot = self.slot(sequence);
-        let proof = slot.proved.take()?;
+        let proof = slot.proved.take().expect("the sequence is proved");
         let vote = proof.vote;
-        out.bind(Record::Prepared(proof.clone()), Frame::Commit(vote));
-        out.phase("prepare", sequence);
+        cx.out
+            .bind(Record::Prepared(proof.clone()), Frame::Commit(vote));
+        cx.tell(Notice::Phase("prepare", sequence));
         slot.prepared = Some(proof);
-        slot.count_commit(cx, cx.own(), vote, out)
+        vote
     }
 
     pub(crate) fn committed(&self, sequence: Sequence) -> Option<BatchId> {
-        let digest = self.slots.get(&sequence)?.committed?;
-        Some(BatchId { sequence, digest })
+        self.slots.get(&sequence)?.committed
     }
 
     /// Rule 25: up to where all is certified, or committed in this view.
     pub(crate) fn closed(&self, cx: &Context) -> Sequence {
+        let is_closed = |at| self.slots.get(&at).is_some_and(|it| it.is_closed(cx));
         let mut closed = cx.certified;
-        while self
-            .slots
-            .get(&closed.next())
-            .is_some_and(|it| it.is_closed(cx))
-        {
+        while is_closed(closed.next()) {
             closed = closed.next();
         }
         closed
@@ -253,11 +203,8 @@ impl Order {
 
     /// The last sequence that is certified, demanded or proposed.
     pub(crate) fn last(&self, cx: &Context) -> Sequence {
-        let proposed = self
-            .proposals()
-            .next_back()
-            .map(|it| it.signed.body.sequence);
-        let demanded = self.demands.as_ref().map(Demands::last);
+        let proposed = self.proposed().next_back().map(|it| it.sequence);
+        let demanded = self.demands.as_ref().map(|it| it.last);
         proposed.max(demanded).unwrap_or_default().max(cx.certified)
     }
 
@@ -268,24 +215,18 @@ impl Order {
     }
 
     fn demanded(&self, cx: &Context) -> impl Iterator<Item = BatchId> {
-        let above = self
-            .demands
-            .iter()
-            .flat_map(|it| it.batches.range(cx.certified.next()..));
-        above.map(|(&sequence, &digest)| BatchId { sequence, digest })
+        let all = self.demands.iter().flat_map(|it| &it.batches);
+        all.copied().filter(|id| id.sequence > cx.certified)
     }
 
     /// The batches that this replica has or needs for its window. One may come several times.
     pub(crate) fn named(&self, cx: &Context) -> impl Iterator<Item = BatchId> {
-        let slots = self.slots.iter().flat_map(|(&sequence, slot)| {
-            slot.digests()
-                .map(move |digest| BatchId { sequence, digest })
-        });
+        let slots = self.slots.values().flat_map(Slot::named);
         slots.chain(self.demanded(cx))
     }
 
     /// The batches that this view's primary proposed.
-    pub(crate) fn proposed(&self) -> impl Iterator<Item = BatchId> {
+    pub(crate) fn proposed(&self) -> impl DoubleEndedIterator<Item = BatchId> {
         self.proposals().map(|it| it.signed.body.batch())
     }
 
@@ -294,24 +235,14 @@ impl Order {
     }
 
     fn proposals(&self) -> impl DoubleEndedIterator<Item = &Proposal> {
-        self.slots
-            .values()
-            .filter_map(|slot| slot.proposal.as_ref())
+        self.slots.values().filter_map(|it| it.proposal.as_ref())
     }
 
-    /// Rules 27 and 31: the votes of this view, from `first` on, that a member may lack.
-    pub(crate) fn show(
-        &self,
-        cx: &Context,
-        to: ReplicaId,
-        first: Sequence,
-        batch: impl Fn(&BatchId) -> Bytes,
-    ) -> Vec<Frame> {
-        self.slots
-            .range(first..)
-            .flat_map(|(_, slot)| slot.show(cx, to, &batch))
-            .flatten()
-            .collect()
+    /// Rules 27 and 31: the votes of this view, from `first` on, that a member may lack. Its
+    /// PRE-PREPAREs lack their batches.
+    pub(crate) fn show(&self, cx: &Context, to: ReplicaId, first: Sequence) -> Vec<Frame> {
+        let slots = self.slots.range(first..);
+        slots.flat_map(|(_, slot)| slot.show(cx, to)).collect()
     }
 
     /// Rule 28: forgets the proposals of the view that is left, so no vote in it follows.
@@ -336,27 +267,23 @@ impl Order {
     }
 
     /// Takes a proof from the journal. One of the current view counts as proposal and own COMMIT.
-    pub(crate) fn restore_proof(&mut self, cx: &Context, proof: Prepared, out: &mut Outbox) {
-        let slot = self.slot(proof.vote.sequence);
-        if let Some(signed) = proof
-            .proposal(&cx.members)
-            .filter(|it| it.body.view == cx.view)
-        {
-            slot.accept(cx, signed, out);
-            slot.count_commit(cx, cx.own(), proof.vote, out);
+    pub(crate) fn restore_proof(&mut self, cx: &Context, proof: Prepared) {
+        let vote = proof.vote;
+        if let Some(signed) = proof.proposal(&cx.members).filter(|_| vote.view == cx.view) {
+            self.slot(vote.sequence).accept(cx, signed);
+            self.on_commit(cx, cx.own(), vote);
         }
-        slot.prepared = Some(proof);
+        self.slot(vote.sequence).prepared = Some(proof);
     }
 
     pub(crate) fn restore_committed(&mut self, id: BatchId) {
-        self.slot(id.sequence).committed = Some(id.digest);
+        self.slot(id.sequence).committed = Some(id);
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = Record> {
-        let committed = self.slots.keys().filter_map(|at| self.committed(*at));
-        self.proofs()
-            .map(Record::Prepared)
-            .chain(committed.map(Record::Committed))
+        let committed = self.slots.values().filter_map(|it| it.committed);
+        let prepared = self.proofs().map(Record::Prepared);
+        prepared.chain(committed.map(Record::Committed))
     }
 
     pub(crate) fn sequences(&self) -> impl Iterator<Item = Sequence> {
@@ -366,148 +293,107 @@ impl Order {
 
 impl Slot {
     /// Keeps the first PRE-PREPARE of the view. A second one convicts the primary.
-    fn accept(&mut self, cx: &Context, signed: Signed<Vote>, out: &mut Outbox) {
+    fn accept(&mut self, cx: &Context, signed: Signed<Vote>) {
         let first = self.proposal.get_or_insert(Proposal {
             signed,
-            came: cx.now,
-            stance: Stance::Undecided,
+            came: cx.time,
+            decided: false,
+            voted: None,
             contradicted: false,
         });
         if first.signed.body != signed.body {
             first.contradicted = true;
-            out.equivocated(signed.sender, signed.body.sequence, "PRE-PREPARE");
+            cx.equivocated(signed.sender, signed.body.sequence, "PRE-PREPARE");
         }
     }
 
-    fn decide(&mut self, stance: Stance) {
+    fn add_prepare(&mut self, cx: &Context, signed: Signed<Vote>) {
+        let before = self.prepares.of(signed.sender).map(|it| it.body);
+        if replaces(cx, signed.sender, before, signed.body, "PREPARE") {
+            self.prepares.insert(cx, signed.sender, signed);
+        }
+    }
+
+    fn decide(&mut self, voted: Option<Duration>) {
         if let Some(proposal) = &mut self.proposal {
-            proposal.stance = stance;
+            (proposal.decided, proposal.voted) = (true, voted);
         }
     }
 
     /// Not before the own COMMIT is sent: the q that came here may include a liar's that others lack.
     fn is_closed(&self, cx: &Context) -> bool {
-        let sent = self
-            .prepared
-            .as_ref()
-            .is_some_and(|it| it.vote.view == cx.view);
+        let sent = self.prepared.iter().any(|it| it.vote.view == cx.view);
         self.committed_in_view && (sent || !cx.votes)
     }
 
     /// The proof of the current view.
     fn proof(&self, cx: &Context) -> Option<&Prepared> {
-        self.proved
-            .iter()
-            .chain(&self.prepared)
-            .find(|it| it.vote.view == cx.view)
+        let mut proofs = self.proved.iter().chain(&self.prepared);
+        proofs.find(|it| it.vote.view == cx.view)
     }
 
-    fn prove(&mut self, cx: &Context, out: &mut Outbox) -> Option<BatchId> {
+    /// Rule 8: makes a prepared proof of the proposal and q−1 PREPAREs.
+    fn prove(&mut self, cx: &Context) -> Option<BatchId> {
         if self.proof(cx).is_none() {
-            self.proved = self.votes.prove(cx, &self.proposal.as_ref()?.signed, out);
+            let proposal = self.proposal.as_ref()?.signed;
+            let (vote, needed) = (proposal.body, cx.members.quorum - 1);
+            let prepares = self.prepares.quorum(cx, needed, |it| it.body == vote)?;
+            let mut signatures = vec![(proposal.sender, proposal.signature)];
+            signatures.extend(prepares.iter().map(|(by, it)| (*by, it.signature)));
+            self.proved = Some(Prepared { vote, signatures });
         }
         self.proved.as_ref().map(|proof| proof.vote.batch())
     }
 
-    /// Rule 9: q COMMITs of one view commit a batch, whichever view that is.
-    fn count_commit(
-        &mut self,
-        cx: &Context,
-        from: ReplicaId,
-        vote: Vote,
-        out: &mut Outbox,
-    ) -> Option<Agreement> {
-        if self.votes.add_commit(from, vote, out) < cx.members.quorum() || self.committed_in_view {
-            return None;
-        }
-        if self.committed.is_none() {
-            self.committed = Some(vote.digest);
-            out.write(Record::Committed(vote.batch()));
-            out.phase("commit", vote.sequence);
-        }
-        self.committed_in_view = vote.view == cx.view;
-        let proposal = self.proposal.as_mut().filter(|_| self.committed_in_view)?;
-        proposal.contradicted |= proposal.signed.body != vote;
-        Some(proposal.agreement(cx))
-    }
-
-    fn digests(&self) -> impl Iterator<Item = Digest> {
-        let proposed = self.proposal.as_ref().map(|it| it.signed.body.digest);
-        let proved = self
-            .proved
-            .iter()
-            .chain(&self.prepared)
-            .map(|it| it.vote.digest);
-        let others = proved
-            .chain(self.committed)
-            .filter(move |it| Some(*it) != proposed);
+    fn named(&self) -> impl Iterator<Item = BatchId> {
+        let proposed = self.proposal.as_ref().map(|it| it.signed.body.batch());
+        let proofs = self.proved.iter().chain(&self.prepared);
+        let all = proofs.map(|it| it.vote.batch()).chain(self.committed);
+        let others = all.filter(move |it| Some(*it) != proposed);
         proposed.into_iter().chain(others)
     }
 
     /// A member that sent COMMIT has a proof, and one that voted at all has the proposal.
-    fn show(
-        &self,
-        cx: &Context,
-        to: ReplicaId,
-        batch: impl Fn(&BatchId) -> Bytes,
-    ) -> [Option<Frame>; 3] {
-        let prepare = |by| {
-            self.votes
-                .prepare_of(by)
-                .filter(|it| it.body.view == cx.view)
-        };
-        let commit = |by| self.votes.commit_of(by).filter(|it| it.view == cx.view);
-        let own_commit = commit(cx.own()).map(Frame::Commit);
-        if commit(to).is_some() {
-            return [None, None, own_commit];
+    fn show(&self, cx: &Context, to: ReplicaId) -> Vec<Frame> {
+        let prepare = |by| self.prepares.of(by).filter(|it| it.body.view == cx.view);
+        let commit = |by| self.commits.of(by).filter(|it| it.view == cx.view);
+        let mut frames = Vec::new();
+        if commit(to).is_none() {
+            let voted = prepare(to).is_some() || to == cx.primary();
+            let proposal = self.proposal.as_ref().filter(|_| !voted);
+            frames.extend(proposal.map(|it| Frame::PrePrepare(it.signed, Bytes::new())));
+            let proof = self.proof(cx).cloned().map(Give::Prepared).map(Frame::Give);
+            frames.extend(proof.or_else(|| prepare(cx.own()).map(Frame::Prepare)));
         }
-        let proposal = self
-            .proposal
-            .as_ref()
-            .filter(|_| prepare(to).is_none() && to != cx.primary());
-        let proof = self
-            .proof(cx)
-            .map(|it| Frame::Give(Give::Prepared(it.clone())));
-        [
-            proposal.map(|it| Frame::PrePrepare(it.signed, batch(&it.signed.body.batch()))),
-            proof.or_else(|| prepare(cx.own()).map(Frame::Prepare)),
-            own_commit,
-        ]
+        frames.extend(commit(cx.own()).map(Frame::Commit));
+        frames
     }
 }
 
-impl Proposal {
-    fn agreement(&self, cx: &Context) -> Agreement {
-        let since = |moment| cx.now.monotonic.saturating_sub(moment);
-        Agreement {
-            since_proposal: since(self.came.monotonic),
-            since_own_vote: match self.stance {
-                Stance::AgreedAt(moment) => Some(since(moment)),
-                _ => None,
-            },
-        }
+/// Whether a member's vote takes the place of its old one: only that of a later view does.
+fn replaces(cx: &Context, by: ReplicaId, old: Option<Vote>, new: Vote, kind: &'static str) -> bool {
+    if old.is_some_and(|it| it.view == new.view && it != new) {
+        cx.equivocated(by, new.sequence, kind);
     }
+    old.is_none_or(|it| it.view < new.view)
 }
 
-fn is_current(cx: &Context, vote: Vote) -> Result<bool, Rejection> {
-    if vote.view != cx.view {
-        return Err(Rejection::WrongView);
-    }
+fn is_current(cx: &Context, vote: Vote) -> Result<bool> {
+    ensure(vote.view == cx.view, Rejection::WrongView)?;
     cx.in_window(vote.sequence)
 }
 
 /// Rule 23: signs a PRE-PREPARE or PREPARE, which waits for the disk only if it relies on a
 /// certificate that is not there yet. Were that lost, the batch could stand in the window's last
 /// place with a dispute before it, and no RESOLVE would fit any more.
-fn vote_for(cx: &Context, known: &KnownBatch, out: &mut Outbox) -> Signed<Vote> {
-    let BatchId { sequence, digest } = known.id;
-    out.sync_certificate(match known.batch.content {
+fn vote_for(cx: &Context, whole: &WholeBatch) -> Signed<Vote> {
+    cx.out.sync_certificate(match whole.batch.content {
         Content::Resolve(_) => cx.certified,
-        _ => Sequence(sequence.next().0.saturating_sub(cx.config.window)),
+        _ => Sequence(whole.id.sequence.next().0.saturating_sub(cx.config.window)),
     });
     cx.sign(Vote {
         view: cx.view,
-        sequence,
-        digest,
+        sequence: whole.id.sequence,
+        digest: whole.id.digest,
     })
 }

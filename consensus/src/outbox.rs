@@ -3,128 +3,87 @@
 //! A replica counts its own vote at once. That is safe because all that follows a binding vote in
 //! a turn, be it a message, a batch for the app or an answer, leaves only after the sync.
 
-use crate::{
-    Certified, Execution, Frame, Notice, Recipients, Record, Rejection, ReplicaId, Sequence,
-    Stopped, World,
-};
+use std::cell::{Cell, RefCell};
 
-#[derive(Debug, Default)]
+use crate::{Certified, Execution, Frame, Recipients, Record, ReplicaId, Sequence, Stopped, World};
+
+/// Machines can only add to it, so they learn nothing of each other here.
+#[derive(Default)]
 pub(crate) struct Outbox {
-    records: Vec<Record>,
-    actions: Vec<Action>,
+    records: RefCell<Vec<Record>>,
+    actions: RefCell<Vec<Action>>,
     /// How many actions came before the first that needs the sync.
-    before_sync: Option<usize>,
+    before_sync: Cell<Option<usize>>,
     /// The newest certificate that was written, and the newest that is known to be synced.
     written: Sequence,
     synced: Sequence,
 }
 
-#[derive(Debug)]
-enum Action {
-    Send(Recipients, Frame),
-    Run(Execution),
-    Keep(Certified),
-    Tell(Notice),
-}
+type Action = Box<dyn FnOnce(&mut dyn World) -> Done + Send>;
+type Done = Result<(), Stopped>;
 
 impl Outbox {
-    pub(crate) fn write(&mut self, record: Record) {
-        self.records.push(record);
+    pub(crate) fn write(&self, record: Record) {
+        self.records.borrow_mut().push(record);
     }
 
     /// Holds back all that follows until this turn's records are on disk.
-    pub(crate) fn sync(&mut self) {
-        self.before_sync.get_or_insert(self.actions.len());
+    pub(crate) fn sync(&self) {
+        let so_far = self.actions.borrow().len();
+        self.before_sync.update(|first| first.or(Some(so_far)));
     }
 
     /// The same, unless a certificate of `sequence` is on disk already.
-    pub(crate) fn sync_certificate(&mut self, sequence: Sequence) {
+    pub(crate) fn sync_certificate(&self, sequence: Sequence) {
         if self.synced < sequence.min(self.written) {
             self.sync();
         }
     }
 
     /// Sends all members a vote that this replica must never forget.
-    pub(crate) fn bind(&mut self, record: Record, vote: Frame) {
+    pub(crate) fn bind(&self, record: Record, vote: Frame) {
         self.write(record);
         self.sync();
         self.broadcast(vote);
     }
 
-    pub(crate) fn broadcast(&mut self, frame: Frame) {
-        self.actions.push(Action::Send(Recipients::All, frame));
+    pub(crate) fn broadcast(&self, frame: Frame) {
+        self.act(|world| world.send(Recipients::All, frame));
     }
 
-    pub(crate) fn send(&mut self, to: ReplicaId, frame: Frame) {
-        self.actions.push(Action::Send(Recipients::One(to), frame));
+    pub(crate) fn send(&self, to: ReplicaId, frame: Frame) {
+        self.act(move |world| world.send(Recipients::One(to), frame));
     }
 
-    pub(crate) fn run(&mut self, execution: Execution) {
-        self.actions.push(Action::Run(execution));
+    pub(crate) fn run(&self, execution: Execution) {
+        self.act(|world| world.run(execution));
     }
 
     pub(crate) fn keep(&mut self, certified: Certified) {
         self.written = certified.checkpoint.sequence();
-        self.actions.push(Action::Keep(certified));
+        self.act(|world| world.keep(certified));
     }
 
-    pub(crate) fn tell(&mut self, notice: Notice) {
-        self.actions.push(Action::Tell(notice));
-    }
-
-    pub(crate) fn phase(&mut self, phase: &'static str, sequence: Sequence) {
-        self.tell(Notice::Phase { phase, sequence });
-    }
-
-    pub(crate) fn reject(&mut self, replica: ReplicaId, rejection: Rejection, kind: &'static str) {
-        self.tell(Notice::Rejected {
-            replica,
-            rejection,
-            kind,
-        });
-    }
-
-    pub(crate) fn equivocated(
-        &mut self,
-        replica: ReplicaId,
-        sequence: Sequence,
-        kind: &'static str,
-    ) {
-        self.tell(Notice::Equivocated { replica, sequence });
-        self.reject(replica, Rejection::Equivocation, kind);
+    pub(crate) fn act(&self, action: impl FnOnce(&mut dyn World) -> Done + Send + 'static) {
+        self.actions.borrow_mut().push(Box::new(action));
     }
 
     /// Grows with all that a machine does, so it shows whether a step brought anything.
     pub(crate) fn len(&self) -> usize {
-        self.records.len() + self.actions.len()
+        self.records.borrow().len() + self.actions.borrow().len()
     }
 
     /// Writes, does what needs no sync, syncs once if anything does, and does the rest.
     pub(crate) fn flush(&mut self, world: &mut dyn World) -> Result<(), Stopped> {
-        self.records.drain(..).try_for_each(|it| world.write(&it))?;
-        let mut actions = self.actions.drain(..);
+        for record in self.records.get_mut().drain(..) {
+            world.write(&record)?;
+        }
+        let mut actions = self.actions.get_mut().drain(..);
         if let Some(early) = self.before_sync.take() {
-            actions
-                .by_ref()
-                .take(early)
-                .try_for_each(|it| it.perform(world))?;
+            actions.by_ref().take(early).try_for_each(|it| it(world))?;
             world.sync()?;
             self.synced = self.written;
         }
-        actions.try_for_each(|it| it.perform(world))
-    }
-}
-
-impl Action {
-    fn perform(self, world: &mut dyn World) -> Result<(), Stopped> {
-        match self {
-            Self::Send(to, frame) => world.send(to, frame),
-            Self::Run(execution) => world.run(execution),
-            Self::Keep(certified) => world.keep(certified),
-            Self::Tell(notice) => {
-                world.tell(notice);
-                Ok(())
-            }
-        }
+        actions.try_for_each(|it| it(world))
     }
 }

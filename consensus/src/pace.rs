@@ -7,13 +7,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use crate::context::Context;
 use crate::limits::{
     FEW_DELAYS, MEASURED_REQUESTS, RECENT_DELAYS, SLOWNESS, SLOWNESS_DECAY, SLOWNESS_DOUBLINGS,
     SLOWNESS_FLOOR,
 };
-use crate::stopwatch::Stopwatch;
-use crate::{KnownRequest, RequestId};
+use crate::{Context, KnownRequest, RequestId, Stopwatch};
 
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
@@ -22,6 +20,7 @@ pub(crate) struct Pace {
     /// What it read when this replica gave the primary a request.
     given: BTreeMap<RequestId, Duration>,
     delays: Recent,
+
     /// From the own vote until the batch committed.
     agreements: Recent,
     /// The median delay of each of the last n views that were measured.
@@ -36,20 +35,19 @@ impl Pace {
         let measured =
             !cx.is_primary() && request.blob.is_none() && self.given.len() < MEASURED_REQUESTS;
         if measured {
-            self.given
-                .entry(request.id)
-                .or_insert(self.owed.read(cx.now.monotonic));
+            let now = self.owed.read(cx.now());
+            self.given.entry(request.id).or_insert(now);
         }
         measured
     }
 
     /// Rule 26: notes the delays of given requests that wait no more.
     pub(crate) fn measure(&mut self, cx: &Context, owes: bool, waits: impl Fn(&RequestId) -> bool) {
-        let now = self.owed.read(cx.now.monotonic);
+        let now = self.owed.read(cx.now());
         for (_, given) in self.given.extract_if(.., |id, _| !waits(id)) {
             self.delays.note(now.saturating_sub(given));
         }
-        self.owed.set_running(owes, cx.now.monotonic);
+        self.owed.set_running(owes, cx.now());
     }
 
     /// Whether to pass on a request: none is being measured, and one that `came` long ago waits.
@@ -57,8 +55,10 @@ impl Pace {
         self.given.is_empty() && cx.has_come(came + self.limit(cx))
     }
 
-    pub(crate) fn agreed(&mut self, took: Duration) {
-        self.agreements.note(took);
+    pub(crate) fn committed(&mut self, cx: &Context, voted: Option<Duration>) {
+        if let Some(voted) = voted {
+            self.agreements.note(cx.now().saturating_sub(voted));
+        }
     }
 
     /// How long agreement usually takes.
@@ -68,7 +68,7 @@ impl Pace {
 
     pub(crate) fn leave_view(&mut self, cx: &Context) {
         self.views.extend(std::mem::take(&mut self.delays).usual());
-        if self.views.len() > cx.members.all() {
+        if self.views.len() > cx.members.n {
             self.views.pop_front();
         }
         self.given.clear();
@@ -77,13 +77,14 @@ impl Pace {
     /// Rule 26: whether the primary is slow, once the network was measured too.
     pub(crate) fn is_slow(&self, cx: &Context) -> bool {
         let delay = self.agreements.usual().and(self.delays.usual());
+
         delay.is_some_and(|it| it > self.limit(cx))
     }
 
     /// Doubles the limit, so that primaries which are all slow alike are kept in the end.
     pub(crate) fn suspected(&mut self, cx: &Context) {
         self.doublings = (self.doublings(cx) + 1).min(SLOWNESS_DOUBLINGS);
-        self.doubled_at = cx.now.monotonic;
+        self.doubled_at = cx.now();
     }
 
     /// Agreement counts only up to a bound, since a primary can stretch it by withholding bodies.
@@ -94,7 +95,7 @@ impl Pace {
     }
 
     fn doublings(&self, cx: &Context) -> u32 {
-        let since = cx.now.monotonic.saturating_sub(self.doubled_at);
+        let since = cx.now().saturating_sub(self.doubled_at);
         let undone = u32::try_from(since.as_secs() / SLOWNESS_DECAY.as_secs());
         self.doublings.saturating_sub(undone.unwrap_or(u32::MAX))
     }

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::context::Context;
 use crate::limits::{EMPTY_PERIOD, EMPTY_WINDOWS};
-use crate::{ReplicaId, Sequence, Status};
+use crate::{Context, ReplicaId, Sequence, Status, Statuses};
 
 #[derive(Debug, Default)]
 pub(crate) struct Peers {
-    statuses: BTreeMap<ReplicaId, Status>,
+    statuses: Statuses,
     gone: BTreeSet<ReplicaId>,
     /// Empty batches proposed for each member since `period_began`.
     empty_batches: BTreeMap<ReplicaId, u64>,
@@ -17,15 +16,13 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(crate) const fn statuses(&self) -> &BTreeMap<ReplicaId, Status> {
+    pub(crate) const fn statuses(&self) -> &Statuses {
         &self.statuses
     }
 
     /// Notes a STATUS, and tells whether it shows no progress.
     pub(crate) fn on_status(&mut self, from: ReplicaId, status: Status) -> bool {
-        self.statuses
-            .insert(from, status)
-            .is_none_or(|before| before == status)
+        self.statuses.insert(from, status).unwrap_or(status) == status
     }
 
     pub(crate) fn connected(&mut self, member: ReplicaId) {
@@ -42,59 +39,52 @@ impl Peers {
     }
 
     /// Whether a member says that it neither proposes nor prepares in this view.
-    pub(crate) fn sits_out(&self, cx: &Context, member: ReplicaId) -> bool {
+    fn sits_out(&self, cx: &Context, member: ReplicaId) -> bool {
         let says = |it: &Status| it.sits_out && it.view == cx.view;
         self.abstains(cx, member) || self.statuses.get(&member).is_some_and(says)
     }
 
     fn abstains(&self, cx: &Context, member: ReplicaId) -> bool {
-        let says = self
-            .statuses
-            .get(&member)
-            .is_some_and(|it| it.awaits.is_some());
-        says || (member == cx.own() && !cx.votes)
+        let awaits = self.statuses.get(&member).and_then(|it| it.awaits);
+        awaits.is_some() || (member == cx.own() && !cx.votes)
     }
 
-    /// Rule 25: whether fewer than q members take part in this view, while q would in the next.
-    pub(crate) fn are_too_few(&self, cx: &Context) -> bool {
-        let able = || {
-            cx.config
-                .membership
-                .ids()
-                .filter(|id| !self.is_gone(*id) && !self.abstains(cx, *id))
-        };
-        self.statuses.values().any(|it| it.sits_out)
-            && able().filter(|id| !self.sits_out(cx, *id)).count() < cx.members.quorum()
-            && able().count() >= cx.members.quorum()
+    /// Rule 25: whether the primary takes no part in this view; or fewer than q members do, while
+    /// q would in the next.
+    pub(crate) fn block_view(&self, cx: &Context) -> bool {
+        let able = || self.reachable(cx).filter(|id| !self.abstains(cx, *id));
+        let too_few = self.statuses.values().any(|it| it.sits_out)
+            && able().filter(|id| !self.sits_out(cx, *id)).count() < cx.members.quorum
+            && able().count() >= cx.members.quorum;
+        too_few || self.sits_out(cx, cx.primary())
     }
 
     /// The members that say that their ledger has a sequence.
-    pub(crate) fn having(&self, sequence: Sequence) -> impl Iterator<Item = ReplicaId> + Clone {
-        self.statuses
-            .iter()
-            .filter(move |(_, it)| it.certified >= sequence)
-            .map(|(id, _)| *id)
+    pub(crate) fn having(&self, sequence: Sequence) -> impl Iterator<Item = ReplicaId> {
+        let all = self.statuses.iter();
+        all.filter_map(move |(id, it)| (it.certified >= sequence).then_some(*id))
     }
 
-    /// The other members whose links are up, from `likeliest` on.
-    pub(crate) fn beginning_with(&self, cx: &Context, likeliest: ReplicaId) -> Vec<ReplicaId> {
-        let others = cx.config.membership.ids().filter(|id| *id != cx.own());
-        let mut up: Vec<ReplicaId> = others.filter(|id| !self.is_gone(*id)).collect();
-        up.sort_by_key(|id| id.0.wrapping_sub(likeliest.0));
-        up
+    fn reachable(&self, cx: &Context) -> impl Iterator<Item = ReplicaId> {
+        cx.config.membership.ids().filter(|id| !self.is_gone(*id))
+    }
+
+    /// The member to ask after so many `tries`: those whose links are up in turn, from `first` on.
+    pub(crate) fn to_ask(&self, cx: &Context, first: ReplicaId, tries: usize) -> Option<ReplicaId> {
+        let mut others: Vec<_> = self.reachable(cx).filter(|id| *id != cx.own()).collect();
+        others.sort_by_key(|id| id.0.wrapping_sub(first.0));
+        Some(others[tries.checked_rem(others.len())?])
     }
 
     /// Rule 30: whether an idle primary proposes an empty batch for a member that abstains. Each
     /// member has a share of them, so that a liar cannot fill the ledger.
     pub(crate) fn grant_empty_batch(&mut self, cx: &Context, sequence: Sequence) -> bool {
-        if cx.now.monotonic >= self.period_began + EMPTY_PERIOD {
-            self.period_began = cx.now.monotonic;
+        if cx.now() >= self.period_began + EMPTY_PERIOD {
+            self.period_began = cx.now();
             self.empty_batches.clear();
         }
-        let mut waiting = self
-            .statuses
-            .iter()
-            .filter(|(_, it)| it.awaits >= Some(sequence));
+        let all = self.statuses.iter();
+        let mut waiting = all.filter(|(_, it)| it.awaits >= Some(sequence));
         waiting.any(|(member, _)| {
             let asked = self.empty_batches.entry(*member).or_default();
             *asked += 1;

@@ -3,16 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::context::Context;
 use crate::limits::{ASK_AFTER, ASK_AT_LEAST, GIVE_BYTES, QUESTION_BYTES, STATUS_INTERVAL};
-use crate::outbox::Outbox;
-use crate::wire::length;
-use crate::{BatchId, Frame, ReplicaId, Sequence, View};
+use crate::{BatchId, Context, Frame, ReplicaId, Sequence, View, length};
 
 /// What a replica waits for and can name; some with the member that is likeliest to have it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lack {
     NewView(View),
+
     Batch(BatchId, ReplicaId),
     Bodies(BatchId, ReplicaId),
     Order(View, Sequence),
@@ -23,71 +21,44 @@ pub(crate) enum Lack {
 
 #[derive(Debug, Default)]
 pub(crate) struct Repair {
-    /// What was lacking at the end of the last turn.
-    lacking: Vec<Question>,
+    /// What lacked in the last turn: since when, or when it was last asked for; and how often.
+    lacking: BTreeMap<Lack, (Duration, u32)>,
     /// Until when each member has used up what it may be given.
     spent_until: BTreeMap<ReplicaId, Duration>,
     next_status: Duration,
     entries_asked: usize,
 }
 
-#[derive(Debug)]
-struct Question {
-    lack: Lack,
-    /// Since when it lacks, or when it was last asked for.
-    since: Duration,
-    asked: u32,
-}
-
 impl Repair {
     /// Rule 31: which of the `lacks`, each with its first wait, are to be asked for now, and how
     /// often each was before. Every wait is twice the one before.
     pub(crate) fn due(&mut self, cx: &Context, lacks: &[(Lack, Duration)]) -> Vec<(Lack, usize)> {
-        self.lacking
-            .retain(|it| lacks.iter().any(|(lack, _)| *lack == it.lack));
+        let lasts = |old: &Lack| lacks.iter().any(|(lack, _)| lack == old);
+        self.lacking.retain(|lack, _| lasts(lack));
         let mut due = Vec::new();
         for &(lack, first) in lacks {
-            let question = self.question(cx, lack);
-            if cx.has_come(question.due(first)) {
-                due.push((lack, question.asked as usize));
-                (question.since, question.asked) =
-                    (cx.now.monotonic, question.asked.wrapping_add(1));
-                cx.wake_at(question.due(first));
+            let wait = |asked: u32| (first * 2_u32.saturating_pow(asked)).min(ASK_AT_LEAST);
+            let (since, asked) = self.lacking.entry(lack).or_insert((cx.now(), 0));
+            if cx.has_come(*since + wait(*asked)) {
+                due.push((lack, *asked as usize));
+                (*since, *asked) = (cx.now(), asked.wrapping_add(1));
+                cx.wake_at(*since + wait(*asked));
             }
         }
         due
     }
 
-    fn question(&mut self, cx: &Context, lack: Lack) -> &mut Question {
-        let place = self
-            .lacking
-            .iter()
-            .position(|it| it.lack == lack)
-            .unwrap_or_else(|| {
-                self.lacking.push(Question {
-                    lack,
-                    since: cx.now.monotonic,
-                    asked: 0,
-                });
-                self.lacking.len() - 1
-            });
-        &mut self.lacking[place]
-    }
-
     /// Chooses the member to ask for entries. All take turns, so none can set the pace.
-    pub(crate) fn next_ledger(
-        &mut self,
-        mut having: impl Iterator<Item = ReplicaId> + Clone,
-    ) -> Option<ReplicaId> {
+    pub(crate) fn next_ledger(&mut self, having: &[ReplicaId]) -> Option<ReplicaId> {
         self.entries_asked = self.entries_asked.wrapping_add(1);
-        having.nth(self.entries_asked.checked_rem(having.clone().count())?)
+        Some(having[self.entries_asked.checked_rem(having.len())?])
     }
 
     /// Rule 31: whether it is time for a STATUS.
     pub(crate) fn status_is_due(&mut self, cx: &Context) -> bool {
         let due = cx.has_come(self.next_status);
         if due {
-            self.next_status = cx.now.monotonic + STATUS_INTERVAL;
+            self.next_status = cx.now() + STATUS_INTERVAL;
             cx.wake_at(self.next_status);
         }
         due
@@ -95,34 +66,17 @@ impl Repair {
 
     /// Whether a member's question is looked at: not while it has had more than its share.
     pub(crate) fn may_give(&self, cx: &Context, to: ReplicaId) -> bool {
-        self.spent_until
-            .get(&to)
-            .is_none_or(|until| *until < cx.now.monotonic + ASK_AFTER)
+        self.spent_until.get(&to).copied().unwrap_or_default() < cx.now() + ASK_AFTER
     }
 
     /// Sends the answer to one question, and counts it against the member's share.
-    pub(crate) fn give(
-        &mut self,
-        cx: &Context,
-        to: ReplicaId,
-        frames: Vec<Frame>,
-        out: &mut Outbox,
-    ) {
+    pub(crate) fn give(&mut self, cx: &Context, to: ReplicaId, frames: Vec<Frame>) {
         let bytes = frames.iter().map(length).sum::<usize>().max(QUESTION_BYTES);
         let nanoseconds = ASK_AFTER.as_nanos() * bytes as u128 / GIVE_BYTES as u128;
         let until = self.spent_until.entry(to).or_default();
-        *until = cx.now.monotonic.max(*until) + Duration::from_nanos_u128(nanoseconds);
+        *until = cx.now().max(*until) + Duration::from_nanos_u128(nanoseconds);
         for frame in frames {
-            out.send(to, frame);
+            cx.out.send(to, frame);
         }
-    }
-}
-
-impl Question {
-    fn due(&self, first: Duration) -> Duration {
-        self.since
-            + first
-                .saturating_mul(2_u32.saturating_pow(self.asked))
-                .min(ASK_AT_LEAST)
     }
 }

@@ -6,16 +6,14 @@
 mod advance;
 mod receive;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answers::Answers;
 use crate::batches::Batches;
-use crate::context::Context;
 use crate::limits::WINDOW;
 use crate::order::Order;
-use crate::outbox::Outbox;
 use crate::pace::Pace;
 use crate::peers::Peers;
 use crate::repair::Repair;
@@ -24,14 +22,13 @@ use crate::state::State;
 use crate::timeouts::Timeouts;
 use crate::views::Views;
 use crate::{
-    Abstention, Authority, Blob, Certified, Config, Event, Follower, Members, Record, Recovered,
-    ReplicaId, Sequence, Standing, Status, Stopped, Time, View, World,
+    Abstention, Authority, Blob, Config, Context, Demands, Event, Follower, Prepared, Record,
+    Recovered, Sequence, Standing, Status, Statuses, Stopped, Time, World,
 };
 
 /// One member of the group. All methods are synchronous and deterministic.
 pub struct Replica {
     cx: Context,
-    out: Outbox,
 
     // The way of a request.
     requests: Requests,
@@ -46,7 +43,7 @@ pub struct Replica {
     pace: Pace,
     peers: Peers,
 
-    // What was lost.
+    // What was lost, or went wrong.
     repair: Repair,
     follower: Follower,
     abstention: Option<Abstention>,
@@ -54,26 +51,16 @@ pub struct Replica {
 
 impl Replica {
     /// A replica as its ledger and its journal left it. Its first turn is due at once.
-    pub fn new(
-        config: Config,
-        authority: Arc<dyn Authority>,
-        recovered: Recovered,
-        now: Time,
-    ) -> Self {
-        assert!(
-            (2..=WINDOW).contains(&config.window),
-            "a window has 2 to 32 sequences"
-        );
-        let members = Members::new(config.membership.clone(), authority);
+    pub fn new(config: Config, keys: Arc<dyn Authority>, recovered: Recovered, now: Time) -> Self {
+        assert!((2..=WINDOW).contains(&config.window), "no such window");
         let mut replica = Self {
-            cx: Context::new(config, members, now),
-            out: Outbox::default(),
+            cx: Context::new(config, keys, now),
             requests: Requests::default(),
             batches: Batches::default(),
-            order: Order::new(),
+            order: Order::default(),
             state: State::new(&recovered.ledger),
             follower: Follower::new(&recovered.ledger),
-            answers: Answers::new(recovered.ledger),
+            answers: Answers::default(),
             views: Views::default(),
             timeouts: Timeouts::default(),
             pace: Pace::default(),
@@ -81,7 +68,7 @@ impl Replica {
             repair: Repair::default(),
             abstention: None,
         };
-        replica.recover(recovered.records);
+        replica.recover(recovered);
         replica
     }
 
@@ -101,7 +88,7 @@ impl Replica {
             self.handle(event, world)?;
         }
         self.advance(world)?;
-        self.out.flush(world)?;
+        self.cx.out.flush(world)?;
         if self.cx.certified > certified {
             self.state.forget(self.cx.certified);
         }
@@ -117,11 +104,14 @@ impl Replica {
     }
 
     /// Rule 30: reads the journal: first what is certified above the ledger, then the window.
-    fn recover(&mut self, mut records: Vec<Record>) {
-        self.cx.certified = self.answers.log().sequence;
+    fn recover(&mut self, Recovered { ledger, records }: Recovered) {
+        self.cx.certified = ledger.sequence;
+        self.answers.move_log(ledger);
+        self.order.enter_view(Demands::default());
         // The ledger may be ahead of the journal, which then cannot rebuild it any more.
-        self.out.write(Record::Base(self.cx.certified));
-        for certified in Certified::from_journal(self.answers.log(), &mut records) {
+        self.cx.out.write(Record::Base(self.cx.certified));
+        let mut journal = Follower::new(self.answers.log());
+        for certified in records.iter().filter_map(|it| journal.restore(it)) {
             self.follow(&certified, true);
             self.keep(certified);
         }
@@ -131,7 +121,7 @@ impl Replica {
             }
         }
         self.cx.votes = self.abstention.is_none();
-        self.views.journal(&mut self.out);
+        self.views.journal(&self.cx);
     }
 
     fn restore(&mut self, record: Record) {
@@ -143,11 +133,11 @@ impl Replica {
                     self.order.leave_view();
                 }
             }
-            Record::Batch(batch, bodies) => self.batches.restore(batch, &bodies),
-            Record::Prepared(proof) => self.order.restore_proof(&self.cx, proof, &mut self.out),
+            Record::Batch(batch, bodies) => self.batches.restore(&batch, &bodies),
+            Record::Prepared(proof) => self.order.restore_proof(&self.cx, proof),
             Record::Committed(id) => self.order.restore_committed(id),
             Record::Abstaining(abstention) => self.abstention = abstention,
-            other => self.answers.restore(&self.cx, other, &mut self.out),
+            other => self.answers.restore(&self.cx, other),
         }
     }
 
@@ -170,52 +160,21 @@ impl Replica {
         let (cx, started, settled) = (&self.cx, self.state.started(), self.answers.settled());
         let mut kept = self.order.sequences().chain(self.answers.sequences());
         let mut run = (cx.certified.next().0..=started.0).map(Sequence);
-        let invariants = [
-            (cx.view == self.views.view(), "the machines are in one view"),
-            (
-                cx.certified == self.answers.log().sequence,
-                "the window begins at the log's end",
-            ),
-            (
-                cx.votes == self.abstention.is_none(),
-                "a replica that abstains has no vote",
-            ),
-            (
-                cx.certified <= settled && settled <= started,
-                "certified ≤ settled ≤ started",
-            ),
-            (
-                run.all(|at| self.order.committed(at).is_some()),
-                "only committed batches run",
-            ),
-            (
-                kept.all(|at| at > cx.certified && at <= cx.last()),
-                "votes lie in the window",
-            ),
-            (
-                self.order
-                    .proofs()
-                    .all(|it| self.batches.whole(&it.vote.batch()).is_some()),
-                "a COMMIT has its batch",
-            ),
-            (
-                self.requests.is_bounded(),
-                "no source has more than its share",
-            ),
-            (
-                cx.wake() > cx.now.monotonic,
-                "a turn leaves nothing that is due",
-            ),
-        ];
-        invariants
-            .iter()
-            .find(|(holds, _)| !holds)
-            .map_or(Ok(()), |(_, what)| Err(*what))
-    }
-
-    /// Rules 7 and 29: whether this replica may send NEW-VIEW, PRE-PREPARE and PREPARE.
-    const fn takes_part(&self) -> bool {
-        self.cx.votes && !self.views.sits_out()
+        let must = |what, holds| if holds { Ok(()) } else { Err(what) };
+        let (log, voting) = (self.answers.log(), self.abstention.is_none());
+        let in_window = |at| cx.in_window(at) == Ok(true);
+        let committed = |at| self.order.committed(at).is_some();
+        let whole = |proof: Prepared| self.batches.whole(&proof.vote.batch()).is_some();
+        must("the machines are in one view", cx.view == self.views.view())?;
+        must("the window follows the log", cx.certified == log.sequence)?;
+        must("a replica that abstains has no vote", cx.votes == voting)?;
+        must("what is certified is settled", cx.certified <= settled)?;
+        must("what is settled has started", settled <= started)?;
+        must("only committed batches run", run.all(committed))?;
+        must("votes lie in the window", kept.all(in_window))?;
+        must("a COMMIT has its batch", self.order.proofs().all(whole))?;
+        must("each source keeps to its share", self.requests.is_bounded())?;
+        must("a turn leaves nothing that is due", cx.wake() > cx.now())
     }
 
     fn status(&self) -> Status {
@@ -235,7 +194,7 @@ impl Replica {
 
     /// Where this replica stands.
     pub fn standing(&self) -> Standing {
-        let tree = &self.answers.log().frontier;
+        let checkpoint = self.answers.log().checkpoint.as_ref();
         Standing {
             view: self.cx.view,
             changing: self.views.is_changing(),
@@ -243,54 +202,24 @@ impl Replica {
             primary: self.cx.primary(),
             committed: self.state.started(),
             executed: self.state.executed(),
-            settled: self.answers.settled(),
             certified: self.cx.certified,
-            size: tree.size(),
-            root: tree.root(),
-            time: self.state.time(),
+            root: checkpoint.map(|it| it.certificate.root),
             ordinal: self.state.calls(),
+            time: self.state.time(),
             waiting: self.requests.len(),
             abstention: self.abstention,
         }
     }
 
-    /// The view that it is in, or left for.
-    pub const fn view(&self) -> View {
-        self.cx.view
-    }
-
-    /// All up to here is certified.
-    pub const fn certified(&self) -> Sequence {
-        self.cx.certified
-    }
-
-    /// All up to here is committed, and was given to the app.
-    pub const fn committed(&self) -> Sequence {
-        self.state.started()
-    }
-
-    /// Whether it waits for a view, for its app, or for the answer to a request.
-    pub fn is_waiting(&self) -> bool {
-        let done = self.state.executed().min(self.cx.certified);
-        self.views.is_changing() || self.requests.len() > 0 || done < self.state.started()
-    }
-
     /// What each other member last said of itself.
-    pub const fn peers(&self) -> &BTreeMap<ReplicaId, Status> {
+    pub const fn peers(&self) -> &Statuses {
         self.peers.statuses()
-    }
-
-    /// The members, with this replica's keys.
-    pub const fn members(&self) -> &Members {
-        &self.cx.members
     }
 
     /// The long bodies that it needs and that the ledger may not name.
     pub fn blobs(&self) -> BTreeSet<Blob> {
         let requests = self.requests.blobs().chain(self.batches.blobs());
-        requests
-            .chain(self.answers.blobs())
-            .chain(self.follower.blobs())
-            .collect()
+        let answers = self.answers.blobs().chain(self.follower.blobs());
+        requests.chain(answers).collect()
     }
 }

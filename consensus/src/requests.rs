@@ -1,19 +1,15 @@
 //! Requests that are not committed yet: what waits, whose it is, and until when. In memory only.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::context::Context;
 use crate::limits::{
     BATCH_REQUESTS, BATCH_TIMEOUT, HELD_BYTES, HELD_REQUESTS, NAMES, PIPELINE, REQUEST_BYTES,
     REQUEST_LIFETIME,
 };
-use crate::outbox::Outbox;
-use crate::stopwatch::Stopwatch;
-use crate::wire::BatchLength;
 use crate::{
-    Batch, Blob, Dropped, Frame, KnownRequest, Notice, Rejection, ReplicaId, RequestId, Sequence,
-    Submitted, UnixMillis,
+    Batch, BatchLength, Blob, Context, Dropped, Frame, KnownRequest, Notice, Rejection, ReplicaId,
+    RequestId, Result, Sequence, Stopwatch, Submitted, UnixMillis, ensure,
 };
 
 /// Whose share of memory and of batches a request uses.
@@ -68,37 +64,32 @@ impl Requests {
         request: KnownRequest,
         since: UnixMillis,
         source: Source,
-    ) -> Result<(), Rejection> {
-        let (since, own) = (since.min(cx.now.unix), source == Source::Gateway(cx.own()));
+    ) -> Result {
+        let (since, own) = (since.min(cx.time.unix), source == Source::Gateway(cx.own()));
         let oldest = REQUEST_LIFETIME / if cx.is_primary() { 1 } else { 2 };
         if let Some(held) = self.held.get_mut(&request.id) {
             (held.since, held.own) = (held.since.max(since), held.own || own);
-        } else if since.after(oldest) >= cx.now.unix {
+        } else if since.after(oldest) >= cx.time.unix {
             self.check_share(source)?;
             self.arrivals += 1;
-            let (arrival, came) = (self.arrivals, cx.now.monotonic);
-            let room = self.room.read(came);
             self.insert(Held {
                 request,
                 source,
                 own,
                 since,
-                arrival,
-                came,
-                room,
+                arrival: self.arrivals,
+                came: cx.now(),
+                room: self.room.read(cx.now()),
             });
         }
         Ok(())
     }
 
     /// Rule 4: refuses a source that has used up its share.
-    pub(crate) fn check_share(&self, source: Source) -> Result<(), Rejection> {
-        match self.shares.get(&source) {
-            Some(it) if it.requests >= HELD_REQUESTS || it.bytes >= HELD_BYTES => {
-                Err(Rejection::Quota)
-            }
-            _ => Ok(()),
-        }
+    pub(crate) fn check_share(&self, source: Source) -> Result {
+        let has_room = |it: &Share| it.requests < HELD_REQUESTS && it.bytes < HELD_BYTES;
+        let within = self.shares.get(&source).is_none_or(has_room);
+        ensure(within, Rejection::Quota)
     }
 
     fn insert(&mut self, held: Held) {
@@ -112,28 +103,27 @@ impl Requests {
         self.held.insert(held.request.id, held);
     }
 
-    /// Removes a request, and tells whether this replica's gateway waits for it.
-    fn remove(&mut self, id: &RequestId) -> bool {
-        let Some(held) = self.held.remove(id) else {
-            return false;
+    /// Removes a request, and tells the own gateway `why`, if it waits for it in vain.
+    fn remove(&mut self, cx: &Context, id: RequestId, why: Option<Dropped>) {
+        let Some(held) = self.held.remove(&id) else {
+            return;
         };
         self.arrived.remove(&held.arrival);
         self.waiting.remove(&held.arrival);
         let share = self.shares.entry(held.source).or_default();
         share.requests -= 1;
         share.bytes -= held.request.bytes.len();
-        held.own
+        if let Some(why) = why.filter(|_| held.own) {
+            cx.tell(Notice::Dropped(id, why));
+        }
     }
 
     /// Rule 3: drops the waiting requests whose minute is over.
-    pub(crate) fn drop_lapsed(&mut self, cx: &Context, out: &mut Outbox) {
-        let lapsed = self
-            .queue()
-            .filter(|held| held.since.after(REQUEST_LIFETIME) < cx.now.unix);
-        for id in lapsed.map(|held| held.request.id).collect::<Vec<_>>() {
-            if self.remove(&id) {
-                out.tell(Notice::Dropped(id, Dropped::Lapsed));
-            }
+    pub(crate) fn drop_lapsed(&mut self, cx: &Context) {
+        let over = |held: &&Held| held.since.after(REQUEST_LIFETIME) < cx.time.unix;
+        let lapsed: Vec<_> = self.queue().filter(over).map(|it| it.request.id).collect();
+        for id in lapsed {
+            self.remove(cx, id, Some(Dropped::Lapsed));
         }
     }
 
@@ -151,25 +141,21 @@ impl Requests {
     /// Rule 6: the source with the fewest bytes in the batch is served next, its oldest request
     /// first. The oldest request of all begins the batch, so even the longest has its turn.
     fn fill(&self) -> Vec<RequestId> {
-        let mut queues: BTreeMap<Source, (u64, VecDeque<&Held>)> = BTreeMap::new();
+        let (mut bytes, mut turns) = (BTreeMap::new(), BTreeMap::new());
         for held in self.queue() {
-            queues.entry(held.source).or_default().1.push_back(held);
+            let before = bytes.entry(held.source).or_insert(0);
+            turns.insert((*before, held.arrival), held);
+            *before += held.weight();
         }
-        let (mut ids, mut length) = (Vec::new(), BatchLength::default());
-        loop {
-            let left = queues.values_mut().filter(|(_, queue)| !queue.is_empty());
-            let Some((bytes, queue)) = left.min_by_key(|(bytes, queue)| (*bytes, queue[0].arrival))
-            else {
-                return ids;
-            };
-            match queue.pop_front().filter(|it| length.takes(&it.request)) {
-                Some(held) => {
-                    *bytes += held.weight();
-                    ids.push(held.request.id);
-                }
-                None => queue.clear(),
+        let (mut ids, mut length, mut full) = (Vec::new(), BatchLength::default(), BTreeSet::new());
+        for held in turns.values() {
+            if !full.contains(&held.source) && length.takes(&held.request) {
+                ids.push(held.request.id);
+            } else {
+                full.insert(held.source);
             }
         }
+        ids
     }
 
     /// Notes that this replica voted for a batch: its requests wait no more.
@@ -184,18 +170,11 @@ impl Requests {
 
     /// Drops the requests of a committed batch. A held request is not remembered, so if it made
     /// no leaf, its key's end is out of range.
-    pub(crate) fn committed(
-        &mut self,
-        batch: &Batch,
-        with_leaf: impl Iterator<Item = RequestId>,
-        out: &mut Outbox,
-    ) {
-        let mut with_leaf = with_leaf.peekable();
+    pub(crate) fn committed(&mut self, cx: &Context, batch: &Batch, with_leaf: Vec<RequestId>) {
+        let mut with_leaf = with_leaf.into_iter().peekable();
         for id in batch.requests() {
             let gone = with_leaf.next_if_eq(id).is_none();
-            if self.remove(id) && gone {
-                out.tell(Notice::Dropped(*id, Dropped::Gone));
-            }
+            self.remove(cx, *id, gone.then_some(Dropped::Gone));
         }
         self.release(batch.sequence);
     }
@@ -213,33 +192,29 @@ impl Requests {
         self.release(Sequence(u64::MAX));
         self.room = Stopwatch::default();
         for held in self.held.values_mut() {
-            (held.came, held.room) = (cx.now.monotonic, Duration::ZERO);
+            (held.came, held.room) = (cx.now(), Duration::ZERO);
         }
-    }
-
-    pub(crate) fn set_room(&mut self, cx: &Context, room: bool) {
-        self.room.set_running(room, cx.now.monotonic);
     }
 
     /// The oldest request, proposed or not, and for how long there was room for it.
     pub(crate) fn oldest(&self, cx: &Context) -> Option<(RequestId, Duration)> {
-        let (id, room) = (
-            self.arrived.values().next()?,
-            self.room.read(cx.now.monotonic),
-        );
+        let (id, room) = (self.arrived.values().next()?, self.room.read(cx.now()));
         Some((*id, room.saturating_sub(self.held[id].room)))
+    }
+
+    pub(crate) fn set_room(&mut self, cx: &Context, room: bool) {
+        self.room.set_running(room, cx.now());
     }
 
     /// Rule 27: names the waiting requests to all members each T/2, so that a gateway that leaves
     /// out the primary cannot have it suspected, and a primary that leaves out a request is.
-    pub(crate) fn show_waiting(&mut self, cx: &Context, timeout: Duration, out: &mut Outbox) {
+    pub(crate) fn show_waiting(&mut self, cx: &Context, timeout: Duration) {
         let oldest = self.arrived.values().next();
         let long = oldest.is_some_and(|id| cx.has_come(self.held[id].came + timeout / 2));
         if long && cx.has_come(self.next_waiting) {
-            self.next_waiting = cx.now.monotonic + timeout / 2;
-            out.broadcast(Frame::Waiting(
-                self.arrived.values().take(NAMES).copied().collect(),
-            ));
+            self.next_waiting = cx.now() + timeout / 2;
+            let ids = self.arrived.values().take(NAMES).copied();
+            cx.out.broadcast(Frame::Waiting(ids.collect()));
         }
     }
 
@@ -254,9 +229,8 @@ impl Requests {
     }
 
     pub(crate) fn is_waiting(&self, id: &RequestId) -> bool {
-        self.held
-            .get(id)
-            .is_some_and(|it| self.waiting.contains_key(&it.arrival))
+        let held = self.held.get(id);
+        held.is_some_and(|it| self.waiting.contains_key(&it.arrival))
     }
 
     pub(crate) fn get(&self, id: &RequestId) -> Option<&KnownRequest> {

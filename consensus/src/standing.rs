@@ -17,18 +17,14 @@ pub struct Standing {
     pub committed: Sequence,
     /// All up to here has run on this replica's app.
     pub executed: Sequence,
-    /// All up to here is settled.
-    pub settled: Sequence,
     /// All up to here is certified, and was given to the ledger.
     pub certified: Sequence,
-    /// Leaves in the certified log.
-    pub size: u64,
-    /// The root over them.
-    pub root: Digest,
-    /// The agreed time of the last committed batch.
-    pub time: UnixMillis,
+    /// The root of the certified log, unless that is empty.
+    pub root: Option<Digest>,
     /// App calls ordered so far.
     pub ordinal: u64,
+    /// The agreed time of the last committed batch.
+    pub time: UnixMillis,
     /// Requests that are held and not committed.
     pub waiting: usize,
     /// Until when this replica abstains, if it does.

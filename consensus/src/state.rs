@@ -1,18 +1,14 @@
 //! The replicated state: agreed time, the number of calls, and which requests have run.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 
-use bytes::Bytes;
 use byzantine_proof::BatchLeaf;
 
-use crate::context::Context;
 use crate::limits::KEY_GRACE;
-use crate::run::{Judged, Run};
-use crate::wire::WholeBatch;
 use crate::{
-    Digest, Found, Judgement, KnownRequest, LedgerState, Remembered, RequestId, Sequence, Settled,
-    Stopped, UnixMillis, World,
+    Content, Context, Digest, Execution, ExecutionItem, Found, Judgement, KnownRequest,
+    LedgerState, Place, Remembered, RequestId, Sequence, Settled, Stopped, UnixMillis, WholeBatch,
+    World,
 };
 
 #[derive(Debug, Default)]
@@ -42,24 +38,29 @@ impl State {
     pub(crate) fn start(
         &mut self,
         cx: &Context,
-        whole: Arc<WholeBatch>,
+        whole: &WholeBatch,
         world: &mut dyn World,
-    ) -> Result<Run, Stopped> {
-        self.started = whole.known.id.sequence;
-        self.time = self.time.max(whole.batch().time().unwrap_or_default());
+    ) -> Result<Execution, Stopped> {
+        self.started = whole.id.sequence;
+        if let Content::Requests { time, .. } = whole.batch.content {
+            self.time = self.time.max(time);
+        }
         let mut items = Vec::with_capacity(whole.requests.len());
         for request in &whole.requests {
             if let Some(judgement) = self.judge(cx, request, self.find(request, world)?) {
-                items.push(self.apply(cx, request.clone(), judgement, count(items.len())));
+                items.push(ExecutionItem {
+                    place: self.apply(cx, request, judgement, count(items.len())),
+                    request_id: request.id,
+                    request: request.decoded(),
+                    judgement,
+                });
             }
         }
-        let batch_leaf = self.batch_leaf(cx, &whole, items.len());
-        Ok(Run {
-            whole,
-            time: self.time,
+        Ok(Execution {
+            sequence: self.started,
+            batch: whole.id.digest,
             items,
-            calls: self.calls,
-            batch_leaf,
+            recorded: None,
         })
     }
 
@@ -68,55 +69,31 @@ impl State {
     /// A request runs no later than its end, and is remembered for as long as it would be judged.
     /// So it runs once, and a 408 is true.
     fn judge(&self, cx: &Context, request: &KnownRequest, found: Found) -> Option<Judgement> {
-        let (time, horizon) = (
-            self.time,
-            self.time.after(cx.config.key_retention + KEY_GRACE),
-        );
-        if request
-            .end
-            .is_some_and(|end| end.after(KEY_GRACE) < time || end > horizon)
-        {
-            return None;
+        let (time, ordinal) = (self.time, self.calls + 1);
+        let horizon = time.after(cx.config.key_retention + KEY_GRACE);
+        match (request.end, found.call) {
+            (Some(end), _) if end.after(KEY_GRACE) < time || end > horizon => None,
+            _ if found.answer(request.id, time).is_some() => None,
+            (Some(end), _) if end < time => Some(Judgement::Late),
+            (_, Some(it)) if it.until >= time => Some(Judgement::Reused(it.sequence, it.index)),
+            _ => Some(Judgement::Call(ordinal)),
         }
-        if found.answer(request.id, time).is_some() {
-            return None;
-        }
-        if request.end.is_some_and(|end| end < time) {
-            return Some(Judgement::Late);
-        }
-        Some(match found.call.filter(|first| first.until >= time) {
-            Some(Remembered {
-                sequence, index, ..
-            }) => Judgement::Reused { sequence, index },
-            None => Judgement::Call {
-                ordinal: self.calls + 1,
-            },
-        })
     }
 
     /// Rule 11: remembers a request for as long as its judgement demands.
-    fn apply(
-        &mut self,
-        cx: &Context,
-        request: KnownRequest,
-        judgement: Judgement,
-        index: u32,
-    ) -> Judged {
-        let called = matches!(judgement, Judgement::Call { .. });
-        let end = request
-            .end
-            .unwrap_or(self.time.after(cx.config.key_retention));
-        let until = if called && !request.safe {
-            end
-        } else {
-            self.time
-        }
-        .after(KEY_GRACE);
+    fn apply(&mut self, cx: &Context, request: &KnownRequest, how: Judgement, index: u32) -> Place {
+        let called = matches!(how, Judgement::Call(_));
+        let until = match request.end {
+            _ if !called || request.safe => self.time.after(KEY_GRACE),
+            Some(end) => end.after(KEY_GRACE),
+            None => self.time.after(cx.config.key_retention + KEY_GRACE),
+        };
         self.calls += u64::from(called);
         self.remember(called.then_some(request.key_hash), request.id, index, until);
-        Judged {
-            request,
-            judgement,
+        Place {
+            sequence: self.started,
+            index,
+            time: self.time,
             until,
         }
     }
@@ -143,41 +120,27 @@ impl State {
     }
 
     /// Rule 12: what the log names of a request, or will name.
-    fn find(&self, request: &KnownRequest, world: &mut dyn World) -> Result<Found, Stopped> {
-        let kept = world.find(&request.key_hash, &request.id)?;
+    pub(crate) fn find(&self, it: &KnownRequest, world: &mut dyn World) -> Result<Found, Stopped> {
+        let kept = world.find(&it.key_hash, &it.id)?;
         Ok(Found {
-            call: self.keys.get(&request.key_hash).copied().or(kept.call),
-            refusal: self.refusals.get(&request.id).copied().or(kept.refusal),
+            call: self.keys.get(&it.key_hash).copied().or(kept.call),
+            refusal: self.refusals.get(&it.id).copied().or(kept.refusal),
         })
     }
 
-    /// The sequence that answers a request, if that is remembered.
-    pub(crate) fn answered(
-        &self,
-        request: &KnownRequest,
-        world: &mut dyn World,
-    ) -> Result<Option<Sequence>, Stopped> {
-        let leaf = self.find(request, world)?.answer(request.id, self.time);
-        Ok(leaf.map(|leaf| leaf.sequence))
-    }
-
-    fn batch_leaf(&self, cx: &Context, whole: &WholeBatch, leaves: usize) -> Bytes {
-        let leaf = BatchLeaf {
+    /// The leaf that ends the sequence that started last.
+    pub(crate) fn batch_leaf(&self, cx: &Context, whole: &WholeBatch, leaves: usize) -> BatchLeaf {
+        let resolved = whole.batch.resolutions().iter();
+        BatchLeaf {
             service: cx.config.membership.service().clone(),
             sequence: self.started.0,
             time_ms: self.time.0,
-            batch: whole.known.id.digest,
+            batch: whole.id.digest,
             leaves: count(leaves),
             duplicates: count(whole.requests.len() - leaves),
             calls: self.calls,
-            resolved: whole
-                .batch()
-                .resolutions()
-                .iter()
-                .map(|it| it.sequence.0)
-                .collect(),
-        };
-        Bytes::from(leaf.to_text())
+            resolved: resolved.map(|it| it.sequence.0).collect(),
+        }
     }
 
     /// Forgets what [`World::find`] knows by now.
@@ -196,21 +159,20 @@ impl State {
 
     /// Up to where the app has run everything.
     pub(crate) fn executed(&self) -> Sequence {
-        self.running
-            .front()
-            .map_or(self.started, |first| first.previous())
+        let first = self.running.front();
+        first.map_or(self.started, |it| it.previous())
     }
 
     pub(crate) const fn started(&self) -> Sequence {
         self.started
     }
 
-    pub(crate) const fn time(&self) -> UnixMillis {
-        self.time
-    }
-
     pub(crate) const fn calls(&self) -> u64 {
         self.calls
+    }
+
+    pub(crate) const fn time(&self) -> UnixMillis {
+        self.time
     }
 }
 

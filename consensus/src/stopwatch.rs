@@ -18,8 +18,4 @@ impl Stopwatch {
         self.counted = self.read(now);
         self.running_since = running.then_some(now);
     }
-
-    pub(crate) const fn is_running(&self) -> bool {
-        self.running_since.is_some()
-    }
 }

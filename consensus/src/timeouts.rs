@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use crate::context::Context;
 use crate::limits::{OVERTAKEN, STARVATION, TIMEOUT_DOUBLINGS};
-use crate::stopwatch::Stopwatch;
-use crate::{Reason, RequestId, Sequence};
+use crate::{Context, Reason, RequestId, Sequence, Stopwatch};
 
 #[derive(Debug, Default)]
 pub(crate) struct Timeouts {
@@ -45,11 +43,8 @@ impl Timeouts {
 
     /// Rule 24: T doubles with each view that is left, so that it outgrows a slow network.
     pub(crate) fn leave_view(&mut self) {
-        let doublings = (self.doublings + 1).min(TIMEOUT_DOUBLINGS);
-        *self = Self {
-            doublings,
-            ..Self::default()
-        };
+        let before = std::mem::take(self).doublings;
+        self.doublings = (before + 1).min(TIMEOUT_DOUBLINGS);
     }
 
     pub(crate) const fn enter_view(&mut self) {
@@ -57,8 +52,8 @@ impl Timeouts {
     }
 
     /// Rule 24: only a swift commit sets T back, or a slow network would cost a view a batch.
-    pub(crate) fn committed(&mut self, cx: &Context, took: Duration) {
-        if took <= cx.short_timeout() {
+    pub(crate) fn committed(&mut self, cx: &Context, proposed: Duration) {
+        if cx.now() <= proposed + cx.short_timeout() {
             self.doublings = 0;
         }
     }
@@ -80,7 +75,7 @@ impl Timeouts {
         let before = self.stalled.take();
         if owed.new_view || owed.open || (owed.room && owed.request.is_some()) {
             let same = before.filter(|(closed, _)| owed.new_view || *closed == owed.closed);
-            self.stalled = same.or(Some((owed.closed, cx.now.monotonic)));
+            self.stalled = same.or(Some((owed.closed, cx.now())));
         }
         self.stalled
             .is_some_and(|(_, since)| cx.has_come(since + self.timeout(cx)))
@@ -89,19 +84,15 @@ impl Timeouts {
     /// A primary can leave no room by ordering requests of its own. But a correct one begins each
     /// batch with its oldest request, so that is not overtaken for long.
     fn is_starved(&mut self, cx: &Context, owed: &Owed) -> bool {
-        let before = self.oldest.take();
+        self.oldest
+            .take_if(|it| owed.request.is_none_or(|(id, _)| id != it.id));
         let Some((id, with_room)) = owed.request else {
             return false;
         };
-        let (since, closed) = (cx.now.monotonic, owed.closed);
-        let oldest = before.filter(|it| it.id == id);
-        let oldest = self
-            .oldest
-            .insert(oldest.unwrap_or(Oldest { id, since, closed }));
-        let (waited, limit) = (
-            since.saturating_sub(oldest.since),
-            cx.config.request_timeout * STARVATION,
-        );
+        let (since, closed) = (cx.now(), owed.closed);
+        let oldest = self.oldest.get_or_insert(Oldest { id, since, closed });
+        let waited = since.saturating_sub(oldest.since);
+        let limit = cx.config.request_timeout * STARVATION;
         if waited < limit / 2 {
             oldest.closed = closed;
         }
@@ -109,11 +100,12 @@ impl Timeouts {
     }
 
     fn is_unresolved(&mut self, cx: &Context, owed: &Owed) -> bool {
-        match owed.resolve.filter(|_| !owed.new_view) {
-            Some(due) => self.resolve.set_running(due, cx.now.monotonic),
-            None => self.resolve = Stopwatch::default(),
-        }
-        let waited = self.resolve.read(cx.now.monotonic);
-        self.resolve.is_running() && cx.has_lasted(waited, self.timeout(cx))
+        let Some(due) = owed.resolve.filter(|_| !owed.new_view) else {
+            self.resolve = Stopwatch::default();
+            return false;
+        };
+        self.resolve.set_running(due, cx.now());
+        let left = self.timeout(cx).saturating_sub(self.resolve.read(cx.now()));
+        due && cx.has_come(cx.now() + left)
     }
 }

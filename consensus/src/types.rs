@@ -7,21 +7,29 @@ use std::time::Duration;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::{Digest, ReplicaId};
 
-/// The configuration in which one replica, `view mod n`, is primary. (OSDI'99 §4)
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    BorshSerialize,
-    BorshDeserialize,
-)]
-pub struct View(pub u64);
+macro_rules! numbers {
+    ($($(#[$doc:meta])* $name:ident;)*) => {$(
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(BorshSerialize, BorshDeserialize)]
+        pub struct $name(pub u64);
+
+        impl fmt::Display for $name {
+            fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+                self.0.fmt(formatter)
+            }
+        }
+    )*};
+}
+
+numbers! {
+    /// The period in which one replica, `view mod n`, is primary. (OSDI'99 §4)
+    View;
+    /// The number of a batch in the agreed order; the first is 1.
+    Sequence;
+    /// Milliseconds since 1970, as one replica's clock or as agreed.
+    UnixMillis;
+}
 
 impl View {
     /// The view after this one.
@@ -30,37 +38,12 @@ impl View {
         Self(self.0.saturating_add(1))
     }
 
-    /// The primary of this view among `n` members.
-    ///
-    /// # Panics
-    /// When `n` is zero or exceeds 256; a `Membership` allows neither.
+    /// The primary of this view among the `n` members of a membership.
     pub fn primary(self, n: usize) -> ReplicaId {
         let primary = self.0 % n as u64;
         ReplicaId(u8::try_from(primary).expect("a membership has at most 256 members"))
     }
 }
-
-impl fmt::Display for View {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(formatter)
-    }
-}
-
-/// The number of a batch in the agreed order; the first is 1.
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    BorshSerialize,
-    BorshDeserialize,
-)]
-pub struct Sequence(pub u64);
 
 impl Sequence {
     /// The sequence after this one.
@@ -84,28 +67,6 @@ impl Add<u64> for Sequence {
     }
 }
 
-impl fmt::Display for Sequence {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(formatter)
-    }
-}
-
-/// Milliseconds since 1970, as one replica's clock or as agreed.
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    BorshSerialize,
-    BorshDeserialize,
-)]
-pub struct UnixMillis(pub u64);
-
 impl UnixMillis {
     /// This time plus a duration.
     #[must_use]
@@ -124,17 +85,11 @@ pub struct Time {
     pub unix: UnixMillis,
 }
 
-/// What names a request: the digest of every byte that the app or the middleware will see.
+/// What names a request: the digest of every byte that the app will see.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize,
 )]
 pub struct RequestId(pub Digest);
-
-impl fmt::Display for RequestId {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(formatter)
-    }
-}
 
 #[cfg(test)]
 mod tests {

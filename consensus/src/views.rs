@@ -5,11 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::context::Context;
-use crate::outbox::Outbox;
 use crate::{
-    BatchId, Frame, Give, NewView, Notice, Reason, Record, Rejection, ReplicaId, Signed, Status,
-    Suspicion, Suspicions, View, ViewChange,
+    BatchId, Context, Frame, Give, NewView, Notice, Reason, Record, Rejection, ReplicaId, Result,
+    Signed, Status, Suspicion, Suspicions, View, ViewChange, ensure,
 };
 
 #[derive(Debug, Default)]
@@ -55,9 +53,9 @@ impl Views {
     }
 
     /// Rule 29: the view is on disk before anything is said in it.
-    pub(crate) fn journal(&self, out: &mut Outbox) {
-        out.write(self.record());
-        out.sync();
+    pub(crate) fn journal(&self, cx: &Context) {
+        cx.out.write(self.record());
+        cx.out.sync();
     }
 
     pub(crate) fn record(&self) -> Record {
@@ -65,30 +63,19 @@ impl Views {
     }
 
     /// Sends SUSPECT. It says nothing of the order, so a replica that abstains may send it too.
-    pub(crate) fn suspect(&mut self, cx: &Context, reason: Reason, out: &mut Outbox) {
-        let view = cx.view;
+    pub(crate) fn suspect(&mut self, cx: &Context, reason: Reason) {
+        let own = cx.sign(Suspicion { view: cx.view });
         self.reason = Some(reason);
-        self.suspicions
-            .insert(cx.own(), cx.sign(Suspicion { view }));
-        self.repeat_suspicion(cx, out);
-        out.tell(Notice::Suspected { view, reason });
-    }
-
-    pub(crate) fn repeat_suspicion(&self, cx: &Context, out: &mut Outbox) {
-        if let Some(own) = self.suspicion(cx) {
-            out.broadcast(own);
-        }
+        self.suspicions.insert(cx.own(), own);
+        cx.out.broadcast(Frame::Suspect(own));
+        cx.tell(Notice::Suspected(cx.view, reason));
     }
 
     pub(crate) fn suspicion(&self, cx: &Context) -> Option<Frame> {
         self.suspicions.get(&cx.own()).copied().map(Frame::Suspect)
     }
 
-    pub(crate) fn on_suspect(
-        &mut self,
-        cx: &Context,
-        signed: Signed<Suspicion>,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn on_suspect(&mut self, cx: &Context, signed: Signed<Suspicion>) -> Result {
         let before = self.suspicions.get(&signed.sender).map(|it| it.body.view);
         if signed.body.view >= cx.view && Some(signed.body.view) > before {
             cx.members.check(&signed)?;
@@ -99,43 +86,34 @@ impl Views {
 
     /// Rule 28: the q SUSPECTs that end this view, if they are here.
     pub(crate) fn quorum(&self, cx: &Context) -> Option<Suspicions> {
-        let (view, quorum) = (cx.view, cx.members.quorum());
+        let (view, quorum) = (cx.view, cx.members.quorum);
         let current = || self.suspicions.values().filter(|it| it.body.view == view);
         (current().count() >= quorum).then(|| {
-            let signatures = current()
-                .take(quorum)
-                .map(|it| (it.sender, it.signature))
-                .collect();
+            let signatures = current().map(|it| (it.sender, it.signature));
+            let signatures = signatures.take(quorum).collect();
             Suspicions { view, signatures }
         })
     }
 
     /// Leaves for the view after the one that `ended`.
-    pub(crate) fn leave(&mut self, ended: Suspicions, out: &mut Outbox) {
+    pub(crate) fn leave(&mut self, cx: &Context, ended: Suspicions) {
         let (view, reason) = (ended.view.next(), self.reason.unwrap_or(Reason::Joined));
-        let mut suspicions = std::mem::take(&mut self.suspicions);
-        suspicions.retain(|_, it| it.body.view >= view);
-        *self = Self {
-            ended: Some(ended),
-            suspicions,
-            ..Self::default()
-        };
-        self.journal(out);
-        out.tell(Notice::ViewChangeStarted { view, reason });
+        self.suspicions = std::mem::take(self).suspicions;
+        self.suspicions.retain(|_, it| it.body.view >= view);
+        self.ended = Some(ended);
+        self.journal(cx);
+        cx.tell(Notice::ViewChangeStarted(view, reason));
     }
 
-    pub(crate) fn send_view_change(&mut self, cx: &Context, body: ViewChange, out: &mut Outbox) {
+    pub(crate) fn send_view_change(&mut self, cx: &Context, body: ViewChange) {
         let signed = cx.sign(body);
-        out.broadcast(Frame::ViewChange(Box::new(signed.clone())));
+        cx.out
+            .broadcast(Frame::ViewChange(Box::new(signed.clone())));
         self.view_changes.insert(cx.own(), signed);
     }
 
     /// Keeps a valid VIEW-CHANGE, if this replica is to open its view.
-    pub(crate) fn on_view_change(
-        &mut self,
-        cx: &Context,
-        signed: Signed<ViewChange>,
-    ) -> Result<(), Rejection> {
+    pub(crate) fn on_view_change(&mut self, cx: &Context, signed: Signed<ViewChange>) -> Result {
         let needed = signed.body.view() == cx.view && self.is_changing() && cx.is_primary();
         if needed && !self.view_changes.contains_key(&signed.sender) {
             cx.members.check(&signed)?;
@@ -147,62 +125,44 @@ impl Views {
 
     /// The batches that VIEW-CHANGEs prove above the own certificate, each with their sender.
     pub(crate) fn named(&self, cx: &Context) -> impl Iterator<Item = (BatchId, ReplicaId)> {
-        self.view_changes
-            .values()
-            .flat_map(|signed| proved(cx, signed).map(|id| (id, signed.sender)))
+        let all = self.view_changes.values();
+        all.flat_map(|signed| proved(cx, signed).map(|id| (id, signed.sender)))
     }
 
     /// Rule 28: the primary's NEW-VIEW, once q VIEW-CHANGEs count. One counts when all batches that
     /// it proves are here, so a liar cannot make the view demand what no correct replica has.
-    pub(crate) fn open(
-        &self,
-        cx: &Context,
-        is_here: impl Fn(BatchId) -> bool,
-    ) -> Option<Signed<NewView>> {
-        let (view, quorum) = (cx.view, cx.members.quorum());
-        let counting = || {
-            self.view_changes
-                .values()
-                .filter(|it| proved(cx, it).all(&is_here))
-        };
+    pub(crate) fn open(&self, cx: &Context, is_here: impl Fn(BatchId) -> bool) -> Option<NewView> {
+        let (view, quorum) = (cx.view, cx.members.quorum);
+        let counts = |it: &&Signed<ViewChange>| proved(cx, it).all(&is_here);
+        let counting = || self.view_changes.values().filter(counts);
         (counting().count() >= quorum).then(|| {
             let view_changes = counting().take(quorum).cloned().collect();
-            cx.sign(NewView { view, view_changes })
+            NewView { view, view_changes }
         })
     }
 
     /// Whether a NEW-VIEW is valid, and opens a view that this replica has not entered or passed.
-    pub(crate) fn may_enter(
-        &self,
-        cx: &Context,
-        signed: &Signed<NewView>,
-    ) -> Result<bool, Rejection> {
-        let view = signed.body.view;
-        if signed.sender != cx.members.primary(view) {
-            return Err(Rejection::NotPrimary);
-        }
+    pub(crate) fn may_enter(&self, cx: &Context, signed: &Signed<NewView>) -> Result<bool> {
+        let (view, primary) = (signed.body.view, signed.body.view.primary(cx.members.n));
+        ensure(signed.sender == primary, Rejection::NotPrimary)?;
         if view < cx.view || (view == cx.view && !self.is_changing()) {
             return Ok(false);
         }
         cx.members.check(signed)?;
-        signed
-            .body
-            .check(&cx.members, cx.config.window)
-            .map(|()| true)
+        signed.body.check(&cx.members, cx.config.window)?;
+        Ok(true)
     }
 
-    pub(crate) fn enter(&mut self, signed: Signed<NewView>, out: &mut Outbox) {
-        out.tell(Notice::ViewEntered(signed.body.view));
+    pub(crate) fn enter(&mut self, cx: &Context, signed: Signed<NewView>) {
+        cx.tell(Notice::ViewEntered(signed.body.view));
         self.view_changes.clear();
         self.new_view = Some(signed);
     }
 
     /// Rule 31: what brings a member into this replica's view, or lets it open the view.
     pub(crate) fn show(&self, cx: &Context, to: ReplicaId, status: &Status) -> Option<Frame> {
-        let (behind, waits) = (
-            status.view < cx.view,
-            status.view == cx.view && status.changing,
-        );
+        let behind = status.view < cx.view;
+        let waits = status.view == cx.view && status.changing;
         match (&self.new_view, self.view_changes.get(&cx.own())) {
             _ if !behind && !waits => None,
             (Some(new_view), _) => Some(Frame::NewView(new_view.clone())),

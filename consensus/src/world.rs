@@ -27,8 +27,7 @@ pub enum Event {
     },
     /// The link to a member came up.
     Connected(ReplicaId),
-    /// The link to a member ended, and then its port refused a new one or none was up within
-    /// [`RECONNECT_TIMEOUT`](crate::limits::RECONNECT_TIMEOUT).
+    /// The link to a member ended, and no new one came up at once.
     Disconnected(ReplicaId),
     /// The journal is long enough: this turn ends with [`World::renew`].
     Renew,

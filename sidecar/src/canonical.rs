@@ -132,7 +132,7 @@ impl RequestRules {
             path,
             query,
             key: &key,
-            content: request.body.digest(),
+            content: content_digest::sha256(&request.body),
             headers: &headers,
         };
         parts.base(&self.dropped).map_err(problem)
@@ -279,7 +279,7 @@ fn check_field(name: &str, value: &[u8], dropped: &FieldNames) -> Result<(), Pro
 }
 
 fn check_body(request: &Request, limit: usize) -> Result<(), Problem> {
-    if request.body.len() > limit as u64 {
+    if request.body.length() > limit as u64 {
         let detail = format!("The body has more than the {limit} bytes that are allowed.");
         return Err(Problem::new(ProblemKind::BodyTooLarge, detail));
     }

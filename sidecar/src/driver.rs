@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::PIPELINE;
 use byzantine_consensus::{
-    Ask, Authority, Config, Event, Frame, Record, Recovered, Replica, Time, UnixMillis,
+    Ask, Authority, Config, Event, Frame, Members, Record, Recovered, Replica, Time, UnixMillis,
 };
 use byzantine_proof::ReplicaId;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
@@ -130,6 +130,7 @@ impl Driver {
         let (started, ledger) = (Instant::now(), parts.world.ledger.tip());
         let upkeep = Upkeep::new(ledger.sequence);
         let returning = !records.is_empty();
+        let members = Members::new(&config.membership, Arc::clone(&authority));
         let recovered = Recovered { ledger, records };
         let replica = Replica::new(
             config.clone(),
@@ -138,7 +139,7 @@ impl Driver {
             time(started),
         );
         Self {
-            world: Surroundings::new(parts.world, &config, replica.members().clone()),
+            world: Surroundings::new(parts.world, &config, members),
             health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
             config,
             authority,

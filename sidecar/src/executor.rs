@@ -247,7 +247,7 @@ impl Executor {
         let mut outcomes = self.resumed(&execution, noted);
         while let Some(item) = execution.items.get(outcomes.len()) {
             let rest = &execution.items[outcomes.len()..];
-            let together = self.concurrent(&execution, rest);
+            let together = self.concurrent(rest);
             let next = if together > 1 {
                 self.perform_together(&execution, &rest[..together]).await
             } else {
@@ -267,14 +267,14 @@ impl Executor {
     fn resumed(&self, execution: &Execution, noted: Vec<Outcome>) -> Vec<Outcome> {
         let usable = |answer: &Answer, item: &ExecutionItem| {
             let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&answer.leaf));
-            leaf.is_ok_and(|leaf| leaf.index == item.index)
+            leaf.is_ok_and(|leaf| leaf.index == item.place.index)
                 && answer
                     .blob()
                     .is_none_or(|blob| self.blobs.keep_again(&blob))
         };
         let outcomes = noted.into_iter().zip(&execution.items);
         let checked = outcomes.map(|(outcome, item)| match outcome {
-            Outcome::Answer(answer) if !usable(&answer, item) => Outcome::Lost,
+            Some(answer) if !usable(&answer, item) => None,
             outcome => outcome,
         });
         checked.collect()
@@ -282,7 +282,7 @@ impl Executor {
 
     /// How many items at the front may run at once: reads, if the app says that they change
     /// nothing. Durable apps note the ordinal of every call, so they get one at a time.
-    fn concurrent(&self, execution: &Execution, items: &[ExecutionItem]) -> usize {
+    fn concurrent(&self, items: &[ExecutionItem]) -> usize {
         let durable = self.app.state.kind == StateKind::Durable;
         if !self.app.concurrent_reads || durable || self.inputs.are_provided() {
             return 1;
@@ -290,45 +290,44 @@ impl Executor {
         let safe = |item: &&ExecutionItem| {
             let request = &item.request;
             let called = ordinal(item).is_some() && is_safe(&request.method);
-            called && self.responder.admit(execution.place(item), request).is_ok()
+            called && self.responder.admit(item.place, request).is_ok()
         };
         items.iter().take(MAX_CONCURRENT).take_while(safe).count()
     }
 
     /// Runs one item.
     async fn perform(&mut self, execution: &Execution, item: &ExecutionItem) -> Outcome {
-        let place = execution.place(item);
+        let place = item.place;
         let ordinal = match item.judgement {
-            Judgement::Call { ordinal } => ordinal,
-            Judgement::Reused { sequence, index } => {
-                return Outcome::Answer(self.responder.reused(
-                    place,
-                    &item.request,
-                    (sequence, index),
-                ));
+            Judgement::Call(ordinal) => ordinal,
+            Judgement::Reused(sequence, index) => {
+                return Some(
+                    self.responder
+                        .reused(place, &item.request, (sequence, index)),
+                );
             }
             Judgement::Late => {
-                return Outcome::Answer(self.responder.late(place, &item.request));
+                return Some(self.responder.late(place, &item.request));
             }
         };
         let base = match self.responder.admit(place, &item.request) {
             Ok(base) => base,
             Err(answer) => {
                 self.skip(ordinal);
-                return Outcome::Answer(*answer);
+                return Some(*answer);
             }
         };
         let mut attempts = 0;
         while attempts < MAX_ATTEMPTS {
             let Readiness::Send(instance) = self.bring_to(ordinal).await else {
-                return Outcome::Lost;
+                return None;
             };
             let Some(request) = self.begun(execution, item, ordinal) else {
                 break;
             };
             let result = self.call(request, &instance, ordinal).await;
             match self
-                .conclude(execution, (item, &base), instance, ordinal, result)
+                .conclude((item, &base), instance, ordinal, result)
                 .await
             {
                 Some(outcome) => return outcome,
@@ -337,19 +336,18 @@ impl Executor {
         }
         self.leave_out(ordinal);
         self.skip(ordinal);
-        Outcome::Lost
+        None
     }
 
     /// What a call's result means; `None` when it is to be sent again.
     async fn conclude(
         &mut self,
-        execution: &Execution,
         (item, base): (&ExecutionItem, &RequestBase),
         instance: Instance,
         ordinal: u64,
         result: Result<AppResponse, CallFailure>,
     ) -> Option<Outcome> {
-        let place = execution.place(item);
+        let place = item.place;
         match result {
             Ok(response) => {
                 self.applied(instance, ordinal);
@@ -357,22 +355,20 @@ impl Executor {
                 let answer = self
                     .responder
                     .answer_admitted(place, &item.request, base, response);
-                Some(Outcome::Answer(answer))
+                Some(Some(answer))
             }
             Err(CallFailure::Unreadable(_)) => {
                 self.applied(instance, ordinal);
-                Some(Outcome::Answer(
-                    self.responder.unreadable(place, &item.request),
-                ))
+                Some(Some(self.responder.unreadable(place, &item.request)))
             }
             Err(failure) => {
                 tracing::warn!(ordinal, %failure, "a call to the app failed");
                 if matches!(failure, CallFailure::Late) {
-                    return Some(Outcome::Lost);
+                    return Some(None);
                 }
                 self.doubt(instance, ordinal, is_safe(&item.request.method), &failure)
                     .await;
-                matches!(failure, CallFailure::TimedOut).then_some(Outcome::Lost)
+                matches!(failure, CallFailure::TimedOut).then_some(None)
             }
         }
     }
@@ -385,16 +381,16 @@ impl Executor {
     ) -> Vec<Outcome> {
         let first = items.iter().find_map(ordinal).unwrap_or_default();
         let Readiness::Send(instance) = self.bring_to(first).await else {
-            return vec![Outcome::Lost; items.len()];
+            return vec![None; items.len()];
         };
         let results = self.call_together(execution, items, &instance).await;
         let mut outcomes = Vec::with_capacity(items.len());
         for (item, result) in items.iter().zip(results) {
             let number = ordinal(item).unwrap_or_default();
-            let base = self.responder.admit(execution.place(item), &item.request);
+            let base = self.responder.admit(item.place, &item.request);
             let concluded = match (result, base) {
                 (Some(result), Ok(base)) if !matches!(self.state, AppState::Unknown) => {
-                    self.conclude(execution, (item, &base), instance.clone(), number, result)
+                    self.conclude((item, &base), instance.clone(), number, result)
                         .await
                 }
                 _ => None,
@@ -441,7 +437,7 @@ impl Executor {
         item: &ExecutionItem,
         ordinal: u64,
     ) -> Option<http::Request<Full<Bytes>>> {
-        Stamp::new(execution, item.index, ordinal).begin(&mut self.inputs);
+        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs);
         self.stamped(execution, item, ordinal)
     }
 
@@ -456,7 +452,7 @@ impl Executor {
             Body::Inline(bytes) => bytes.clone(),
             Body::Blob(blob) => self.blob(blob)?,
         };
-        Stamp::new(execution, item.index, ordinal).request(&self.inputs, host, request, body)
+        Stamp::new(execution.batch, item.place, ordinal).request(&self.inputs, host, request, body)
     }
 
     /// A long body, which was here when its request was agreed to.
@@ -469,7 +465,7 @@ impl Executor {
 
     /// Puts a long content where it takes no memory; the answer names it.
     fn set_apart(&self, outcome: Outcome) -> io::Result<Outcome> {
-        let Outcome::Answer(mut answer) = outcome else {
+        let Some(mut answer) = outcome else {
             return Ok(outcome);
         };
         if answer.content.len() > INLINE_BYTES
@@ -478,7 +474,7 @@ impl Executor {
             self.blobs
                 .keep(&blob, &std::mem::take(&mut answer.content))?;
         }
-        Ok(Outcome::Answer(answer))
+        Ok(Some(answer))
     }
 
     fn interposed(&self, mut response: AppResponse) -> AppResponse {
@@ -493,7 +489,7 @@ impl Executor {
 /// The call's number, if the item is one.
 fn ordinal(item: &ExecutionItem) -> Option<u64> {
     match item.judgement {
-        Judgement::Call { ordinal } => Some(ordinal),
-        Judgement::Reused { .. } | Judgement::Late => None,
+        Judgement::Call(ordinal) => Some(ordinal),
+        Judgement::Reused(..) | Judgement::Late => None,
     }
 }

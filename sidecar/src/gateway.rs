@@ -286,7 +286,7 @@ impl Gateway {
 
     /// What waits to be sent takes memory: it is charged for before it is read from the disk.
     fn reply(&self, certified: &Proved, asked: &Asked, charge: &mut Charge) -> Reply {
-        let length = usize::try_from(certified.answer.content_length()).unwrap_or(usize::MAX);
+        let length = usize::try_from(certified.content_length()).unwrap_or(usize::MAX);
         if !charge.set(REQUEST_BYTES.saturating_add(length)) {
             return refusal(&unsent(), asked);
         }

@@ -265,6 +265,8 @@ fn unusable(why: &str) -> Problem {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_consensus::Body;
+
     use std::io::Write as _;
 
     use byzantine_consensus::UnixMillis;
@@ -291,7 +293,7 @@ mod tests {
             method: method.into(),
             target: "/a".into(),
             headers: vec![("content-type".into(), b"text/plain".to_vec())],
-            body: Bytes::new().into(),
+            body: Body::of(Bytes::new()),
             key: "k".into(),
         }
     }

@@ -36,6 +36,14 @@ pub struct Proved {
     pub proof: TlogProof,
 }
 
+impl Proved {
+    /// How long its content is, wherever that lies.
+    pub fn content_length(&self) -> u64 {
+        let apart = self.answer.blob().map(|blob| blob.length);
+        apart.unwrap_or(self.answer.content.len() as u64)
+    }
+}
+
 /// Why there is no certified answer, and what that says about the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {

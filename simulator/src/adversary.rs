@@ -77,7 +77,7 @@ pub struct Scene<'a> {
 
 impl Scene<'_> {
     fn primary(&self) -> ReplicaId {
-        self.keys.primary(self.view)
+        self.view.primary(self.plan.options.members)
     }
 
     fn is_primary(&self) -> bool {
@@ -133,7 +133,7 @@ impl Scene<'_> {
 
     /// A PRE-PREPARE in this liar's view.
     fn propose(&self, batch: &Batch) -> Frame {
-        let (view, sequence, digest) = (self.view, batch.sequence, batch.digest());
+        let (view, sequence, digest) = (self.view, batch.sequence, batch.id().digest);
         Frame::PrePrepare(
             self.sign(Vote {
                 view,

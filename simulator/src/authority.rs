@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::hash::BuildHasherDefault;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use byzantine_consensus::{Authority, Digest, Keys, ReplicaId};
+use byzantine_consensus::{Authority, Digest, Keys, ReplicaId, TreeHead};
 use byzantine_proof::{Cosignature, Signature};
 
 use crate::random::Mixer;
@@ -98,12 +98,12 @@ impl Authority for Signer {
         })
     }
 
-    fn cosign(&self, size: u64, root: &Digest, time_seconds: u64) -> Cosignature {
-        let (by, root) = (self.own, *root);
+    fn cosign(&self, (size, root): TreeHead, time_seconds: u64) -> Cosignature {
+        let by = self.own;
         let mut table = self.notary.table();
         table.fresh.push(Cosigned { by, size, root });
         if let Some(keys) = &self.keys {
-            return keys.cosign(size, &root, time_seconds);
+            return keys.cosign((size, root), time_seconds);
         }
         let text = cosignature_text(by, size, &root, time_seconds);
         table.signed.insert(text);
@@ -117,13 +117,12 @@ impl Authority for Signer {
     fn verify_cosignature(
         &self,
         cosigner: ReplicaId,
-        size: u64,
-        root: &Digest,
+        (size, root): TreeHead,
         cosignature: &Cosignature,
     ) -> bool {
-        let text = cosignature_text(cosigner, size, root, cosignature.time_seconds);
+        let text = cosignature_text(cosigner, size, &root, cosignature.time_seconds);
         self.is_valid(text, &cosignature.signature, |keys| {
-            keys.verify_cosignature(cosigner, size, root, cosignature)
+            keys.verify_cosignature(cosigner, (size, root), cosignature)
         })
     }
 }
@@ -172,14 +171,14 @@ mod tests {
         let notary = Arc::new(Notary::default());
         let signer = Signer::new(ReplicaId(0), Arc::clone(&notary), None);
         let root = Digest::of(b"root");
-        let made = signer.cosign(3, &root, 9);
-        assert!(signer.verify_cosignature(ReplicaId(0), 3, &root, &made));
-        assert!(!signer.verify_cosignature(ReplicaId(0), 4, &root, &made));
+        let made = signer.cosign((3, root), 9);
+        assert!(signer.verify_cosignature(ReplicaId(0), (3, root), &made));
+        assert!(!signer.verify_cosignature(ReplicaId(0), (4, root), &made));
         let later = Cosignature {
             time_seconds: 10,
             ..made
         };
-        assert!(!signer.verify_cosignature(ReplicaId(0), 3, &root, &later));
+        assert!(!signer.verify_cosignature(ReplicaId(0), (3, root), &later));
         assert_eq!(notary.take_cosigned().len(), 1);
     }
 }

@@ -179,7 +179,7 @@ impl Clients {
         let (headers, body) = if self.payloads {
             (self.headers(), self.body())
         } else {
-            (Vec::new(), Bytes::new().into())
+            (Vec::new(), Body::of(Bytes::new()))
         };
         Request {
             method: method.to_owned(),
@@ -199,7 +199,7 @@ impl Clients {
 
     fn body(&mut self) -> Body {
         if self.random.chance(850) {
-            return Bytes::from(vec![b'b'; self.random.pick(&BODIES)]).into();
+            return Body::of(Bytes::from(vec![b'b'; self.random.pick(&BODIES)]));
         }
         Body::Blob(Blob {
             digest: Digest::of(&self.random.number().to_be_bytes()),
@@ -289,7 +289,7 @@ fn believe(
     let mut signers: Vec<_> = certificate
         .cosignatures
         .iter()
-        .filter(|(by, made)| authority.verify_cosignature(*by, size, &root, made))
+        .filter(|(by, made)| authority.verify_cosignature(*by, (size, root), made))
         .map(|(by, _)| *by)
         .collect();
     signers.sort_unstable();

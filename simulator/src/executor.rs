@@ -40,13 +40,8 @@ impl Answers {
         }
     }
 
-    fn write(
-        &self,
-        place: Place,
-        item: &ExecutionItem,
-        kind: LeafKind,
-        content: String,
-    ) -> Outcome {
+    fn write(&self, item: &ExecutionItem, kind: LeafKind, content: String) -> Answer {
+        let place = item.place;
         let asked = (
             item.request_id,
             place.sequence,
@@ -56,13 +51,8 @@ impl Answers {
         );
         let seal =
             |(.., content): &Asked| sealed(&self.membership, place, &item.request, kind, content);
-        Outcome::Answer(
-            self.written
-                .borrow_mut()
-                .entry(asked)
-                .or_insert_with_key(seal)
-                .clone(),
-        )
+        let mut written = self.written.borrow_mut();
+        written.entry(asked).or_insert_with_key(seal).clone()
     }
 }
 
@@ -181,23 +171,23 @@ impl Executor {
             .queue
             .pop_front()
             .expect("an app is started for a batch");
-        let (sequence, time) = (execution.sequence, execution.time);
+        let sequence = execution.sequence;
         if self.noted.0 < sequence {
             self.noted = (sequence, BTreeMap::new());
         }
         let (mut outcomes, mut calls) = (Vec::new(), Vec::new());
         for (number, item) in execution.items.iter().enumerate() {
-            let (id, place) = (item.request_id, execution.place(item));
-            let refused = |kind, text| self.answers.write(place, item, kind, text);
+            let (id, time) = (item.request_id, item.place.time);
+            let refused = |kind, text| Some(self.answers.write(item, kind, text));
             outcomes.push(match item.judgement {
                 Judgement::Late => refused(LeafKind::Late, LATE.to_owned()),
-                Judgement::Reused { sequence, index } => {
+                Judgement::Reused(sequence, index) => {
                     refused(LeafKind::Reused, format!("used at {sequence}/{index}"))
                 }
-                Judgement::Call { ordinal } => {
+                Judgement::Call(ordinal) => {
                     calls.push(Called { ordinal, id, time });
                     let point = accident.filter(|it| it.item == number).map(|it| it.point);
-                    self.call(ordinal, (place, item), ledger, point)?
+                    self.call(ordinal, item, ledger, point)?
                 }
             });
         }
@@ -213,12 +203,12 @@ impl Executor {
     fn call(
         &mut self,
         ordinal: u64,
-        (place, item): (Place, &ExecutionItem),
+        item: &ExecutionItem,
         ledger: &Ledger,
         accident: Option<Fault>,
     ) -> Result<Outcome, Violation> {
         if ordinal < self.bank.applied {
-            return Ok(self.noted.1.get(&ordinal).cloned().unwrap_or(Outcome::Lost));
+            return Ok(self.noted.1.get(&ordinal).cloned().unwrap_or(None));
         }
         if accident == Some(Fault::AppBefore) {
             self.app_dies();
@@ -230,9 +220,7 @@ impl Executor {
             self.app_dies();
         }
         self.bring_to(ordinal, ledger)?;
-        let outcome = self
-            .answers
-            .write(place, item, LeafKind::App, self.last_answer());
+        let outcome = Some(self.answers.write(item, LeafKind::App, self.last_answer()));
         self.noted.1.insert(ordinal, outcome.clone());
         if accident == Some(Fault::AppRecorded) {
             self.app_dies();
@@ -263,7 +251,7 @@ impl Executor {
         for execution in certified.chain(self.history.iter().cloned()) {
             for item in &execution.items {
                 let ordinal = self.bank.applied + 1;
-                if ordinal <= last && item.judgement == (Judgement::Call { ordinal }) {
+                if ordinal <= last && item.judgement == (Judgement::Call(ordinal)) {
                     self.bank.call(&item.request);
                 }
             }

@@ -97,7 +97,7 @@ impl Node {
             disk: SimulatedDisk::default(),
             ledger,
             executor,
-            members: Members::new(config.membership.clone(), Arc::clone(&authority)),
+            members: Members::new(&config.membership, Arc::clone(&authority)),
             skew: 0,
             fuse: None,
             submitted: BTreeMap::new(),

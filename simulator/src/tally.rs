@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use byzantine_consensus::Rejection;
 use serde::Serialize;
+use strum::VariantArray;
 
 use crate::fault::{Fault, Faults};
 use crate::plan::Options;
@@ -89,7 +90,7 @@ impl Tally {
             return Vec::new();
         }
         let faults = Faults::ALL.iter().map(Fault::name);
-        let rejections = Rejection::ALL.iter().map(|rejection| rejection.label());
+        let rejections = Rejection::VARIANTS.iter().map(<&str>::from);
         let all = faults.chain(MESSAGES).chain(ANSWERS).chain(rejections);
         let runs = |name: &str| self.runs_with.get(name).copied().unwrap_or(0);
         all.filter(|name| runs(name) * 100 < self.runs * LEAST_PER_CENT)

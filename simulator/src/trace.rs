@@ -62,15 +62,15 @@ impl Trace {
 }
 
 /// What a notice is counted as.
-pub const fn label(notice: &Notice) -> &'static str {
+pub fn label(notice: &Notice) -> &'static str {
     match notice {
-        Notice::Rejected { rejection, .. } => rejection.label(),
-        Notice::Equivocated { .. } => "notice equivocated",
+        Notice::Rejected(_, rejection, _) => <&str>::from(rejection),
+        Notice::Equivocated(..) => "notice equivocated",
         Notice::ViewEntered(_) => "notice view entered",
-        Notice::Proposed { .. } => "notice proposed",
+        Notice::Proposed(..) => "notice proposed",
         Notice::CaughtUp(_) => "notice caught up",
-        Notice::Resolved { .. } => "notice resolved",
-        Notice::VotesAgain { .. } => "notice votes again",
+        Notice::Resolved(..) => "notice resolved",
+        Notice::VotesAgain(_) => "notice votes again",
         _ => "notice",
     }
 }
@@ -91,7 +91,7 @@ pub fn describe(frame: &Frame) -> String {
         Frame::Commit(it) => vote(it),
         Frame::Result(it) => format!("s{} {}", it.body.sequence, leaves(&it.body.leaves)),
         Frame::Promise(it) => format!("s{} {}", it.body.sequence, leaves(&it.body.leaves)),
-        Frame::Attest(it) => format!("s{} size {} {}", it.sequence, it.size, short(it.root)),
+        Frame::Attest(it) => format!("s{} size {} {}", it.sequence, it.tree.0, short(it.tree.1)),
         Frame::Suspect(it) => format!("v{}", it.body.view),
         Frame::ViewChange(it) => view_change(&it.body),
         Frame::NewView(it) => list(&it.body.view_changes, |it| view_change(&it.body)),

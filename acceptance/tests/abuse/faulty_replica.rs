@@ -15,7 +15,7 @@ use byzantine_proof::Digest;
 use tokio::task::JoinSet;
 
 use crate::common::{SIDECAR_BYTES, most_memory, seconds, target};
-use longest::{FRAME, Longest};
+use longest::{Longest, frame_length};
 
 /// The faulty one.
 const LIAR: u8 = 3;
@@ -33,7 +33,7 @@ async fn a_result_with_millions_of_leaves_takes_no_memory() {
     let liar = Liar::in_place_of(&service, LIAR).await;
     // An answer that was lost is one byte on the wire, and 33 in memory. Four of these RESULTs are
     // as long as a frame may be, four longer.
-    for length in [FRAME, 8_000_000] {
+    for length in [frame_length(), 8_000_000] {
         let (sequence, leaves) = (Sequence(1), vec![None; length]);
         let frame = Frame::Result(liar.sign(ResultVote { sequence, leaves })).encode();
         for _ in 0..4 {

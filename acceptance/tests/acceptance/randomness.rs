@@ -62,7 +62,7 @@ fn public_seeds(service: &Service) -> Vec<[u8; 32]> {
         .iter()
         .map(|entry| Batch::decode(&entry.batch).unwrap());
     let seeds = batches.flat_map(|batch| {
-        let digest = batch.digest();
+        let digest = batch.id().digest;
         let places = 0..u32::try_from(batch.requests().len()).unwrap();
         places.map(move |place| {
             let parts = [digest.as_bytes().as_slice(), &place.to_be_bytes()];

@@ -1,7 +1,7 @@
 //! All differences between two instances' answers, after what a sidecar leaves out.
 
 use bytes::Bytes;
-use byzantine_consensus::{Answer, Request, Sequence, UnixMillis};
+use byzantine_consensus::{Answer, Body, Request, Sequence, UnixMillis};
 use byzantine_proof::{FieldNames, ServiceName};
 use byzantine_sidecar::canonical::RequestRules;
 use byzantine_sidecar::difference::differences;
@@ -74,7 +74,7 @@ impl Comparison {
             method: exchange.method.clone(),
             target: exchange.target.clone(),
             headers: Vec::new(),
-            body: Bytes::from(exchange.body.clone()).into(),
+            body: Body::of(Bytes::from(exchange.body.clone())),
             key: "doctor".to_owned(),
         };
         self.0.answer(place, &request, response)

@@ -4,17 +4,13 @@
 //! So all of them do, and the window moves past it.
 
 use super::{Answers, Slot};
-use crate::context::Context;
-use crate::outbox::Outbox;
-use crate::{Batch, Rejection, Resolution, Sequence};
+use crate::{Batch, Context, Resolution, Result, Sequence};
 
 impl Answers {
     /// The sequences that have started and have answers, and that no RESOLVE has passed.
     fn open(&self) -> impl Iterator<Item = (Sequence, &Slot)> {
         let above = self.slots.range(self.last_resolve.next()..);
-        above
-            .filter(|(_, slot)| slot.answers() > Some(0))
-            .map(|(at, slot)| (*at, slot))
+        above.filter_map(|(at, it)| (it.answers()? > 0).then_some((*at, it)))
     }
 
     /// Rule 21: whether a sequence that has run here needs a RESOLVE.
@@ -23,29 +19,28 @@ impl Answers {
             .any(|(_, slot)| slot.ran.is_some() && slot.tally.wants_resolve(cx))
     }
 
-    /// Rule 21: whether all that has started has run, and has evidence.
-    pub(crate) fn can_resolve(&self, cx: &Context) -> bool {
-        self.open()
-            .all(|(_, slot)| slot.ran.is_some() && slot.tally.has_evidence(cx))
+    /// Rule 21: if a RESOLVE is wanted, whether it is due: all has run, and has evidence.
+    pub(crate) fn resolve_is_due(&self, cx: &Context) -> Option<bool> {
+        let ready = |(_, slot): (_, &Slot)| slot.ran.is_some() && slot.tally.has_evidence(cx);
+        self.wants_resolve(cx).then(|| self.open().all(ready))
     }
 
     /// Rule 19: the evidence for all that is open.
     pub(crate) fn resolutions(&self, cx: &Context) -> Option<Vec<Resolution>> {
         let resolution = |(sequence, slot): (_, &Slot)| {
-            slot.tally
-                .evidence(cx)
-                .map(|evidence| Resolution { sequence, evidence })
+            let evidence = slot.tally.evidence(cx)?;
+            Some(Resolution { sequence, evidence })
         };
         self.open().map(resolution).collect()
     }
 
     /// Rule 20: whether a backup agrees to a fresh RESOLVE: now, not yet, or never. What it leaves
     /// out must be certified, and the backup waits for that certificate.
-    pub(crate) fn may_resolve(&self, cx: &Context, batch: &Batch) -> Result<bool, Rejection> {
+    pub(crate) fn may_resolve(&self, cx: &Context, batch: &Batch) -> Result<bool> {
         let all = batch.resolutions();
         let of = |sequence| all.iter().find(|it| it.sequence == sequence);
-        let mut before =
-            (cx.certified.next().0..batch.sequence.0).map(|at| self.slots.get(&Sequence(at)));
+        let slot = |at| self.slots.get(&Sequence(at));
+        let mut before = (cx.certified.next().0..batch.sequence.0).map(slot);
         let open = || self.open().take_while(|(at, _)| *at < batch.sequence);
         let ready = before.all(|slot| slot.is_some_and(|it| it.run.is_some() && it.ran.is_some()))
             && all.iter().any(|it| it.sequence > self.last_resolve)
@@ -59,11 +54,11 @@ impl Answers {
     }
 
     /// Rule 18: runs a RESOLVE. The log is built anew from the first sequence that it changes.
-    pub(super) fn resolve(&mut self, cx: &Context, batch: &Batch, out: &mut Outbox) {
+    pub(super) fn resolve(&mut self, cx: &Context, batch: &Batch) {
         for resolution in batch.resolutions() {
             self.last_resolve = batch.sequence;
             let slot = self.slots.get_mut(&resolution.sequence);
-            if slot.is_some_and(|slot| slot.resolve(cx, resolution, out)) {
+            if slot.is_some_and(|slot| slot.resolve(cx, resolution)) {
                 self.unsettle(resolution.sequence);
             }
         }

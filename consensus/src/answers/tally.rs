@@ -3,16 +3,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use bytes::Bytes;
-
-use crate::context::Context;
-use crate::limits::{PROMISE_BYTES, PROMISED_FIELDS};
-use crate::outbox::Outbox;
-use crate::run::Ran;
-use crate::wire::{agreed_leaves, length, support};
+use crate::limits::PROMISE_BYTES;
 use crate::{
-    Digest, Evidence, Frame, Notice, Promise, PromisedAnswer, Record, Rejection, ReplicaId,
-    ResultVote, Results, Sequence, Signed,
+    Context, Digest, Evidence, Frame, Give, Notice, Promise, PromisedAnswer, Ran, Record,
+    Rejection, ReplicaId, Result, ResultVote, Results, Sequence, Signed, length,
 };
 
 #[derive(Debug, Default)]
@@ -21,7 +15,7 @@ pub(super) struct Tally {
     /// These came on their senders' links. They are checked one by one, until enough agree.
     unchecked: VecDeque<Signed<ResultVote>>,
     /// Checked, of distinct members. They never change once they agree.
-    results: Vec<Signed<ResultVote>>,
+    results: Results,
     /// The leaves on which they agree, and since when.
     agreed: Option<(Vec<Digest>, Duration)>,
     /// Since when n−f are here.
@@ -32,40 +26,30 @@ pub(super) struct Tally {
 impl Tally {
     /// Rule 13: sends RESULT once the answers are on disk. After a restart it is made from these,
     /// so it never differs.
-    pub(super) fn send_result(
-        &mut self,
-        cx: &Context,
-        sequence: Sequence,
-        ran: &Ran,
-        out: &mut Outbox,
-    ) {
+    pub(super) fn send_result(&mut self, cx: &Context, sequence: Sequence, ran: &Ran) {
         if self.own.is_some() || !cx.votes {
             return;
         }
-        let signed = cx.sign(ResultVote {
-            sequence,
-            leaves: ran.leaves.clone(),
-        });
-        out.bind(
-            Record::Ran(sequence, ran.outcomes.clone()),
-            Frame::Result(signed.clone()),
-        );
+        let leaves = ran.leaves.clone();
+        let signed = cx.sign(ResultVote { sequence, leaves });
+        cx.out
+            .bind(ran.record(sequence), Frame::Result(signed.clone()));
         if self.result_of(cx.own()).is_none() {
             self.unchecked.push_front(signed.clone());
         }
         self.own = Some(signed);
     }
 
-    pub(super) fn on_result(&mut self, signed: Signed<ResultVote>, out: &mut Outbox) {
+    pub(super) fn on_result(&mut self, cx: &Context, signed: Signed<ResultVote>) {
         match self.result_of(signed.sender) {
             None => self.unchecked.push_back(signed),
             Some(first) if *first == signed.body => {}
-            Some(_) => out.equivocated(signed.sender, signed.body.sequence, "RESULT"),
+            Some(_) => cx.equivocated(signed.sender, signed.body.sequence, "RESULT"),
         }
     }
 
     fn result_of(&self, member: ReplicaId) -> Option<&ResultVote> {
-        let mut all = self.results.iter().chain(&self.unchecked);
+        let mut all = self.results.0.iter().chain(&self.unchecked);
         all.find(|it| it.sender == member).map(|it| &it.body)
     }
 
@@ -73,25 +57,20 @@ impl Tally {
     /// something else than it told the others.
     pub(super) fn replace(&mut self, results: Results) {
         self.unchecked.clear();
-        self.results = results.0;
+        self.results = results;
     }
 
     /// Checks RESULTs until they agree on so many answers, and journals those that do.
-    pub(super) fn count(
-        &mut self,
-        cx: &Context,
-        sequence: Sequence,
-        answers: usize,
-        out: &mut Outbox,
-    ) {
+    pub(super) fn count(&mut self, cx: &Context, sequence: Sequence, answers: usize) {
         while self.agreed.is_none() {
-            if let Some(leaves) = agreed_leaves(&self.results, answers, cx.members.quorum()) {
-                self.agreed = Some((leaves, cx.now.monotonic));
-                out.write(Record::Results(sequence, Results(self.results.clone())));
+            if let Some(leaves) = self.results.agreed(answers, cx.members.quorum) {
+                self.agreed = Some((leaves, cx.now()));
+                cx.out
+                    .write(Record::Results(sequence, self.results.clone()));
             } else if let Some(next) = self.unchecked.pop_front() {
                 match (next.sender != cx.own()).then(|| cx.members.check(&next)) {
-                    Some(Err(why)) => out.reject(next.sender, why, "RESULT"),
-                    _ => self.results.push(next),
+                    Some(Err(why)) => cx.tell(Notice::Rejected(next.sender, why, "RESULT")),
+                    _ => self.results.0.push(next),
                 }
             } else {
                 return;
@@ -104,64 +83,37 @@ impl Tally {
     }
 
     /// Rule 17: sends PROMISE if n−f RESULTs have not agreed for long, or never can.
-    pub(super) fn promise_if_stuck(
-        &mut self,
-        cx: &Context,
-        sequence: Sequence,
-        ran: &Ran,
-        out: &mut Outbox,
-    ) {
-        let stuck = self.agreed.is_none() && self.results.len() >= cx.members.correct();
+    pub(super) fn promise_if_stuck(&mut self, cx: &Context, sequence: Sequence, ran: &Ran) {
+        let stuck = self.agreed.is_none() && self.results.0.len() >= cx.members.correct;
         if !stuck || self.own.is_none() || self.promise_of(cx.own()).is_some() {
             return;
         }
-        let since = *self.enough_since.get_or_insert(cx.now.monotonic);
-        let missing = cx.members.all() - self.results.len();
-        let hopeless =
-            (0..ran.leaves.len()).any(|at| self.most(at) + missing < cx.members.quorum());
+        let since = *self.enough_since.get_or_insert(cx.now());
+        let missing = cx.members.n - self.results.0.len();
+        let hopeless = (0..ran.leaves.len()).any(|at| self.most(at) + missing < cx.members.quorum);
         if hopeless || cx.has_come(since + cx.short_timeout()) {
-            let (leaves, answers) = (ran.leaves.clone(), self.open_answers(cx, ran));
-            let signed = cx.sign(Promise {
+            let own = cx.sign(Promise {
                 sequence,
-                leaves,
-                answers,
+                leaves: ran.leaves.clone(),
+                answers: self.open_answers(cx, ran),
             });
-            out.bind(
-                Record::Promised(signed.clone()),
-                Frame::Promise(signed.clone()),
-            );
-            out.tell(Notice::Promised { sequence });
-            self.promises.push(signed);
+            self.promises.push(own.clone());
+            cx.out
+                .bind(Record::Promised(own.clone()), Frame::Promise(own));
+            cx.tell(Notice::Promised(sequence));
         }
     }
 
     /// How many RESULTs name the commonest leaf of an answer.
     fn most(&self, index: usize) -> usize {
-        support(&self.results, index)
-            .map(|(_, count)| count)
-            .max()
-            .unwrap_or(0)
+        let support = self.results.support(index);
+        support.fold(0, |most, (_, count)| most.max(count))
     }
 
     fn open_answers(&self, cx: &Context, ran: &Ran) -> Vec<PromisedAnswer> {
-        let open = (0..=u8::MAX)
-            .zip(&ran.outcomes)
-            .filter_map(|(index, outcome)| {
-                let answer = outcome
-                    .answer()
-                    .filter(|_| self.most(index.into()) < cx.members.quorum())?;
-                let short = answer.fields.len() <= PROMISED_FIELDS;
-                let fields = if short {
-                    answer.fields.clone()
-                } else {
-                    Bytes::new()
-                };
-                Some(PromisedAnswer {
-                    index,
-                    leaf: answer.leaf.clone(),
-                    fields,
-                })
-            });
+        let places = (0..=u8::MAX).take(ran.leaves.len());
+        let open = places.filter(|at| self.most(usize::from(*at)) < cx.members.quorum);
+        let open = open.filter_map(|at| Some(PromisedAnswer::new(at, ran.answer(at.into())?)));
         let mut bytes = 0;
         let fits = |answer: &PromisedAnswer| {
             bytes += length(answer);
@@ -170,15 +122,10 @@ impl Tally {
         open.take_while(fits).collect()
     }
 
-    pub(super) fn on_promise(
-        &mut self,
-        cx: &Context,
-        signed: Signed<Promise>,
-        out: &mut Outbox,
-    ) -> Result<(), Rejection> {
+    pub(super) fn on_promise(&mut self, cx: &Context, signed: Signed<Promise>) -> Result {
         match self.promise_of(signed.sender) {
             Some(first) if first.body == signed.body => {}
-            Some(_) => out.equivocated(signed.sender, signed.body.sequence, "PROMISE"),
+            Some(_) => cx.equivocated(signed.sender, signed.body.sequence, "PROMISE"),
             None if !signed.body.is_sound() => return Err(Rejection::Malformed),
             None => {
                 cx.members.check(&signed)?;
@@ -200,32 +147,35 @@ impl Tally {
     /// time first, so a liar's PROMISE costs nothing.
     pub(super) fn wants_resolve(&self, cx: &Context) -> bool {
         let overdue = |(_, since): &(_, Duration)| cx.has_come(*since + cx.short_timeout());
-        self.promises.len() >= cx.members.correct()
+        self.promises.len() >= cx.members.correct
             || (!self.promises.is_empty() && self.agreed.as_ref().is_some_and(overdue))
     }
 
     pub(super) fn has_evidence(&self, cx: &Context) -> bool {
-        self.agreed.is_some() || self.promises.len() >= cx.members.correct()
+        self.agreed.is_some() || self.promises.len() >= cx.members.correct
     }
 
     pub(super) fn evidence(&self, cx: &Context) -> Option<Evidence> {
-        let promises = || Some(self.promises.get(..cx.members.correct())?.to_vec());
-        self.agreeing()
-            .map(Evidence::Results)
-            .or_else(|| promises().map(Evidence::Promises))
+        let promises = || Some(self.promises.get(..cx.members.correct)?.to_vec());
+        let results = self.agreeing().map(Evidence::Results);
+        results.or_else(|| promises().map(Evidence::Promises))
     }
 
     pub(super) fn agreeing(&self) -> Option<Results> {
-        self.agreed.is_some().then(|| Results(self.results.clone()))
+        self.agreed.is_some().then(|| self.results.clone())
     }
 
     /// A member whose app gave this leaf.
     pub(super) fn holder(&self, index: usize, leaf: Digest) -> Option<ReplicaId> {
         let names = |it: &&Signed<ResultVote>| it.body.leaves.get(index) == Some(&Some(leaf));
-        self.results.iter().find(names).map(|it| it.sender)
+        self.results.0.iter().find(names).map(|it| it.sender)
     }
 
-    pub(super) const fn own_result(&self) -> Option<&Signed<ResultVote>> {
-        self.own.as_ref()
+    /// The RESULTs that agree, or else the own one.
+    pub(super) fn show(&self, sequence: Sequence) -> Option<Frame> {
+        match self.agreeing() {
+            Some(results) => Some(Frame::Give(Give::Results(sequence, results))),
+            None => self.own.clone().map(Frame::Result),
+        }
     }
 }

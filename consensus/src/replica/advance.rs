@@ -7,13 +7,12 @@ use crate::limits::{
     ASK_AFTER, ASK_SOON, INLINE_BYTES, STATUS_INTERVAL, UNCERTIFIED_BYTES,
     UNCERTIFIED_BYTES_AT_MOST,
 };
-use crate::order::Agreement;
 use crate::repair::Lack;
 use crate::timeouts::Owed;
-use crate::wire::KnownBatch;
 use crate::{
-    Ask, Batch, BatchId, Certified, Content, Execution, Follower, Frame, Give, NewView, Notice,
-    Reason, Record, Rejection, ReplicaId, Sequence, Signed, Stopped, Suspicions, ViewChange, World,
+    Abstention, Ask, Batch, BatchId, Certified, Content, Execution, Follower, Frame, Give, NewView,
+    Notice, Reason, Record, Rejection, ReplicaId, Result, Run, Sequence, Signed, Stopped,
+    Suspicions, ViewChange, Vote, WholeBatch, World, ensure,
 };
 
 impl Replica {
@@ -22,14 +21,16 @@ impl Replica {
         let tick = self.repair.status_is_due(&self.cx);
         if tick {
             self.tidy();
-            self.views.repeat_suspicion(&self.cx, &mut self.out);
+        }
+        if tick && let Some(own) = self.views.suspicion(&self.cx) {
+            self.cx.out.broadcast(own);
         }
         let mut before = None;
-        while before.replace(self.out.len()) != Some(self.out.len()) {
+        while before.replace(self.cx.out.len()) != Some(self.cx.out.len()) {
             self.step(world)?;
         }
         if tick {
-            self.out.broadcast(Frame::Status(self.status()));
+            self.cx.out.broadcast(Frame::Status(self.status()));
         }
         for (lack, asked) in self.repair.due(&self.cx, &self.lacks()) {
             self.ask(lack, asked);
@@ -37,21 +38,23 @@ impl Replica {
         Ok(())
     }
 
+    /// Rules 7 and 29: a replica that sits out neither opens a view, nor proposes, nor prepares.
     /// Any order is safe. In this one, what needs no sync comes first and so does not wait for it.
     fn step(&mut self, world: &mut dyn World) -> Result<(), Stopped> {
         self.batches.gather(|id| self.requests.get(id));
-        if let Some(certified) = self.answers.certified(&self.cx, &mut self.out) {
+        if let Some(certified) = self.answers.certified(&self.cx) {
             self.certify(certified);
         }
         self.start_committed(world)?;
-        match (self.takes_part(), self.cx.is_primary()) {
+        let takes_part = self.cx.votes && !self.views.sits_out();
+        match (takes_part, self.cx.is_primary()) {
             (true, true) if self.views.is_changing() => self.open_view(),
             (true, true) => self.propose(),
             (true, false) => self.prepare(),
             (false, _) => {}
         }
         self.commit();
-        self.answers.vote(&self.cx, &mut self.out);
+        self.answers.vote(&self.cx);
         self.review_abstention();
         self.watch_primary();
         Ok(())
@@ -59,82 +62,62 @@ impl Replica {
 
     /// Drops the requests that have lapsed, and the batches that no vote names any more.
     fn tidy(&mut self) {
-        self.requests.drop_lapsed(&self.cx, &mut self.out);
+        self.requests.drop_lapsed(&self.cx);
         let named: Vec<BatchId> = self.named().map(|(id, _)| id).collect();
         self.batches.retain(|id| named.contains(id));
     }
 
     /// The batches that votes name, each with the member that is likeliest to have it.
     pub(super) fn named(&self) -> impl Iterator<Item = (BatchId, ReplicaId)> {
-        let primary = self.cx.primary();
-        self.order
-            .named(&self.cx)
-            .map(move |id| (id, primary))
-            .chain(self.views.named(&self.cx))
+        let (cx, primary) = (&self.cx, self.cx.primary());
+        let ordered = self.order.named(cx).map(move |id| (id, primary));
+        ordered.chain(self.views.named(cx))
     }
 
     // Ordering.
 
     /// Rule 28: proposes what the view demands, and then fresh batches.
     fn propose(&mut self) {
-        while let Some(id) = self
-            .order
-            .next_demand(&self.cx)
-            .or_else(|| self.fresh_batch())
-            && let Some(whole) = self
-                .batches
-                .whole(&id)
-                .filter(|_| id.sequence <= self.cx.last())
+        while let Some(id) = self.next_proposal()
+            && let Some(whole) = self.batches.whole(&id).cloned()
         {
-            self.order.propose(&self.cx, &whole.known, &mut self.out);
-            if id.sequence > self.state.started() {
-                self.requests.proposed(whole.batch());
-            }
+            self.vote(&whole);
         }
     }
 
-    fn fresh_batch(&mut self) -> Option<BatchId> {
+    fn vote(&mut self, whole: &WholeBatch) {
+        self.order.vote(&self.cx, whole);
+        if whole.id.sequence > self.state.started() {
+            self.requests.proposed(&whole.batch);
+        }
+    }
+
+    fn next_proposal(&mut self) -> Option<BatchId> {
+        if let Some(demanded) = self.order.next_demand(&self.cx) {
+            return (demanded.sequence <= self.cx.last()).then_some(demanded);
+        }
         let sequence = self.order.last(&self.cx).next();
         let content = self.fresh_content(sequence)?;
-        let known = KnownBatch::of(Batch { sequence, content });
-        let (id, requests) = (known.id, known.batch.requests().len());
-        if requests > 0 {
-            self.out.tell(Notice::Proposed { sequence, requests });
-        }
-        self.batches.insert(known);
+        let id = self.batches.insert(Batch { sequence, content });
         self.batches.gather(|id| self.requests.get(id));
         Some(id)
     }
 
     /// Rule 21: a RESOLVE once it is due, and no requests while it is wanted.
     fn fresh_content(&mut self, sequence: Sequence) -> Option<Content> {
-        let (cx, room) = (&self.cx, self.has_room(sequence));
-        let all_started = sequence == self.state.started().next();
-        if !room {
-            let due = all_started && sequence <= cx.last() && self.resolve_is_due() == Some(true);
-            return due
-                .then(|| self.answers.resolutions(cx))?
-                .map(Content::Resolve);
+        let (cx, time) = (&self.cx, self.cx.time.unix);
+        if !self.has_room(sequence) {
+            let in_place = sequence == self.state.started().next() && sequence <= cx.last();
+            let due = in_place && self.answers.resolve_is_due(cx)?;
+            return due.then(|| self.answers.resolutions(cx).map(Content::Resolve))?;
         }
-        let pending = sequence
-            .previous()
-            .0
-            .saturating_sub(self.state.executed().0);
+        let pending = sequence.0.saturating_sub(self.state.executed().next().0);
         if let Some(ids) = self.requests.next_batch(cx, pending) {
-            return Some(Content::Requests {
-                time: cx.now.unix,
-                ids,
-            });
+            cx.tell(Notice::Proposed(sequence, ids.len()));
+            return Some(Content::Requests { time, ids });
         }
         let idle = sequence == cx.certified.next();
         (idle && self.peers.grant_empty_batch(cx, sequence)).then_some(Content::Empty)
-    }
-
-    /// Whether a RESOLVE is due, if one is wanted.
-    fn resolve_is_due(&self) -> Option<bool> {
-        self.answers
-            .wants_resolve(&self.cx)
-            .then(|| self.answers.can_resolve(&self.cx))
     }
 
     /// Rule 22: whether there is room for requests at the sequence `next`.
@@ -146,74 +129,53 @@ impl Replica {
     }
 
     /// What the answers to earlier proposals take of memory, or may take once they have run.
-    fn answer_bytes_before(&self, sequence: Sequence) -> usize {
+    fn answer_bytes_before(&self, end: Sequence) -> usize {
         let bytes = |id: BatchId| match self.answers.ran(id.sequence) {
             Some(ran) => ran.bytes,
-            None => self
-                .batches
-                .whole(&id)
-                .map_or(0, |it| it.requests.len() * INLINE_BYTES),
+            None => self.batches.whole(&id).map_or(0, |it| it.requests.len()) * INLINE_BYTES,
         };
-        self.order
-            .proposed()
-            .take_while(|id| id.sequence < sequence)
-            .map(bytes)
-            .sum()
+        let earlier = self.order.proposed().take_while(|id| id.sequence < end);
+        earlier.map(bytes).sum()
     }
 
     fn prepare(&mut self) {
         for id in self.order.undecided() {
             if let Err(why) = self.prepare_one(id) {
-                self.order.decline(id.sequence);
-                self.out.reject(self.cx.primary(), why, "PRE-PREPARE");
+                self.order.decline(&self.cx, id.sequence, why);
             }
         }
     }
 
-    fn prepare_one(&mut self, id: BatchId) -> Result<(), Rejection> {
-        if self.batches.is_too_long(&id) {
-            return Err(Rejection::TooMany);
-        }
-        let (cx, Some(whole)) = (&self.cx, self.batches.whole(&id)) else {
+    fn prepare_one(&mut self, id: BatchId) -> Result {
+        ensure(!self.batches.is_too_long(&id), Rejection::TooMany)?;
+        let Some(whole) = self.batches.whole(&id).cloned() else {
             return Ok(());
         };
-        let fits = |batch: &Batch| match batch.content {
-            Content::Resolve(_) => self.answers.may_resolve(cx, batch),
+        let (cx, timeout) = (&self.cx, self.timeouts.timeout(&self.cx));
+        let fits = || match whole.batch.content {
+            Content::Resolve(_) => self.answers.may_resolve(cx, &whole.batch),
             _ => Ok(self.answer_bytes_before(cx.last()) < UNCERTIFIED_BYTES_AT_MOST),
         };
-        if self
-            .order
-            .may_prepare(cx, whole, self.timeouts.timeout(cx), fits)?
-        {
-            self.order.prepare(cx, &whole.known, &mut self.out);
-            if id.sequence > self.state.started() {
-                self.requests.proposed(whole.batch());
-            }
+        if self.order.may_prepare(cx, &whole, timeout, fits)? {
+            self.vote(&whole);
         }
         Ok(())
     }
 
     fn commit(&mut self) {
-        for id in self.order.proved(&self.cx, &mut self.out) {
+        for id in self.order.proved(&self.cx) {
             if self.cx.votes && self.batches.whole(&id).is_some() {
-                self.batches.journal(&id, &mut self.out);
-                let agreement = self.order.commit(&self.cx, id.sequence, &mut self.out);
-                self.note_agreement(agreement);
+                self.batches.journal(&self.cx, &id);
+                let own = self.order.commit(&self.cx, id.sequence);
+                self.on_commit(self.cx.own(), own);
             }
         }
     }
 
-    pub(super) fn note_agreement(&mut self, agreement: Option<Agreement>) {
-        let Some(Agreement {
-            since_proposal,
-            since_own_vote,
-        }) = agreement
-        else {
-            return;
-        };
-        self.timeouts.committed(&self.cx, since_proposal);
-        if let Some(took) = since_own_vote {
-            self.pace.agreed(took);
+    pub(super) fn on_commit(&mut self, from: ReplicaId, vote: Vote) {
+        if let Some((proposed, voted)) = self.order.on_commit(&self.cx, from, vote) {
+            self.timeouts.committed(&self.cx, proposed);
+            self.pace.committed(&self.cx, voted);
         }
     }
 
@@ -224,14 +186,16 @@ impl Replica {
         while let Some(id) = self.order.committed(self.state.started().next())
             && let Some(whole) = self.batches.whole(&id).cloned()
         {
-            self.batches.journal(&id, &mut self.out);
-            let run = self.state.start(&self.cx, whole, world)?;
-            let with_leaf = run.items.iter().map(|it| it.request.id);
-            self.requests
-                .committed(run.whole.batch(), with_leaf, &mut self.out);
-            let recorded = self.answers.ran(id.sequence).map(|it| it.outcomes.clone());
-            self.run(run.execution(recorded));
-            self.answers.start(&self.cx, run, &mut self.out);
+            self.batches.journal(&self.cx, &id);
+            let mut execution = self.state.start(&self.cx, &whole, world)?;
+            execution.recorded = self.answers.ran(id.sequence).map(|it| it.outcomes.clone());
+            let items = execution.items.iter().map(|it| (it.place, it.request_id));
+            let items: Vec<_> = items.collect();
+            let leaf = self.state.batch_leaf(&self.cx, &whole, items.len());
+            let with_leaf = items.iter().map(|(_, id)| *id).collect();
+            self.requests.committed(&self.cx, &whole.batch, with_leaf);
+            self.run(execution);
+            self.answers.start(&self.cx, Run { whole, items, leaf });
         }
         Ok(())
     }
@@ -239,17 +203,13 @@ impl Replica {
     /// Rule 12: runs the certified sequences that have not started. Those from the journal are
     /// `recorded`: the app may have run them before.
     pub(super) fn follow(&mut self, certified: &Certified, recorded: bool) {
-        let started = self.state.started();
-        for settled in certified
-            .sequences
-            .iter()
-            .filter(|it| it.sequence > started)
-        {
+        let (started, all) = (self.state.started(), certified.sequences.iter());
+        for settled in all.filter(|it| it.sequence > started) {
             let whole = Batch::decode(&settled.batch).zip(settled.calls());
             let (batch, mut calls) = whole.expect("a certified entry with its bodies can be read");
             self.state.follow(settled);
-            let with_leaf = settled.answers.iter().map(|it| it.request_id);
-            self.requests.committed(&batch, with_leaf, &mut self.out);
+            let with_leaf = settled.answers.iter().map(|it| it.request_id).collect();
+            self.requests.committed(&self.cx, &batch, with_leaf);
             calls.recorded.take_if(|_| !recorded);
             self.run(calls);
         }
@@ -262,19 +222,18 @@ impl Replica {
         if execution.recorded.is_none() {
             self.state.running(execution.sequence);
         }
-        self.out.run(execution);
+        self.cx.out.run(execution);
     }
 
     /// Rule 23: journals what is certified before the window moves. Any vote of the new window
     /// that is on disk then has this before it.
     pub(super) fn certify(&mut self, certified: Certified) {
-        for settled in &certified.sequences {
-            self.out
-                .write(Record::Entry(settled.sequence, settled.entry()));
+        let (cx, checkpoint) = (&self.cx, &certified.checkpoint);
+        for it in &certified.sequences {
+            cx.out.write(Record::Entry(it.sequence, it.entry()));
         }
-        self.out
-            .write(Record::Certified(certified.checkpoint.clone()));
-        self.out.phase("attest", certified.checkpoint.sequence());
+        cx.out.write(Record::Certified(checkpoint.clone()));
+        cx.tell(Notice::Phase("attest", checkpoint.sequence()));
         self.keep(certified);
     }
 
@@ -286,14 +245,13 @@ impl Replica {
         self.batches.retain(|id| id.sequence > end.sequence);
         self.follower = Follower::new(&end);
         self.answers.move_log(end);
-        self.out.keep(certified);
+        self.cx.out.keep(certified);
     }
 
     fn review_abstention(&mut self) {
         let (others, changing) = (self.peers.statuses(), self.views.is_changing());
-        self.abstention = self
-            .abstention
-            .and_then(|it| it.review(&self.cx, others, changing, &mut self.out));
+        let review = |it: Abstention| it.review(&self.cx, others, changing);
+        self.abstention = self.abstention.and_then(review);
         self.cx.votes = self.abstention.is_none();
     }
 
@@ -305,7 +263,7 @@ impl Replica {
         if !self.views.suspects()
             && let Some(reason) = self.reason_to_suspect(&owed)
         {
-            self.views.suspect(&self.cx, reason, &mut self.out);
+            self.views.suspect(&self.cx, reason);
         }
         if let Some(ended) = self.views.quorum(&self.cx) {
             self.change_view(ended);
@@ -317,17 +275,15 @@ impl Replica {
         let cx = &self.cx;
         let idle = self.state.executed() == self.state.started();
         self.requests.set_room(cx, room);
-        self.requests
-            .show_waiting(cx, self.timeouts.timeout(cx), &mut self.out);
-        self.pace
-            .measure(cx, room && idle, |id| self.requests.is_waiting(id));
+        self.requests.show_waiting(cx, self.timeouts.timeout(cx));
+        let waits = |id: &_| self.requests.is_waiting(id);
+        self.pace.measure(cx, room && idle, waits);
         if let Some((newest, came)) = self.requests.sample()
             && self.pace.wants_sample(cx, came)
             && self.pace.give(cx, newest)
         {
-            let sample = Vec::from_iter(self.requests.submitted(&newest.id));
-            self.out
-                .send(cx.primary(), Frame::Give(Give::Requests(sample)));
+            let sample = Give::Requests(Vec::from_iter(self.requests.submitted(&newest.id)));
+            cx.out.send(cx.primary(), Frame::Give(sample));
         }
     }
 
@@ -338,10 +294,7 @@ impl Replica {
             Some(Reason::Link)
         } else if self.order.primary_equivocated() {
             Some(Reason::Equivocation)
-        } else if self.views.sits_out()
-            || self.peers.sits_out(cx, primary)
-            || self.peers.are_too_few(cx)
-        {
+        } else if self.views.sits_out() || self.peers.block_view(cx) {
             Some(Reason::Restart)
         } else if self.abstention.is_some_and(|it| it.awaits_view(cx)) {
             Some(Reason::Abstention)
@@ -362,7 +315,7 @@ impl Replica {
             open: closed < self.order.last(&self.cx),
             room: self.has_room(closed.next()),
             request: self.requests.oldest(&self.cx),
-            resolve: self.resolve_is_due(),
+            resolve: self.answers.resolve_is_due(&self.cx),
         }
     }
 
@@ -370,19 +323,17 @@ impl Replica {
     pub(super) fn change_view(&mut self, suspicions: Suspicions) {
         self.leave_view(suspicions.clone());
         if self.cx.votes {
-            let checkpoint = self.answers.log().checkpoint.clone();
-            let prepared = self.order.proofs().collect();
             let own = ViewChange {
                 suspicions,
-                checkpoint,
-                prepared,
+                checkpoint: self.answers.log().checkpoint.clone(),
+                prepared: self.order.proofs().collect(),
             };
-            self.views.send_view_change(&self.cx, own, &mut self.out);
+            self.views.send_view_change(&self.cx, own);
         }
     }
 
     fn leave_view(&mut self, ended: Suspicions) {
-        self.views.leave(ended, &mut self.out);
+        self.views.leave(&self.cx, ended);
         self.cx.view = self.views.view();
         self.order.leave_view();
         self.requests.leave_view(&self.cx);
@@ -391,34 +342,28 @@ impl Replica {
     }
 
     fn open_view(&mut self) {
-        if let Some(signed) = self
-            .views
-            .open(&self.cx, |id| self.batches.whole(&id).is_some())
-        {
-            self.out.broadcast(Frame::NewView(signed.clone()));
+        let is_here = |id| self.batches.whole(&id).is_some();
+        if let Some(new_view) = self.views.open(&self.cx, is_here) {
+            let signed = self.cx.sign(new_view);
+            self.cx.out.broadcast(Frame::NewView(signed.clone()));
             self.enter_view(signed);
         }
     }
 
     /// Enters the view of a valid NEW-VIEW.
     pub(super) fn enter_view(&mut self, signed: Signed<NewView>) {
-        if let Some(first) = signed
-            .body
-            .bodies()
-            .next()
-            .filter(|it| it.view() > self.cx.view)
-        {
+        if let Some(first) = signed.body.bodies().find(|it| it.view() > self.cx.view) {
             self.leave_view(first.suspicions.clone());
         }
         for checkpoint in signed.body.bodies().filter_map(|it| it.checkpoint.as_ref()) {
             self.answers.learn(&self.cx, &checkpoint.certificate);
         }
         self.order.enter_view(signed.body.demands());
-        self.order
-            .named(&self.cx)
-            .for_each(|id| self.batches.insert_if_empty(id));
+        for id in self.order.named(&self.cx) {
+            self.batches.insert_if_empty(id);
+        }
         self.timeouts.enter_view();
-        self.views.enter(signed, &mut self.out);
+        self.views.enter(&self.cx, signed);
     }
 
     // Repair.
@@ -433,80 +378,60 @@ impl Replica {
             (closed < self.order.last(cx)).then_some(Lack::Order(cx.view, closed.next())),
             (cx.certified < self.state.executed()).then_some(Lack::Results(cx.certified.next())),
         ];
-        let answers = self
-            .answers
-            .first_missing()
-            .map(|(at, by)| Lack::Answers(at, by.unwrap_or(cx.own())));
-        let data = answers.into_iter().chain(self.lacking_batches());
-        let votes = votes.into_iter().flatten().map(|lack| (lack, late));
-        votes
-            .chain(data.map(|lack| (lack, ASK_SOON)))
-            .chain(self.lacking_entries(late))
-            .collect()
-    }
-
-    fn lacking_batches(&self) -> impl Iterator<Item = Lack> {
-        self.named().filter_map(|(id, holder)| {
-            if self.batches.contains(&id) {
-                self.batches
-                    .missing(&id)
-                    .next()
-                    .map(|_| Lack::Bodies(id, holder))
-            } else {
-                Some(Lack::Batch(id, holder))
+        let mut lacks: Vec<_> = votes.into_iter().flatten().map(|it| (it, late)).collect();
+        if let Some((at, holder)) = self.answers.first_missing() {
+            lacks.push((Lack::Answers(at, holder.unwrap_or(cx.own())), ASK_SOON));
+        }
+        for (id, holder) in self.named() {
+            if !self.batches.contains(&id) {
+                lacks.push((Lack::Batch(id, holder), ASK_SOON));
+            } else if self.batches.missing(&id).next().is_some() {
+                lacks.push((Lack::Bodies(id, holder), ASK_SOON));
             }
-        })
+        }
+        lacks.extend(self.lacking_entries(late));
+        lacks
     }
 
     /// Entries are dear, so a replica that is about to certify the sequence itself waits longer.
     fn lacking_entries(&self, late: Duration) -> Option<(Lack, Duration)> {
         let next = self.cx.certified.next();
-        self.peers
-            .having(next)
-            .next()
-            .filter(|_| self.may_follow())?;
+        let wanted = self.peers.having(next).next().is_some() && self.may_follow();
         let wait = match (next <= self.state.executed(), next <= self.state.started()) {
             (true, _) => late,
             (false, true) => STATUS_INTERVAL,
             (false, false) => ASK_SOON,
         };
-        Some((Lack::Entries(self.follower.next()), wait))
+        wanted.then_some((Lack::Entries(self.follower.next()), wait))
     }
 
     /// Rule 31: asks all members for votes, since each gives its own; for all else the likeliest
     /// member first, and then the next.
     fn ask(&mut self, lack: Lack, asked: usize) {
-        let in_turn = |likeliest| {
-            let members = self.peers.beginning_with(&self.cx, likeliest);
-            Some(members[asked.checked_rem(members.len())?])
-        };
-        let (member, ask) = match lack {
-            Lack::NewView(_) => return self.out.broadcast(Frame::Status(self.status())),
-            Lack::Order(_, first) => return self.out.broadcast(Frame::Ask(Ask::Order(first))),
-            Lack::Results(first) => return self.out.broadcast(Frame::Ask(Ask::Results(first))),
-            Lack::Batch(id, holder) => (in_turn(holder), Ask::Batch(id)),
-            Lack::Bodies(id, holder) => (
-                in_turn(holder),
-                Ask::Bodies(id, self.batches.missing(&id).collect()),
-            ),
-            Lack::Answers(at, holder) => {
-                (in_turn(holder), Ask::Answers(at, self.answers.missing(at)))
+        let out = &self.cx.out;
+        let (likeliest, ask) = match lack {
+            Lack::NewView(_) => return out.broadcast(Frame::Status(self.status())),
+            Lack::Order(_, first) => return out.broadcast(Frame::Ask(Ask::Order(first))),
+            Lack::Results(first) => return out.broadcast(Frame::Ask(Ask::Results(first))),
+            Lack::Batch(id, by) => (by, Ask::Batch(id)),
+            Lack::Bodies(id, by) => (by, Ask::Bodies(id, self.batches.missing(&id).collect())),
+            Lack::Answers(at, by) => {
+                let places = self.answers.missing(at).map(|(place, _)| place);
+                (by, Ask::Answers(at, places.collect()))
             }
             Lack::Entries(next) => return self.ask_for_entries(next),
         };
-        if let Some(member) = member {
-            self.out.send(member, Frame::Ask(ask));
+        if let Some(member) = self.peers.to_ask(&self.cx, likeliest, asked) {
+            out.send(member, Frame::Ask(ask));
         }
     }
 
     /// A member whose ledger ends before `next` is asked for its end: that certificate will do.
     fn ask_for_entries(&mut self, next: Sequence) {
-        if let Some(member) = self
-            .repair
-            .next_ledger(self.peers.having(self.cx.certified.next()))
-        {
+        let having: Vec<_> = self.peers.having(self.cx.certified.next()).collect();
+        if let Some(member) = self.repair.next_ledger(&having) {
             let first = next.min(self.peers.statuses()[&member].certified);
-            self.out.send(member, Frame::Ask(Ask::Entries(first)));
+            self.cx.out.send(member, Frame::Ask(Ask::Entries(first)));
         }
     }
 }

@@ -7,20 +7,19 @@ use bytes::Bytes;
 use super::Replica;
 use crate::limits::WINDOW;
 use crate::requests::Source;
-use crate::run::Ran;
-use crate::wire::KnownBatch;
 use crate::{
-    Answer, Ask, BatchId, Dropped, Entries, Entry, Event, Frame, Give, KnownRequest, Notice,
-    Outcome, Rejection, ReplicaId, Request, RequestId, Sequence, Status, Stopped, Submitted,
-    Suspicions, World,
+    Ask, Batch, BatchId, BatchLength, Blob, Dropped, Entries, Entry, Event, Frame, Give,
+    KnownRequest, Notice, Ran, Rejection, ReplicaId, Request, RequestId, Result, Sequence, Status,
+    Stopped, Submitted, Suspicions, World, ensure,
 };
+
+type Handled = Result<(), Failure>;
 
 /// Why a frame was not handled to its end.
 #[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 enum Failure {
-    #[error(transparent)]
     Rejected(#[from] Rejection),
-    #[error(transparent)]
     Stopped(#[from] Stopped),
 }
 
@@ -32,11 +31,14 @@ impl Replica {
                 let kind = frame.kind();
                 match self.on_frame(from, frame, world) {
                     Ok(()) => {}
-                    Err(Failure::Rejected(why)) => self.out.reject(from, why, kind),
+                    Err(Failure::Rejected(why)) => self.cx.tell(Notice::Rejected(from, why, kind)),
                     Err(Failure::Stopped(stopped)) => return Err(stopped),
                 }
             }
-            Event::Ran { sequence, outcomes } => self.on_ran(sequence, outcomes),
+            Event::Ran { sequence, outcomes } => {
+                self.state.ran(sequence);
+                self.answers.on_ran(sequence, Ran::new(outcomes));
+            }
             Event::Connected(member) => self.on_connected(member),
             Event::Disconnected(member) => self.peers.disconnected(member),
             Event::ShuttingDown if self.cx.is_primary() => self.hand_over(),
@@ -45,30 +47,26 @@ impl Replica {
         Ok(())
     }
 
-    fn on_frame(
-        &mut self,
-        from: ReplicaId,
-        frame: Frame,
-        world: &mut dyn World,
-    ) -> Result<(), Failure> {
-        let (cx, out) = (&self.cx, &mut self.out);
-        if from == cx.own() || frame.speaker().is_some_and(|speaker| speaker != from) {
-            return Err(Rejection::Signature.into());
+    fn on_frame(&mut self, from: ReplicaId, frame: Frame, world: &mut dyn World) -> Handled {
+        let cx = &self.cx;
+        let own_link = frame.speaker().is_none_or(|speaker| speaker == from);
+        ensure(own_link && from != cx.own(), Rejection::Signature)?;
+        if let Some(sequence) = frame.counted_at()
+            && !cx.in_window(sequence)?
+        {
+            return Ok(());
         }
         match frame {
             Frame::Requests(all) => self.on_requests(Source::Gateway(from), &all, world)?,
             Frame::PrePrepare(signed, batch) => {
-                self.order.on_pre_prepare(cx, signed, out)?;
-                self.on_batch(batch)?;
+                self.order.on_pre_prepare(cx, signed)?;
+                self.on_batch(&batch)?;
             }
-            Frame::Prepare(signed) => self.order.on_prepare(cx, signed, out)?,
-            Frame::Commit(vote) => {
-                let agreement = self.order.on_commit(cx, from, vote, out)?;
-                self.note_agreement(agreement);
-            }
-            Frame::Result(signed) => self.answers.on_result(cx, signed, out)?,
-            Frame::Promise(signed) => self.answers.on_promise(cx, signed, out)?,
-            Frame::Attest(says) => self.answers.on_attest(cx, from, says, out)?,
+            Frame::Prepare(signed) => self.order.on_prepare(cx, signed)?,
+            Frame::Commit(vote) => self.on_commit(from, vote),
+            Frame::Result(signed) => self.answers.on_result(cx, signed),
+            Frame::Promise(signed) => self.answers.on_promise(cx, signed)?,
+            Frame::Attest(says) => self.answers.on_attest(cx, from, says),
             Frame::Suspect(signed) => self.views.on_suspect(cx, signed)?,
             Frame::ViewChange(signed) => {
                 self.on_suspicions(&signed.body.suspicions)?;
@@ -84,20 +82,23 @@ impl Replica {
         Ok(())
     }
 
-    fn on_give(
-        &mut self,
-        from: ReplicaId,
-        give: Give,
-        world: &mut dyn World,
-    ) -> Result<(), Failure> {
-        let (cx, out) = (&self.cx, &mut self.out);
+    fn on_give(&mut self, from: ReplicaId, give: Give, world: &mut dyn World) -> Handled {
+        let cx = &self.cx;
         match give {
             Give::Requests(all) => self.on_requests(Source::PassedOnBy(from), &all, world)?,
-            Give::Batch(batch) => self.on_batch(batch)?,
+            Give::Batch(batch) => self.on_batch(&batch)?,
             Give::Bodies(bodies) => self.on_bodies(from, &bodies, world)?,
-            Give::Prepared(proof) => self.order.on_prepared(cx, proof, out)?,
-            Give::Results(sequence, all) => self.answers.on_results(cx, sequence, all, out)?,
-            Give::Answers(sequence, all) => self.on_answers(from, sequence, &all, world)?,
+            Give::Prepared(proof) => self.order.on_prepared(cx, proof)?,
+            Give::Results(sequence, all) => self.answers.on_results(cx, sequence, all)?,
+            Give::Answers(sequence, all) => {
+                for answer in all {
+                    ensure(answer.is_consistent(), Rejection::Supply)?;
+                    if self.answers.lacks(sequence, &answer) && is_here(answer.blob(), from, world)
+                    {
+                        self.answers.on_answer(sequence, answer);
+                    }
+                }
+            }
             Give::Suspicions(ended) => self.on_suspicions(&ended)?,
             Give::Entries(entries) => self.on_entries(from, *entries, world)?,
         }
@@ -108,57 +109,42 @@ impl Replica {
     fn on_submitted(&mut self, requests: &[Request], world: &mut dyn World) -> Result<(), Stopped> {
         let mut taken = Vec::new();
         for request in requests {
-            match KnownRequest::parse(&request.encode()) {
-                Some(known) => taken.extend(self.submit(known, world)?),
-                None => self
-                    .out
-                    .tell(Notice::Dropped(request.id(), Dropped::Lapsed)),
+            let Some(known) = KnownRequest::parse(&request.encode()) else {
+                self.cx.tell(Notice::Dropped(request.id(), Dropped::Lapsed));
+                continue;
+            };
+            let found = self.state.find(&known, world)?;
+            match found.answer(known.id, self.state.time()) {
+                Some(leaf) if leaf.sequence > self.cx.certified => {}
+                Some(_) => self.cx.tell(Notice::Dropped(known.id, Dropped::Answered)),
+                None => taken.extend(self.submit(known)),
             }
         }
         while !taken.is_empty() {
-            let fitting = Give::fitting(taken.iter()).len();
-            self.out
-                .broadcast(Frame::Requests(taken.drain(..fitting).collect()));
+            let fitting = taken.drain(..Give::fitting(taken.iter()).len());
+            self.cx.out.broadcast(Frame::Requests(fitting.collect()));
         }
         Ok(())
     }
 
-    fn submit(
-        &mut self,
-        request: KnownRequest,
-        world: &mut dyn World,
-    ) -> Result<Option<Submitted>, Stopped> {
-        let (cx, id) = (&self.cx, request.id);
-        if let Some(sequence) = self.state.answered(&request, world)? {
-            if sequence <= cx.certified {
-                self.out.tell(Notice::Dropped(id, Dropped::Answered));
-            }
-            return Ok(None);
-        }
+    fn submit(&mut self, request: KnownRequest) -> Option<Submitted> {
+        let (cx, id, own) = (&self.cx, request.id, Source::Gateway(self.cx.own()));
         self.pace.give(cx, &request);
-        if self
-            .requests
-            .take(cx, request, cx.now.unix, Source::Gateway(cx.own()))
-            .is_err()
-        {
-            self.out.tell(Notice::Dropped(id, Dropped::Lapsed));
+        if self.requests.take(cx, request, cx.time.unix, own).is_err() {
+            cx.tell(Notice::Dropped(id, Dropped::Lapsed));
         }
-        Ok(self.requests.submitted(&id))
+        self.requests.submitted(&id)
     }
 
     /// Holds another member's requests, but none that is answered: no primary would propose it.
-    fn on_requests(
-        &mut self,
-        source: Source,
-        all: &[Submitted],
-        world: &mut dyn World,
-    ) -> Result<(), Failure> {
+    fn on_requests(&mut self, source: Source, all: &[Submitted], world: &mut dyn World) -> Handled {
         let (Source::Gateway(from) | Source::PassedOnBy(from)) = source;
         for Submitted { since, request } in all {
             self.requests.check_share(source)?;
             let request = KnownRequest::parse(request).ok_or(Rejection::Request)?;
-            let new = self.state.answered(&request, world)?.is_none();
-            if new && request.blob.is_none_or(|blob| world.has(&blob, from)) {
+            let found = self.state.find(&request, world)?;
+            let new = found.answer(request.id, self.state.time()).is_none();
+            if new && is_here(request.blob, from, world) {
                 self.requests.take(&self.cx, request, *since, source)?;
             }
         }
@@ -169,45 +155,34 @@ impl Replica {
     fn on_waiting(&mut self, from: ReplicaId, mut ids: Vec<RequestId>) {
         ids.retain(|id| self.requests.get(id).is_none());
         if !ids.is_empty() {
-            self.out.send(from, Frame::Ask(Ask::Requests(ids)));
+            self.cx.out.send(from, Frame::Ask(Ask::Requests(ids)));
         }
     }
 
     /// Keeps a batch that a vote names. It is decoded only then, since it may be long.
-    fn on_batch(&mut self, bytes: Bytes) -> Result<(), Rejection> {
-        let lacking = self
-            .named()
-            .map(|(id, _)| id)
-            .filter(|id| !self.batches.contains(id));
-        let lacking: Vec<BatchId> = lacking.collect();
+    fn on_batch(&mut self, bytes: &[u8]) -> Result {
+        let named = self.named().map(|(id, _)| id);
+        let lacking: Vec<_> = named.filter(|id| !self.batches.contains(id)).collect();
         if lacking.is_empty() || bytes.is_empty() {
             return Ok(());
         }
-        let digest = BatchId::digest_of(&bytes);
+        let digest = BatchId::digest_of(bytes);
         if lacking.iter().any(|id| id.digest == digest) {
-            let known = KnownBatch::parse(bytes).ok_or(Rejection::Malformed)?;
-            if lacking.contains(&known.id) {
-                self.batches.insert(known);
+            let batch = Batch::decode(bytes).ok_or(Rejection::Malformed)?;
+            if lacking.contains(&batch.id()) {
+                self.batches.insert(batch);
             }
         }
         Ok(())
     }
 
-    fn on_bodies(
-        &mut self,
-        from: ReplicaId,
-        bodies: &[Bytes],
-        world: &mut dyn World,
-    ) -> Result<(), Rejection> {
+    fn on_bodies(&mut self, from: ReplicaId, bodies: &[Bytes], world: &mut dyn World) -> Result {
         // The bodies of one GIVE are of one batch, so no more is fetched than fits into one.
-        let (mut here, mut length) = (BTreeMap::new(), crate::wire::BatchLength::default());
+        let (mut here, mut length) = (BTreeMap::new(), BatchLength::default());
         for body in bodies {
             let request = KnownRequest::parse(body).ok_or(Rejection::Request)?;
-            if !length.takes(&request) {
-                return Err(Rejection::TooMany);
-            }
-            if self.batches.wants(&request.id) && request.blob.is_none_or(|it| world.has(&it, from))
-            {
+            ensure(length.takes(&request), Rejection::TooMany)?;
+            if self.batches.wants(&request.id) && is_here(request.blob, from, world) {
                 here.insert(request.id, request);
             }
         }
@@ -215,31 +190,8 @@ impl Replica {
         Ok(())
     }
 
-    fn on_ran(&mut self, sequence: Sequence, outcomes: Vec<Outcome>) {
-        let ran = Ran::new(outcomes);
-        self.state.ran(sequence);
-        self.answers.on_ran(sequence, ran);
-    }
-
-    fn on_answers(
-        &mut self,
-        from: ReplicaId,
-        sequence: Sequence,
-        all: &[Answer],
-        world: &mut dyn World,
-    ) -> Result<(), Rejection> {
-        for answer in all {
-            if !answer.is_consistent() {
-                return Err(Rejection::Supply);
-            }
-            self.answers
-                .on_answer(sequence, answer, |blob| world.has(blob, from));
-        }
-        Ok(())
-    }
-
     /// Rule 28: follows a member that can show that this view, or a later one, has ended.
-    fn on_suspicions(&mut self, ended: &Suspicions) -> Result<(), Rejection> {
+    fn on_suspicions(&mut self, ended: &Suspicions) -> Result {
         if ended.view >= self.cx.view {
             ended.check(&self.cx.members)?;
             self.change_view(ended.clone());
@@ -248,21 +200,14 @@ impl Replica {
     }
 
     /// Rule 32: takes certified entries with all their bodies, and runs them on the app.
-    fn on_entries(
-        &mut self,
-        from: ReplicaId,
-        given: Entries,
-        world: &mut dyn World,
-    ) -> Result<(), Rejection> {
+    fn on_entries(&mut self, from: ReplicaId, given: Entries, world: &mut dyn World) -> Result {
         if !self.may_follow() || given.checkpoint.sequence() <= self.cx.certified {
             return Ok(());
         }
-        if !given.entries.iter().all(Entry::is_whole) {
-            return Err(Rejection::Supply);
-        }
+        ensure(given.entries.iter().all(Entry::is_whole), Rejection::Supply)?;
         let has = |blob: &_| world.has(blob, from);
-        if let Some(certified) = self.follower.follow_with(given, &self.cx.members, has)? {
-            self.out
+        if let Some(certified) = self.follower.follow(given, &self.cx.members, has)? {
+            self.cx
                 .tell(Notice::CaughtUp(certified.checkpoint.sequence()));
             self.follow(&certified, false);
             self.certify(certified);
@@ -280,20 +225,16 @@ impl Replica {
         self.peers.connected(member);
         let own = Give::fitting(self.requests.own());
         let requests = (!own.is_empty()).then_some(Frame::Requests(own));
-        let frames = [
-            Some(Frame::Status(self.status())),
-            self.views.suspicion(&self.cx),
-            requests,
-        ];
-        for frame in frames.into_iter().flatten() {
-            self.out.send(member, frame);
+        self.cx.out.send(member, Frame::Status(self.status()));
+        for frame in self.views.suspicion(&self.cx).into_iter().chain(requests) {
+            self.cx.out.send(member, frame);
         }
     }
 
     /// Rule 29: a primary that is being shut down sits out its view, and says so.
     fn hand_over(&mut self) {
         self.views.sit_out();
-        self.out.broadcast(Frame::Status(self.status()));
+        self.cx.out.broadcast(Frame::Status(self.status()));
     }
 
     /// Rule 27: shows a member that stands still the votes that it may not know of.
@@ -309,7 +250,7 @@ impl Replica {
             }
             frames.extend(self.answers.show(cx, from, status.certified.next()));
         }
-        self.repair.give(cx, from, frames, &mut self.out);
+        self.repair.give(cx, from, frames);
     }
 
     /// Rule 31: gives a member all that is here of what it asks for. Where the ledger has that by
@@ -329,7 +270,7 @@ impl Replica {
             other => Vec::from_iter(self.look_up(&other).map(Frame::Give)),
         };
         frames.extend(passed.then(|| Frame::Status(self.status())));
-        self.repair.give(&self.cx, from, frames, &mut self.out);
+        self.repair.give(&self.cx, from, frames);
         Ok(())
     }
 
@@ -338,7 +279,7 @@ impl Replica {
             Ask::Requests(ids) => Give::Requests(Give::fitting(
                 ids.iter().filter_map(|id| self.requests.submitted(id)),
             )),
-            Ask::Batch(id) => Give::Batch(self.batches.whole(id)?.known.bytes.clone()),
+            Ask::Batch(id) => Give::Batch(self.batches.whole(id)?.bytes.clone()),
             Ask::Bodies(id, places) => {
                 let all = (0..=u8::MAX).zip(&self.batches.whole(id)?.requests);
                 let asked = all.filter(|(place, _)| places.contains(place));
@@ -354,11 +295,19 @@ impl Replica {
     }
 
     fn show_order(&self, to: ReplicaId, first: Sequence) -> Vec<Frame> {
-        self.order.show(&self.cx, to, first, |id| {
-            self.batches
-                .whole(id)
-                .map(|it| it.known.if_short())
-                .unwrap_or_default()
-        })
+        let mut frames = self.order.show(&self.cx, to, first);
+        for frame in &mut frames {
+            if let Frame::PrePrepare(signed, batch) = frame
+                && let Some(whole) = self.batches.whole(&signed.body.batch())
+            {
+                *batch = whole.if_short();
+            }
+        }
+        frames
     }
+}
+
+/// Whether a long body is here, if there is one. If not, it is fetched from `holder`.
+fn is_here(blob: Option<Blob>, holder: ReplicaId, world: &mut dyn World) -> bool {
+    blob.is_none_or(|blob| world.has(&blob, holder))
 }

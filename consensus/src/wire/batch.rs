@@ -2,13 +2,13 @@
 //! name when a new primary proposes it again.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 
-use super::counted::at_most;
 use crate::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, BATCH_REQUESTS, LIST_FRAME, SEQUENCES};
-use crate::{Digest, KnownRequest, RequestId, Resolution, Sequence, UnixMillis};
+use crate::{Digest, KnownRequest, RequestId, Resolution, Sequence, UnixMillis, at_most};
 
 /// What one sequence orders.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -69,9 +69,10 @@ impl Batch {
         borsh::from_slice(bytes).ok().filter(Self::is_valid)
     }
 
-    /// The digest that PRE-PREPARE, PREPARE and COMMIT name.
-    pub fn digest(&self) -> Digest {
-        BatchId::digest_of(&self.encode())
+    /// The name by which PRE-PREPARE, PREPARE and COMMIT know it.
+    pub fn id(&self) -> BatchId {
+        let (sequence, digest) = (self.sequence, BatchId::digest_of(&self.encode()));
+        BatchId { sequence, digest }
     }
 
     /// Its requests, in order.
@@ -90,14 +91,6 @@ impl Batch {
         }
     }
 
-    /// The proposed time, if it has requests.
-    pub const fn time(&self) -> Option<UnixMillis> {
-        match self.content {
-            Content::Requests { time, .. } => Some(time),
-            _ => None,
-        }
-    }
-
     /// Rule 5: the form of a batch, as far as it shows without the bodies.
     fn is_valid(&self) -> bool {
         match &self.content {
@@ -113,51 +106,28 @@ impl Batch {
     }
 }
 
-/// A batch with its bytes and its name, which are needed many times.
+/// A batch with its name, its bytes, and all the requests that it names, in order.
 #[derive(Debug)]
-pub(crate) struct KnownBatch {
+pub(crate) struct WholeBatch {
     pub(crate) id: BatchId,
     pub(crate) bytes: Bytes,
     pub(crate) batch: Batch,
-}
-
-impl KnownBatch {
-    pub(crate) fn parse(bytes: Bytes) -> Option<Self> {
-        Some(Self::new(Batch::decode(&bytes)?, bytes))
-    }
-
-    pub(crate) fn of(batch: Batch) -> Self {
-        let bytes = batch.encode();
-        Self::new(batch, bytes)
-    }
-
-    /// Its bytes as backups pass them on. All of them do, so a long batch has to be asked for.
-    pub(crate) fn if_short(&self) -> Bytes {
-        let short = self.bytes.len() <= LIST_FRAME;
-        if short {
-            self.bytes.clone()
-        } else {
-            Bytes::new()
-        }
-    }
-
-    fn new(batch: Batch, bytes: Bytes) -> Self {
-        let (sequence, digest) = (batch.sequence, BatchId::digest_of(&bytes));
-        let id = BatchId { sequence, digest };
-        Self { id, bytes, batch }
-    }
-}
-
-/// A batch with all the requests that it names, in order.
-#[derive(Debug)]
-pub(crate) struct WholeBatch {
-    pub(crate) known: KnownBatch,
     pub(crate) requests: Vec<KnownRequest>,
 }
 
 impl WholeBatch {
-    pub(crate) const fn batch(&self) -> &Batch {
-        &self.known.batch
+    pub(crate) fn new(id: BatchId, batch: Batch, requests: Vec<KnownRequest>) -> Arc<Self> {
+        Arc::new(Self {
+            id,
+            bytes: batch.encode(),
+            batch,
+            requests,
+        })
+    }
+
+    /// Its bytes as backups pass them on. All of them do, so a long batch has to be asked for.
+    pub(crate) fn if_short(&self) -> Bytes {
+        super::if_short(&self.bytes, LIST_FRAME)
     }
 
     pub(crate) fn bodies(&self) -> Vec<Bytes> {

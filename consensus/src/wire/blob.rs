@@ -4,7 +4,6 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::Digest;
-use std::io::{Error, ErrorKind, Read, Write};
 
 use crate::limits::{BLOB_BYTES, INLINE_BYTES};
 
@@ -20,10 +19,8 @@ pub struct Blob {
 impl Blob {
     /// The name of `bytes`.
     pub fn of(bytes: &[u8]) -> Self {
-        Self {
-            digest: Digest::of(bytes),
-            length: bytes.len() as u64,
-        }
+        let (digest, length) = (Digest::of(bytes), bytes.len() as u64);
+        Self { digest, length }
     }
 
     /// Whether bytes of this length lie beside the core: each has one form only.
@@ -33,16 +30,13 @@ impl Blob {
 }
 
 /// The body of a request.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum Body {
     /// All of it.
     Inline(Bytes),
     /// The name of a long one.
     Blob(Blob),
 }
-
-/// Stands in place of an inline body's length where a name follows.
-const NAMED: u32 = u32::MAX;
 
 impl Body {
     /// What is ordered of a body: itself, or its name where it is long.
@@ -63,55 +57,18 @@ impl Body {
     }
 
     /// How many bytes it has.
-    pub const fn len(&self) -> u64 {
+    pub const fn length(&self) -> u64 {
         match self {
             Self::Inline(bytes) => bytes.len() as u64,
             Self::Blob(blob) => blob.length,
         }
     }
-
-    /// Whether it has none.
-    pub const fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    /// Its SHA-256.
-    pub fn digest(&self) -> Digest {
+    /// Whether it has the form that [`Body::of`] gives it.
+    pub(super) const fn is_valid(&self) -> bool {
         match self {
-            Self::Inline(bytes) => Digest::of(bytes),
-            Self::Blob(blob) => blob.digest,
+            Self::Inline(bytes) => bytes.len() <= INLINE_BYTES,
+            Self::Blob(blob) => blob.is_apart(),
         }
-    }
-}
-
-impl From<Bytes> for Body {
-    fn from(bytes: Bytes) -> Self {
-        Self::of(bytes)
-    }
-}
-
-impl BorshSerialize for Body {
-    fn serialize<W: Write>(&self, writer: &mut W) -> Result<(), Error> {
-        match self {
-            Self::Inline(bytes) => bytes.serialize(writer),
-            Self::Blob(blob) => (NAMED, blob).serialize(writer),
-        }
-    }
-}
-
-impl BorshDeserialize for Body {
-    fn deserialize_reader<R: Read>(reader: &mut R) -> Result<Self, Error> {
-        let length = u32::deserialize_reader(reader)?;
-        let other_form = || Error::new(ErrorKind::InvalidData, "a body in the wrong form");
-        if length == NAMED {
-            let blob = Some(Blob::deserialize_reader(reader)?).filter(Blob::is_apart);
-            return blob.map(Self::Blob).ok_or_else(other_form);
-        }
-        let length = usize::try_from(length).ok();
-        let length = length.filter(|length| *length <= INLINE_BYTES);
-        let mut bytes = vec![0; length.ok_or_else(other_form)?];
-        reader.read_exact(&mut bytes)?;
-        Ok(Self::Inline(Bytes::from(bytes)))
     }
 }
 
@@ -124,7 +81,7 @@ mod tests {
     }
 
     fn read(bytes: &[u8]) -> Option<Body> {
-        borsh::from_slice(bytes).ok()
+        borsh::from_slice(bytes).ok().filter(Body::is_valid)
     }
 
     #[test]
@@ -132,8 +89,7 @@ mod tests {
         for (length, apart) in [(0, false), (INLINE_BYTES, false), (INLINE_BYTES + 1, true)] {
             let body = body(length);
             assert_eq!(body.blob().is_some(), apart, "{length}");
-            assert_eq!(body.len(), length as u64);
-            assert_eq!(body.digest(), Digest::of(&vec![b'x'; length]));
+            assert_eq!(body.length(), length as u64);
             assert_eq!(read(&borsh::to_vec(&body).unwrap()), Some(body));
         }
     }

@@ -2,10 +2,12 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::tree::verify_inclusion;
-use byzantine_proof::{BatchLeaf, Cosignature, MAX_MEMBERS, Signature};
+use byzantine_proof::{BatchLeaf, Cosignature, MAX_MEMBERS};
 
-use super::counted::at_most;
-use crate::{Digest, Members, Rejection, ReplicaId, Sequence, Signed, Suspicion, View, Vote};
+use crate::{
+    Digest, Members, Rejection, ReplicaId, Result, Sequence, Signatures, Signed, Suspicion, View,
+    Vote, at_most, ensure,
+};
 
 /// The longest inclusion path of a leaf: sizes have 64 bits.
 const PATH: usize = 64;
@@ -17,27 +19,23 @@ pub struct Prepared {
     pub vote: Vote,
     /// Of exactly q members, the primary among them.
     #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
-    pub signatures: Vec<(ReplicaId, Signature)>,
+    pub signatures: Signatures,
 }
 
 impl Prepared {
     /// Rule 8: checks the proof, and returns the PRE-PREPARE in it.
-    ///
-    /// # Errors
-    /// [`Rejection::Certificate`] or [`Rejection::Signature`].
-    pub fn check(&self, members: &Members) -> Result<Signed<Vote>, Rejection> {
+    pub(crate) fn check(&self, members: &Members) -> Result<Signed<Vote>> {
         let proposal = self.proposal(members).ok_or(Rejection::Certificate)?;
         members.check_quorum(&self.vote, &self.signatures)?;
         Ok(proposal)
     }
 
     pub(crate) fn proposal(&self, members: &Members) -> Option<Signed<Vote>> {
-        let (sender, body) = (members.primary(self.vote.view), self.vote);
-        let (_, signature) = *self.signatures.iter().find(|(by, _)| *by == sender)?;
+        let sender = self.vote.view.primary(members.n);
         Some(Signed {
             sender,
-            body,
-            signature,
+            body: self.vote,
+            signature: self.signatures.iter().find(|(by, _)| *by == sender)?.1,
         })
     }
 }
@@ -49,11 +47,11 @@ pub struct Suspicions {
     pub view: View,
     /// Of exactly q members.
     #[borsh(deserialize_with = "at_most::<_, _, MAX_MEMBERS>")]
-    pub signatures: Vec<(ReplicaId, Signature)>,
+    pub signatures: Signatures,
 }
 
 impl Suspicions {
-    pub(crate) fn check(&self, members: &Members) -> Result<(), Rejection> {
+    pub(crate) fn check(&self, members: &Members) -> Result {
         members.check_quorum(&Suspicion { view: self.view }, &self.signatures)
     }
 }
@@ -77,12 +75,11 @@ impl Certificate {
     ///
     /// # Errors
     /// [`Rejection::Certificate`] or [`Rejection::Cosignature`].
-    pub fn check(&self, members: &Members) -> Result<(), Rejection> {
-        if members.count(self.cosignatures.iter().map(|(by, _)| *by))? < members.cosigners() {
-            return Err(Rejection::Certificate);
-        }
+    pub fn check(&self, members: &Members) -> Result {
+        let count = members.count(self.cosignatures.iter().map(|(by, _)| *by))?;
+        ensure(count >= members.cosigners, Rejection::Certificate)?;
         let mut all = self.cosignatures.iter();
-        all.try_for_each(|(by, it)| members.check_cosignature(*by, self.size, &self.root, it))
+        all.try_for_each(|(by, it)| members.check_cosigned(*by, (self.size, self.root), it))
     }
 }
 
@@ -108,19 +105,13 @@ impl CheckpointCertificate {
     ///
     /// # Errors
     /// [`Rejection::Certificate`] or [`Rejection::Cosignature`].
-    pub fn check(&self, members: &Members) -> Result<Sequence, Rejection> {
-        let Certificate {
-            sequence,
-            size,
-            root,
-            ..
-        } = self.certificate;
+    pub fn check(&self, members: &Members) -> Result<Sequence> {
+        let (sequence, Certificate { size, root, .. }) = (self.sequence(), &self.certificate);
         let leaf = BatchLeaf::parse(&self.batch_leaf).map_err(|_| Rejection::Certificate)?;
         let last = size.checked_sub(1).ok_or(Rejection::Certificate)?;
-        let included = verify_inclusion(leaf.hash(), last, size, &self.path, root);
-        if !included || leaf.sequence != sequence.0 {
-            return Err(Rejection::Certificate);
-        }
+        let included = verify_inclusion(leaf.hash(), last, *size, &self.path, *root);
+        let proved = included && leaf.sequence == sequence.0;
+        ensure(proved, Rejection::Certificate)?;
         self.certificate.check(members).map(|()| sequence)
     }
 }

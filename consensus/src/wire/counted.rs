@@ -6,9 +6,6 @@ use std::io::{Error, ErrorKind, Read};
 use borsh::BorshDeserialize;
 
 /// Reads a list of at most `MOST` entries.
-///
-/// # Errors
-/// Those of its entries, and `InvalidData` where there are more.
 pub(crate) fn at_most<T: BorshDeserialize, R: Read, const MOST: usize>(
     reader: &mut R,
 ) -> Result<Vec<T>, Error> {

@@ -3,7 +3,6 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 
-use super::counted::at_most;
 use crate::limits::{
     BATCH_REQUESTS, GIVE_BYTES, LIST_FRAME, NAMES, NEW_VIEW_FRAME, PROMISE_FRAME, SEQUENCES,
     VIEW_CHANGE_FRAME, VOTE_FRAME,
@@ -11,7 +10,7 @@ use crate::limits::{
 use crate::{
     Answer, Attestation, Batch, BatchId, Blob, CheckpointCertificate, Digest, KnownRequest,
     NewView, Prepared, Promise, RequestId, ResultVote, Results, Sequence, Signed, Status,
-    Suspicion, Suspicions, UnixMillis, ViewChange, Vote, request_id,
+    Suspicion, Suspicions, UnixMillis, ViewChange, Vote, at_most, request_id,
 };
 
 /// The leaves of a whole window.
@@ -19,7 +18,8 @@ const LEAVES: usize = SEQUENCES * (BATCH_REQUESTS + 1);
 
 /// One message. It counts on its sender's own link only; but any member may pass on a PRE-PREPARE
 /// or a NEW-VIEW.
-#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "SCREAMING-KEBAB-CASE")]
 pub enum Frame {
     /// A backup agrees to a proposal, and has its batch and bodies. (OSDI'99 §4.2)
     Prepare(Signed<Vote>),
@@ -76,24 +76,18 @@ impl Frame {
     }
 
     /// The protocol's name of this kind, for logs and metrics.
-    pub const fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
+        self.into()
+    }
+
+    /// The sequence of a vote that counts in any view.
+    pub(crate) const fn counted_at(&self) -> Option<Sequence> {
         match self {
-            Self::Prepare(_) => "PREPARE",
-            Self::Commit(_) => "COMMIT",
-            Self::Attest(_) => "ATTEST",
-            Self::Suspect(_) => "SUSPECT",
-            Self::Status(_) => "STATUS",
-            Self::Result(_) => "RESULT",
-            Self::Waiting(_) => "WAITING",
-            Self::Ask(_) => "ASK",
-            Self::Promise(_) => "PROMISE",
-            Self::ViewChange(_) => "VIEW-CHANGE",
-            Self::NewView(_) => "NEW-VIEW",
-            Self::Requests(_) => "REQUESTS",
-            Self::PrePrepare(..) => "PRE-PREPARE",
-            Self::Give(_) => "GIVE",
-            Self::State(_) => "STATE",
-            Self::Blob(_) => "BLOB",
+            Self::Commit(vote) => Some(vote.sequence),
+            Self::Result(signed) => Some(signed.body.sequence),
+            Self::Promise(signed) => Some(signed.body.sequence),
+            Self::Attest(says) => Some(says.sequence),
+            _ => None,
         }
     }
 
@@ -212,20 +206,6 @@ pub struct Entries {
     pub checkpoint: CheckpointCertificate,
 }
 
-impl Entries {
-    /// Drops the entries before `next`; `false` when `next` is not among them.
-    pub(crate) fn skip_to(&mut self, next: Sequence) -> bool {
-        let known = next.0.checked_sub(self.first.0);
-        let known = known.and_then(|count| usize::try_from(count).ok());
-        let Some(known) = known.filter(|count| *count < self.entries.len()) else {
-            return false;
-        };
-        self.entries.drain(..known);
-        self.first = next;
-        true
-    }
-}
-
 /// A certified sequence. Without bodies it has no requests, and its answers are leaves alone.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Entry {
@@ -251,12 +231,8 @@ impl Entry {
 
     /// The long bodies that it names.
     pub fn blobs(&self) -> Vec<Blob> {
-        let requests = self
-            .requests
-            .iter()
-            .filter_map(|it| KnownRequest::parse(it)?.blob);
-        requests
-            .chain(self.answers.iter().filter_map(Answer::blob))
-            .collect()
+        let requests = self.requests.iter().filter_map(KnownRequest::parse);
+        let answers = self.answers.iter().filter_map(Answer::blob);
+        requests.filter_map(|it| it.blob).chain(answers).collect()
     }
 }

@@ -2,12 +2,12 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use byzantine_proof::{Cosignature, MAX_MEMBERS, ResponseLeaf, tree};
+use byzantine_proof::{Cosignature, MAX_MEMBERS, tree};
 
-use super::counted::at_most;
-use crate::limits::{BATCH_REQUESTS, PROMISE_BYTES, SEQUENCES};
+use crate::limits::{BATCH_REQUESTS, PROMISE_BYTES, PROMISED_FIELDS, SEQUENCES};
 use crate::{
-    BatchId, CheckpointCertificate, Digest, Prepared, Sequence, Signed, Statement, Suspicions, View,
+    Answer, BatchId, CheckpointCertificate, Digest, Prepared, ReplicaId, Sequence, Signed,
+    Statement, Suspicions, TreeHead, View, at_most, parse_leaf,
 };
 
 /// What the three phases of ordering name. Signed by the view's primary it is a PRE-PREPARE, and
@@ -70,9 +70,7 @@ impl Promise {
     pub fn is_sound(&self) -> bool {
         let named = |it: &PromisedAnswer| it.is_behind(self.leaf(it.index.into()));
         self.answers.iter().map(super::length).sum::<usize>() <= PROMISE_BYTES
-            && self
-                .answers
-                .is_sorted_by(|one, next| one.index < next.index)
+            && self.answers.is_sorted_by(|a, b| a.index < b.index)
             && self.answers.iter().all(named)
     }
 
@@ -83,9 +81,16 @@ impl Promise {
 }
 
 impl PromisedAnswer {
+    pub(crate) fn new(index: u8, answer: &Answer) -> Self {
+        Self {
+            index,
+            leaf: answer.leaf.clone(),
+            fields: super::if_short(&answer.fields, PROMISED_FIELDS),
+        }
+    }
+
     fn is_behind(&self, hash: Option<Digest>) -> bool {
-        let text = std::str::from_utf8(&self.leaf).ok();
-        let fields = text.and_then(|text| Some(ResponseLeaf::parse(text).ok()?.fields));
+        let fields = parse_leaf(&self.leaf).map(|leaf| leaf.fields);
         hash == Some(tree::leaf_hash(&self.leaf))
             && (self.fields.is_empty() || fields == Some(Digest::of(&self.fields)))
     }
@@ -96,11 +101,9 @@ impl PromisedAnswer {
 pub struct Attestation {
     /// The last sequence covered.
     pub sequence: Sequence,
-    /// Leaves covered.
-    pub size: u64,
-    /// The root over them.
-    pub root: Digest,
-    /// The C2SP cosignature over size and root.
+    /// The log up to its end.
+    pub tree: TreeHead,
+    /// The C2SP cosignature over that.
     pub cosignature: Cosignature,
 }
 
@@ -131,9 +134,8 @@ impl ViewChange {
 
     /// The sequence of its certificate.
     pub fn certified(&self) -> Sequence {
-        self.checkpoint
-            .as_ref()
-            .map_or(Sequence(0), CheckpointCertificate::sequence)
+        let checkpoint = self.checkpoint.as_ref();
+        checkpoint.map_or(Sequence(0), CheckpointCertificate::sequence)
     }
 }
 
@@ -170,26 +172,22 @@ pub struct Status {
     pub awaits: Option<Sequence>,
 }
 
-impl Statement for Vote {
-    const TAG: &'static str = "byzantine-vote/v1";
+/// The newest STATUS of each other member.
+pub type Statuses = std::collections::BTreeMap<ReplicaId, Status>;
+
+macro_rules! statements {
+    ($($kind:ty: $tag:literal,)*) => {$(
+        impl Statement for $kind {
+            const TAG: &'static str = $tag;
+        }
+    )*};
 }
 
-impl Statement for ResultVote {
-    const TAG: &'static str = "byzantine-result/v1";
-}
-
-impl Statement for Promise {
-    const TAG: &'static str = "byzantine-promise/v1";
-}
-
-impl Statement for Suspicion {
-    const TAG: &'static str = "byzantine-suspect/v1";
-}
-
-impl Statement for ViewChange {
-    const TAG: &'static str = "byzantine-view-change/v1";
-}
-
-impl Statement for NewView {
-    const TAG: &'static str = "byzantine-new-view/v1";
+statements! {
+    Vote: "byzantine-vote/v1",
+    ResultVote: "byzantine-result/v1",
+    Promise: "byzantine-promise/v1",
+    Suspicion: "byzantine-suspect/v1",
+    ViewChange: "byzantine-view-change/v1",
+    NewView: "byzantine-new-view/v1",
 }

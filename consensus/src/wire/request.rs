@@ -1,15 +1,11 @@
-//! Requests as they are ordered: every byte that the app or the middleware will see.
-//!
-//! They are read where they lie: liars send much that only looks like a request, and a length that
-//! is a lie must cost nothing.
+//! Requests as they are ordered: every byte that the app will see.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{Client, Digest, IdempotencyKey, key_hash};
 
-use super::blob::{Blob, Body};
-use crate::limits::{INLINE_BYTES, REQUEST_BYTES};
-use crate::{RequestId, UnixMillis};
+use crate::limits::REQUEST_BYTES;
+use crate::{Blob, Body, RequestId, UnixMillis};
 
 /// One HTTP request in canonical form.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -34,20 +30,18 @@ impl Request {
 
     /// Reads canonical bytes; `None` for anything that `encode` would not have written.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let parts = Parts::read(bytes)?;
-        let headers = parts
-            .headers
-            .map(|(name, value)| (name.into(), value.into()));
-        Some(Self {
-            method: parts.method.into(),
-            target: parts.target.into(),
-            headers: headers.collect(),
-            body: match parts.body {
-                PartsBody::Inline(bytes) => Body::Inline(Bytes::copy_from_slice(bytes)),
-                PartsBody::Blob(blob) => Body::Blob(blob),
-            },
-            key: parts.key.as_str().into(),
-        })
+        let request = (bytes.len() <= REQUEST_BYTES).then(|| borsh::from_slice(bytes).ok())?;
+        request.filter(Self::is_valid)
+    }
+
+    /// Whether it has a key, a body in the right form, and nothing that could split an HTTP message.
+    fn is_valid(&self) -> bool {
+        let token = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_graphic());
+        let plain = |value: &[u8]| value.iter().all(|it| matches!(it, b'\t' | b' '..=b'~'));
+        let line = token(&self.method) && token(&self.target) && self.target.starts_with('/');
+        let field = |(name, value): &(String, Vec<u8>)| token(name) && plain(value);
+        let key = IdempotencyKey::new(&self.key).is_ok();
+        line && key && self.headers.iter().all(field) && self.body.is_valid()
     }
 
     /// The name of this request.
@@ -87,15 +81,19 @@ pub struct KnownRequest {
 impl KnownRequest {
     /// Decodes and names a request; `None` when it is not valid.
     pub fn parse(bytes: &Bytes) -> Option<Self> {
-        let parts = Parts::read(bytes)?;
+        let request = Request::decode(bytes)?;
         Some(Self {
             id: request_id(bytes),
-            key_hash: key_hash(&Client::Anonymous, &parts.key),
-            end: key_end(parts.key.as_str()),
-            safe: matches!(parts.method, "GET" | "HEAD"),
-            blob: parts.body.blob(),
+            key_hash: request.key_hash()?,
+            end: key_end(&request.key),
+            safe: matches!(request.method.as_str(), "GET" | "HEAD"),
+            blob: request.body.blob(),
             bytes: bytes.clone(),
         })
+    }
+
+    pub(crate) fn decoded(&self) -> Request {
+        borsh::from_slice(&self.bytes).expect("a known request was decoded before")
     }
 }
 
@@ -106,125 +104,10 @@ pub fn key_end(key: &str) -> Option<UnixMillis> {
     digits.parse().ok().filter(|_| plain).map(UnixMillis)
 }
 
-/// A body where it lies.
-enum PartsBody<'a> {
-    Inline(&'a [u8]),
-    Blob(Blob),
-}
-
-impl PartsBody<'_> {
-    const fn blob(&self) -> Option<Blob> {
-        match self {
-            Self::Inline(_) => None,
-            Self::Blob(blob) => Some(*blob),
-        }
-    }
-}
-
-/// A valid request, borrowed from its canonical bytes: the Borsh encoding of [`Request`].
-struct Parts<'a> {
-    method: &'a str,
-    target: &'a str,
-    headers: Headers<'a>,
-    body: PartsBody<'a>,
-    key: IdempotencyKey,
-}
-
-impl<'a> Parts<'a> {
-    /// A pure function of the bytes, so that no two replicas judge a request differently.
-    fn read(bytes: &'a [u8]) -> Option<Self> {
-        if bytes.len() > REQUEST_BYTES {
-            return None;
-        }
-        let mut reader = Reader(bytes);
-        let method = reader.token()?;
-        let target = reader.token().filter(|target| target.starts_with('/'))?;
-        let headers = reader.headers()?;
-        let body = reader.body()?;
-        let key = IdempotencyKey::new(std::str::from_utf8(reader.bytes()?).ok()?).ok()?;
-        let whole = reader.0.is_empty();
-        whole.then_some(Self {
-            method,
-            target,
-            headers,
-            body,
-            key,
-        })
-    }
-}
-
-/// What is left to read.
-#[derive(Clone)]
-struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(length)?;
-        self.0 = rest;
-        Some(taken)
-    }
-
-    fn count(&mut self) -> Option<usize> {
-        let count = self.take(4)?.try_into().ok()?;
-        usize::try_from(u32::from_le_bytes(count)).ok()
-    }
-
-    fn bytes(&mut self) -> Option<&'a [u8]> {
-        let length = self.count()?;
-        self.take(length)
-    }
-
-    /// A long body is there by name, and a short one itself.
-    fn body(&mut self) -> Option<PartsBody<'a>> {
-        if self.0.starts_with(&u32::MAX.to_le_bytes()) {
-            let named = self.take(4 + 32 + 8)?;
-            let Body::Blob(blob) = borsh::from_slice(named).ok()? else {
-                return None;
-            };
-            return Some(PartsBody::Blob(blob));
-        }
-        let bytes = self.bytes()?;
-        (bytes.len() <= INLINE_BYTES).then_some(PartsBody::Inline(bytes))
-    }
-
-    /// Visible ASCII, at least one character: nothing in it could split an HTTP message.
-    fn token(&mut self) -> Option<&'a str> {
-        let bytes = self.bytes()?;
-        let visible = !bytes.is_empty() && bytes.iter().all(u8::is_ascii_graphic);
-        std::str::from_utf8(bytes).ok().filter(|_| visible)
-    }
-
-    fn field(&mut self) -> Option<(&'a str, &'a [u8])> {
-        let (name, value) = (self.token()?, self.bytes()?);
-        let sound = |byte: &u8| matches!(byte, b'\t' | b' '..=b'~');
-        value.iter().all(sound).then_some((name, value))
-    }
-
-    fn headers(&mut self) -> Option<Headers<'a>> {
-        let count = self.count()?;
-        let headers = Headers(self.clone(), count);
-        for _ in 0..count {
-            self.field()?;
-        }
-        Some(headers)
-    }
-}
-
-/// Header fields that were read once and found sound, and how many are left.
-struct Headers<'a>(Reader<'a>, usize);
-
-impl<'a> Iterator for Headers<'a> {
-    type Item = (&'a str, &'a [u8]);
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.1 = self.1.checked_sub(1)?;
-        self.0.field()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::INLINE_BYTES;
 
     fn request() -> Request {
         Request {

@@ -81,7 +81,7 @@ fn a_liar_that_tells_the_primary_alone_that_it_abstains_evicts_nobody() {
     let mut group = Group::new(4, 1, 8);
     group.crash(3);
     for _ in 0..200 {
-        let certified = group.replica(0).certified();
+        let certified = group.replica(0).standing().certified;
         let status = Status {
             awaits: Some(certified + 8),
             certified,

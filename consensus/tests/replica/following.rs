@@ -44,7 +44,7 @@ fn follow(group: &Group, count: u64, prune: fn(&mut Entries)) -> Vec<Settled> {
             break;
         };
         prune(&mut piece);
-        let certified = follower.follow(piece, &group.members(3)).unwrap();
+        let certified = follower.follow(piece, &group.members(3), |_| true).unwrap();
         taken.extend(certified.into_iter().flat_map(|it| it.sequences));
     }
     taken
@@ -103,7 +103,8 @@ fn whatever_is_altered_is_refused_and_changes_nothing() {
     let mut refuses = |flaw: &dyn Fn(&mut Entries)| {
         let mut piece = entries(&group, 1, 2);
         flaw(&mut piece);
-        follower.follow(piece, &group.members(3)).is_err() && follower.next() == Sequence(1)
+        follower.follow(piece, &group.members(3), |_| true).is_err()
+            && follower.next() == Sequence(1)
     };
     assert_eq!(flaws.map(|flaw| refuses(&flaw)), [true; 8]);
     assert_eq!(
@@ -117,7 +118,7 @@ fn whatever_is_altered_is_refused_and_changes_nothing() {
 fn a_gap_is_ignored_what_is_known_is_skipped_and_the_nearest_certificate_counts() {
     let (group, mut follower) = (history(), Follower::new(&LedgerState::default()));
     let ends = [(2, 2), (1, 1), (1, 6), (1, 3), (1, 6)].map(|(first, count)| {
-        let certified = follower.follow(entries(&group, first, count), &group.members(3));
+        let certified = follower.follow(entries(&group, first, count), &group.members(3), |_| true);
         certified.unwrap().map(|it| it.end().sequence.0)
     });
     assert_eq!(ends, [None, None, Some(3), None, Some(6)]);
@@ -129,7 +130,7 @@ fn a_certificate_more_than_a_window_ahead_is_refused() {
     group.serve(0, WINDOW + 1);
     let follow = |count| {
         Follower::new(&LedgerState::default())
-            .follow(entries(&group, 1, count), &group.members(3))
+            .follow(entries(&group, 1, count), &group.members(3), |_| true)
             .err()
     };
     assert_eq!(

@@ -49,7 +49,7 @@ fn a_primary_that_proposes_two_batches_is_named_and_the_first_stands() {
     assert!(
         group
             .told(1)
-            .any(|it| matches!(it, Notice::Equivocated { replica, .. } if replica.0 == 0))
+            .any(|it| matches!(it, Notice::Equivocated(replica, _) if replica.0 == 0))
     );
 }
 

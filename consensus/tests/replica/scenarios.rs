@@ -98,6 +98,7 @@ fn standing(group: &Group, id: usize) -> String {
         return "down".to_owned();
     };
     let (at, calls) = (replica.standing(), group.nodes[id].host.app.calls.len());
+    let tree = group.nodes[id].host.ledger.end().frontier;
     let marks = [
         (at.changing, " changing"),
         (at.sits_out, " sits out"),
@@ -106,7 +107,12 @@ fn standing(group: &Group, id: usize) -> String {
     let marks: String = marks.iter().filter(|it| it.0).map(|it| it.1).collect();
     format!(
         "view {}{marks} committed {} executed {} certified {} calls {calls} leaves {} root {:?}",
-        at.view, at.committed, at.executed, at.certified, at.size, at.root,
+        at.view,
+        at.committed,
+        at.executed,
+        at.certified,
+        tree.size(),
+        tree.root(),
     )
 }
 
@@ -167,33 +173,26 @@ fn label(frame: &Frame) -> String {
 fn notice(notice: &Notice) -> Option<String> {
     use Rejection::{OutsideWindow, WrongView};
     Some(match *notice {
-        Notice::Phase {
-            phase: "attest",
-            sequence,
-        } => format!("certified {sequence}"),
-        Notice::Phase { .. }
-        | Notice::Rejected {
-            rejection: WrongView | OutsideWindow,
-            ..
-        } => return None,
-        Notice::Rejected {
-            replica,
-            rejection,
-            kind,
-        } => format!("rejects {kind} of {replica}: {rejection}"),
+        Notice::Phase("attest", sequence) => format!("certified {sequence}"),
+        Notice::Phase(..) | Notice::Rejected(_, WrongView | OutsideWindow, _) => return None,
+        Notice::Rejected(replica, rejection, kind) => {
+            format!("rejects {kind} of {replica}: {rejection}")
+        }
         Notice::Dropped(_, why) => format!("drops a request: {why:?}"),
-        Notice::Equivocated { replica, sequence } => format!("{replica} equivocated at {sequence}"),
-        Notice::Suspected { view, reason } => format!("suspects view {view}: {}", reason.label()),
-        Notice::ViewChangeStarted { view, reason } => {
-            format!("leaves for view {view}: {}", reason.label())
+        Notice::Equivocated(replica, sequence) => format!("{replica} equivocated at {sequence}"),
+        Notice::Suspected(view, reason) => {
+            format!("suspects view {view}: {}", <&str>::from(reason))
+        }
+        Notice::ViewChangeStarted(view, reason) => {
+            format!("leaves for view {view}: {}", <&str>::from(reason))
         }
         Notice::ViewEntered(view) => format!("enters view {view}"),
-        Notice::Proposed { sequence, requests } => format!("proposes {requests} at {sequence}"),
-        Notice::Promised { sequence } => format!("promises {sequence}"),
-        Notice::Resolved { sequence, verdicts } => {
+        Notice::Proposed(sequence, requests) => format!("proposes {requests} at {sequence}"),
+        Notice::Promised(sequence) => format!("promises {sequence}"),
+        Notice::Resolved(sequence, verdicts) => {
             format!("resolves {sequence}, {verdicts} by a 502")
         }
-        Notice::VotesAgain { sequence } => format!("votes again above {sequence}"),
+        Notice::VotesAgain(sequence) => format!("votes again above {sequence}"),
         Notice::CaughtUp(sequence) => format!("caught up to {sequence}"),
     })
 }

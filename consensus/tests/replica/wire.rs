@@ -10,9 +10,9 @@ use byzantine_consensus::limits::{
 };
 use byzantine_consensus::{
     Abstention, Answer, Ask, Attestation, Batch, Blob, Body, Certificate, CheckpointCertificate,
-    Content, Entries, Entry, Evidence, Frame, Give, NewView, Outcome, Prepared, Promise,
-    PromisedAnswer, Record, ReplicaId, Request, RequestId, Resolution, ResultVote, Results,
-    Sequence, Signed, Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
+    Content, Entries, Entry, Evidence, Frame, Give, NewView, Prepared, Promise, PromisedAnswer,
+    Record, ReplicaId, Request, RequestId, Resolution, ResultVote, Results, Sequence, Signed,
+    Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
 };
 use byzantine_proof::{Cosignature, MAX_MEMBERS, Signature};
 use proptest::prelude::*;
@@ -139,8 +139,7 @@ const COSIGNATURE: Cosignature = Cosignature {
 };
 const ATTESTATION: Attestation = Attestation {
     sequence: SEQUENCE,
-    size: 120,
-    root: digest(8),
+    tree: (120, digest(8)),
     cosignature: COSIGNATURE,
 };
 const STATUS: Status = Status {
@@ -191,7 +190,7 @@ fn digests() -> impl Iterator<Item = (&'static str, Bytes)> {
         group.sign(2, SHORT.new_view().body).signature,
     ];
     let signed = signatures.map(|it| ("signed", Bytes::copy_from_slice(&it.as_bytes()[..32])));
-    let names = [post("key", "/").id().0, Batch::empty(SEQUENCE).digest()];
+    let names = [post("key", "/").id().0, Batch::empty(SEQUENCE).id().digest];
     signed
         .into_iter()
         .chain(names.map(|it| ("name", Bytes::copy_from_slice(it.as_bytes()))))
@@ -275,7 +274,7 @@ impl Form {
 
     fn records(self) -> Vec<Record> {
         let entry = self.entry();
-        let outcomes = entry.answers.iter().cloned().map(Outcome::Answer);
+        let outcomes = entry.answers.iter().cloned().map(Some);
         vec![
             Record::Base(SEQUENCE),
             Record::View(None),
@@ -284,7 +283,7 @@ impl Form {
             Record::Prepared(self.prepared()),
             Record::Committed(VOTE.batch()),
             Record::Ran(SEQUENCE, outcomes.collect()),
-            Record::Ran(SEQUENCE, vec![Outcome::Lost]),
+            Record::Ran(SEQUENCE, vec![None]),
             Record::Results(SEQUENCE, self.results()),
             Record::Promised(self.promise()),
             Record::Attested(ATTESTATION),

@@ -1,10 +1,18 @@
 //! The check of `Content-Digest` (RFC 9530 §2) against the body.
 
-use byzantine_consensus::Body;
+use byzantine_consensus::{Body, Digest};
 use sfv::{BareItem, Dictionary, ListEntry, Parser};
 use sha2::{Digest as _, Sha512};
 
 use crate::problem::{Problem, ProblemKind};
+
+/// The SHA-256 of a body, wherever that lies.
+pub(super) fn sha256(body: &Body) -> Digest {
+    match body {
+        Body::Inline(bytes) => Digest::of(bytes),
+        Body::Blob(blob) => blob.digest,
+    }
+}
 
 /// Compares every digest whose algorithm is known (sha-256, sha-512); others say nothing. Of a long
 /// body nobody but its gateway, which has all of it here, compares more than its name.
@@ -30,7 +38,7 @@ pub(super) fn check(headers: &[(String, Vec<u8>)], body: &Body) -> Result<(), Pr
             return Err(refused(&format!(
                 "The {algorithm} of the {} body bytes that arrived \
                 is not the one in Content-Digest.",
-                body.len()
+                body.length()
             )));
         }
     }
@@ -39,7 +47,7 @@ pub(super) fn check(headers: &[(String, Vec<u8>)], body: &Body) -> Result<(), Pr
 
 fn matches(algorithm: &str, claimed: &[u8], body: &Body) -> bool {
     match (algorithm, body) {
-        ("sha-256", body) => claimed == body.digest().as_bytes(),
+        ("sha-256", body) => claimed == sha256(body).as_bytes(),
         ("sha-512", Body::Inline(bytes)) => claimed == &Sha512::digest(bytes)[..],
         _ => true,
     }

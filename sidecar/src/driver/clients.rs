@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use super::queue::{Queue, Share};
 use crate::limits::WAITING_BYTES;
-use crate::submission::{NotAccepted, Reply, Submission, SubmitError};
+use crate::submission::{NotAccepted, Proved, Reply, Submission, SubmitError};
 
 /// Requests that may wait until fewer are in flight.
 const WAITING: usize = 4096;
@@ -71,7 +71,7 @@ impl Clients {
                 refuse(reply, NotAccepted::QueueFull);
             }
         } else if !self.is_full() {
-            self.waiting.push(client, id, request.body.len());
+            self.waiting.push(client, id, request.body.length());
             self.waiting_bytes += length;
             let pending = Pending {
                 replies: vec![reply],
@@ -165,7 +165,7 @@ impl Clients {
             return 0;
         };
         if let Stage::InFlight(share) = pending.stage {
-            let lengths = reply.iter().flatten().map(|it| it.answer.content_length());
+            let lengths = reply.iter().flatten().map(Proved::content_length);
             self.waiting.end(share, lengths.sum());
             self.in_flight -= 1;
             self.in_flight_bytes -= pending.length;
@@ -216,6 +216,8 @@ pub(super) fn refuse(reply: ReplySender, cause: NotAccepted) {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_consensus::Body;
+
     use super::*;
     use bytes::Bytes;
 
@@ -226,7 +228,7 @@ mod tests {
             method: "POST".to_owned(),
             target: "/".to_owned(),
             headers: Vec::new(),
-            body: Bytes::from(vec![b'x'; body]).into(),
+            body: Body::of(Bytes::from(vec![b'x'; body])),
             key: key.to_owned(),
         };
         let (reply, answer) = oneshot::channel();

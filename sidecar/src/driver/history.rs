@@ -25,7 +25,7 @@ impl CallHistory {
     /// Notes what is handed to the executor.
     pub(super) fn started(&self, execution: &Execution) {
         let mut calls = execution.clone();
-        let called = |it: &Judgement| matches!(it, Judgement::Call { .. });
+        let called = |it: &Judgement| matches!(it, Judgement::Call(_));
         calls.items.retain(|item| called(&item.judgement));
         if !calls.items.is_empty() {
             self.lock().push_back(calls);

@@ -36,31 +36,29 @@ impl Notices {
 
     pub(super) fn take(&mut self, notice: &Notice) {
         match *notice {
-            Notice::Dropped(id, why) => tracing::debug!(%id, ?why, "a request ends without a leaf"),
-            Notice::Rejected {
-                replica,
-                rejection,
-                kind,
-            } => {
+            Notice::Dropped(id, why) => {
+                tracing::debug!(id = %id.0, ?why, "a request ends without a leaf");
+            }
+            Notice::Rejected(replica, rejection, kind) => {
                 self.rejected(replica, rejection, kind);
             }
-            Notice::Equivocated { replica, sequence } => self.equivocated(replica, sequence),
-            Notice::Suspected { view, reason } => {
-                tracing::info!(%view, reason = reason.label(), "suspecting the primary");
+            Notice::Equivocated(replica, sequence) => self.equivocated(replica, sequence),
+            Notice::Suspected(view, reason) => {
+                tracing::info!(%view, reason = <&str>::from(reason), "suspecting the primary");
             }
-            Notice::ViewChangeStarted { view, reason } => self.leaving(view, reason.label()),
+            Notice::ViewChangeStarted(view, reason) => self.leaving(view, <&str>::from(reason)),
             Notice::ViewEntered(view) => self.entered(view),
-            Notice::Proposed { sequence, requests } => {
+            Notice::Proposed(sequence, requests) => {
                 let size = u32::try_from(requests).unwrap_or(u32::MAX);
                 self.telemetry.metrics().batch_size.observe(f64::from(size));
                 self.begin(sequence);
             }
-            Notice::Phase { phase, sequence } => self.phase(phase, sequence),
-            Notice::Promised { sequence } => {
+            Notice::Phase(phase, sequence) => self.phase(phase, sequence),
+            Notice::Promised(sequence) => {
                 tracing::warn!(%sequence, "the replicas' answers differ: waiting for a RESOLVE");
             }
-            Notice::Resolved { sequence, verdicts } => self.resolved(sequence, verdicts),
-            Notice::VotesAgain { sequence } => {
+            Notice::Resolved(sequence, verdicts) => self.resolved(sequence, verdicts),
+            Notice::VotesAgain(sequence) => {
                 tracing::info!(%sequence, "this replica votes again, above this sequence");
             }
             Notice::CaughtUp(sequence) => {
@@ -83,7 +81,7 @@ impl Notices {
         let metrics = self.telemetry.metrics();
         metrics
             .rejections
-            .with_label_values(&[rejection.label()])
+            .with_label_values(&[<&str>::from(rejection)])
             .inc();
         self.telemetry.count(|counters| counters.rejections += 1);
         if !rejection.convicts() || replica == self.own {

@@ -139,7 +139,8 @@ impl Driver {
         let mut named = self.replica.blobs();
         named.extend(self.world.clients.blobs());
         let in_ledger = |digest: &Digest| ledger.names_blob(digest).unwrap_or(true);
-        let running = (self.replica.certified(), self.replica.committed());
+        let standing = self.replica.standing();
+        let running = (standing.certified, standing.committed);
         warn_unless_removed(blobs.sweep(&named, running, in_ledger));
     }
 

@@ -55,7 +55,7 @@ impl OutcomeLog {
         bytes.extend(
             resumed
                 .iter()
-                .flat_map(|it| frame(Some(sequence), &it.encode())),
+                .flat_map(|it| frame(Some(sequence), &encode(it))),
         );
         (self.sequence, self.end) = (Some(sequence), 0);
         self.write(&bytes)?;
@@ -64,7 +64,7 @@ impl OutcomeLog {
 
     /// Notes the next outcome of the batch.
     pub(super) fn note(&mut self, outcome: &Outcome) -> io::Result<()> {
-        self.write(&frame(self.sequence, &outcome.encode()))
+        self.write(&frame(self.sequence, &encode(outcome)))
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -92,8 +92,7 @@ fn checksum_in(batch: Option<Sequence>, bytes: &[u8]) -> u32 {
 fn read(mut bytes: &[u8]) -> (Option<Sequence>, Vec<Outcome>) {
     let header = next_frame(None, &mut bytes).and_then(|header| header.try_into().ok());
     let sequence = header.map(|header| Sequence(u64::from_be_bytes(header)));
-    let outcomes =
-        std::iter::from_fn(|| next_frame(sequence, &mut bytes).and_then(Outcome::decode));
+    let outcomes = std::iter::from_fn(|| borsh::from_slice(next_frame(sequence, &mut bytes)?).ok());
     (sequence, outcomes.collect())
 }
 
@@ -106,6 +105,10 @@ fn next_frame<'a>(batch: Option<Sequence>, bytes: &mut &'a [u8]) -> Option<&'a [
     (checksum_in(batch, frame) == u32::from_be_bytes(*checksum)).then_some(frame)
 }
 
+fn encode(outcome: &Outcome) -> Vec<u8> {
+    borsh::to_vec(outcome).expect("writing to memory cannot fail")
+}
+
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
@@ -113,12 +116,12 @@ mod tests {
 
     use super::*;
 
-    fn outcome(content: &'static [u8]) -> Outcome {
-        Outcome::Answer(Answer {
+    fn answer(content: &'static [u8]) -> Answer {
+        Answer {
             leaf: Bytes::from_static(b"leaf"),
             fields: Bytes::from_static(b"fields"),
             content: Bytes::from_static(content),
-        })
+        }
     }
 
     #[test]
@@ -127,15 +130,15 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(log.begin(Sequence(5)).unwrap(), []);
-        log.note(&outcome(b"one")).unwrap();
-        log.note(&Outcome::Lost).unwrap();
+        log.note(&Some(answer(b"one"))).unwrap();
+        log.note(&None).unwrap();
         drop(log);
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(
             log.begin(Sequence(5)).unwrap(),
-            [outcome(b"one"), Outcome::Lost]
+            [Some(answer(b"one")), None]
         );
-        log.note(&outcome(b"three")).unwrap();
+        log.note(&Some(answer(b"three"))).unwrap();
         drop(log);
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(log.begin(Sequence(5)).unwrap().len(), 3);
@@ -147,7 +150,7 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         log.begin(Sequence(5)).unwrap();
-        log.note(&outcome(b"one")).unwrap();
+        log.note(&Some(answer(b"one"))).unwrap();
         for _ in 0..2 {
             let mut log = OutcomeLog::open(&path).unwrap();
             assert_eq!(log.begin(Sequence(6)).unwrap(), []);
@@ -160,14 +163,14 @@ mod tests {
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
         log.begin(Sequence(5)).unwrap();
-        log.note(&outcome(b"one")).unwrap();
-        log.note(&outcome(b"two")).unwrap();
+        log.note(&Some(answer(b"one"))).unwrap();
+        log.note(&Some(answer(b"two"))).unwrap();
         let mut bytes = std::fs::read(&path).unwrap();
         let last = bytes.len() - 1;
         bytes[last] ^= 1;
         std::fs::write(&path, &bytes).unwrap();
         let mut log = OutcomeLog::open(&path).unwrap();
-        assert_eq!(log.begin(Sequence(5)).unwrap(), [outcome(b"one")]);
+        assert_eq!(log.begin(Sequence(5)).unwrap(), [Some(answer(b"one"))]);
         std::fs::write(&path, &bytes[..10]).unwrap();
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(log.begin(Sequence(5)).unwrap(), []);

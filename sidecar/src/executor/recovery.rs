@@ -382,7 +382,7 @@ impl Executor {
             let Some(ordinal) = ordinal(item).filter(wanted) else {
                 continue;
             };
-            let admitted = self.responder.admit(batch.place(item), &item.request);
+            let admitted = self.responder.admit(item.place, &item.request);
             let request = admitted.ok().and_then(|_| self.begun(batch, item, ordinal));
             let Some(request) = request else { continue };
             self.announce(false, true, "");

@@ -1,7 +1,7 @@
 //! The HTTP request that the app receives for an ordered one.
 
 use bytes::Bytes;
-use byzantine_consensus::{Execution, Request, UnixMillis};
+use byzantine_consensus::{Place, Request, UnixMillis};
 use byzantine_proof::{Digest, IdempotencyKey};
 use http::{HeaderName, HeaderValue, header};
 use http_body_util::Full;
@@ -19,13 +19,12 @@ pub(super) struct Stamp {
 }
 
 impl Stamp {
-    /// For the item at `index` of a batch, which is call number `ordinal`.
-    pub(super) fn new(execution: &Execution, index: u32, ordinal: u64) -> Self {
-        let place = index.to_be_bytes();
-        let batch = execution.batch.as_bytes();
+    /// For the item at `place` of a batch, which is call number `ordinal`.
+    pub(super) fn new(batch: Digest, place: Place, ordinal: u64) -> Self {
+        let index = place.index.to_be_bytes();
         Self {
-            time: execution.time,
-            public_seed: Digest::tagged("byzantine-seed/v1", &[batch, &place]),
+            time: place.time,
+            public_seed: Digest::tagged("byzantine-seed/v1", &[batch.as_bytes(), &index]),
             ordinal,
         }
     }
@@ -65,27 +64,29 @@ impl Stamp {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_consensus::Body;
+
     use byzantine_consensus::Sequence;
 
     use super::*;
 
     #[test]
     fn the_app_is_told_time_seed_and_ordinal() {
-        let execution = Execution {
+        let batch = Digest::of(b"batch");
+        let place = |index| Place {
             sequence: Sequence(3),
+            index,
             time: UnixMillis(1234),
-            batch: Digest::of(b"batch"),
-            items: Vec::new(),
-            recorded: None,
+            until: UnixMillis(0),
         };
         let request = Request {
             method: "POST".into(),
             target: "/a?b".into(),
             headers: vec![("x-a".into(), b"1".to_vec())],
-            body: Bytes::from_static(b"body").into(),
+            body: Body::of(Bytes::from_static(b"body")),
             key: "a\"b".into(),
         };
-        let stamp = Stamp::new(&execution, 1, 9);
+        let stamp = Stamp::new(batch, place(1), 9);
         let (inputs, body) = (Inputs::headers_alone(), Bytes::from_static(b"body"));
         let sent = stamp.request(&inputs, "wallet.bank", &request, body);
         let sent = sent.unwrap();
@@ -100,6 +101,6 @@ mod tests {
         let public = stamp.public_seed;
         assert_eq!(headers["byzantine-seed"].len(), 64);
         assert_ne!(headers["byzantine-seed"], hex::encode(public.as_bytes()));
-        assert_ne!(public, Stamp::new(&execution, 2, 9).public_seed);
+        assert_ne!(public, Stamp::new(batch, place(2), 9).public_seed);
     }
 }

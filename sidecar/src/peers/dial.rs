@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_consensus::limits::RECONNECT_TIMEOUT;
 use byzantine_proof::ReplicaId;
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
@@ -21,6 +20,8 @@ use super::lane::Lane;
 use crate::interposer::Isolation;
 use crate::tasks::jittered;
 
+/// How long a link that ended may take to come up again before its member counts as gone.
+const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 /// For resolving, connecting and the handshake together.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 

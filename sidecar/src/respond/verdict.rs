@@ -1,10 +1,15 @@
 //! The certified 502 that settles a request on which the replicas' apps disagreed.
 
-use byzantine_consensus::{Answer, Disagreement, Place, Request, VerdictWriter};
-use byzantine_proof::LeafKind;
+use std::collections::BTreeSet;
+
+use byzantine_consensus::{Answer, Disagreement, Place, PromisedAnswer, Request, VerdictWriter};
+use byzantine_proof::{FieldBlock, LeafKind, ResponseLeaf};
 
 use super::Responder;
 use crate::problem::{Problem, ProblemKind};
+
+/// The most header fields that a certified 502 names.
+const NAMED_FIELDS: usize = 16;
 
 impl VerdictWriter for Responder {
     fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer {
@@ -15,18 +20,7 @@ impl VerdictWriter for Responder {
 
 /// In one sentence or two, what differed.
 fn detail(disagreement: &Disagreement) -> String {
-    let mut parts = Vec::new();
-    if disagreement.status {
-        parts.push("the status".to_owned());
-    }
-    match disagreement.fields.as_slice() {
-        [] => {}
-        [name] => parts.push(format!("the header field {name}")),
-        names => parts.push(format!("the header fields {}", names.join(", "))),
-    }
-    if disagreement.content {
-        parts.push("the content".to_owned());
-    }
+    let parts = differing_parts(&disagreement.shown);
     let Disagreement { answers, lost, .. } = disagreement;
     let seen = format!("{answers} replicas answered and {lost} lost their answer");
     if parts.is_empty() {
@@ -39,18 +33,93 @@ fn detail(disagreement: &Disagreement) -> String {
     )
 }
 
+fn differing_parts(shown: &[PromisedAnswer]) -> Vec<String> {
+    let parse = |it: &PromisedAnswer| ResponseLeaf::parse(str::from_utf8(&it.leaf).ok()?).ok();
+    let leaves: Vec<_> = shown.iter().filter_map(parse).collect();
+    let mut parts = Vec::new();
+    if differ(leaves.iter().map(|it| it.status)) {
+        parts.push("the status".to_owned());
+    }
+    match differing_fields(shown).as_slice() {
+        [] => {}
+        [name] => parts.push(format!("the header field {name}")),
+        names => parts.push(format!("the header fields {}", names.join(", "))),
+    }
+    if differ(leaves.iter().map(|it| (it.content_length, it.content))) {
+        parts.push("the content".to_owned());
+    }
+    parts
+}
+
+/// Compares the field blocks that were short enough for a PROMISE.
+fn differing_fields(shown: &[PromisedAnswer]) -> Vec<String> {
+    let parse = |it: &PromisedAnswer| FieldBlock::parse(str::from_utf8(&it.fields).ok()?).ok();
+    let short = shown.iter().filter(|it| !it.fields.is_empty());
+    let blocks: Vec<_> = short.filter_map(parse).collect();
+    let fields = blocks.iter().flat_map(FieldBlock::fields);
+    let mut names: BTreeSet<_> = fields.map(|field| &field.name).collect();
+    names.retain(|name| differ(blocks.iter().map(|it| it.values(name).collect::<Vec<_>>())));
+    names.into_iter().take(NAMED_FIELDS).cloned().collect()
+}
+
+fn differ<T: PartialEq>(mut values: impl Iterator<Item = T>) -> bool {
+    let first = values.next();
+    values.any(|value| Some(value) != first)
+}
+
 #[cfg(test)]
 mod tests {
+    use byzantine_proof::{Client, Digest, IdempotencyKey, RequestFields, ServiceName, key_hash};
+
     use super::*;
+
+    /// An answer as a PROMISE shows it.
+    fn answer(status: u16, content: &str, fields: &[(&str, &str)]) -> PromisedAnswer {
+        let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
+        let block = FieldBlock::build(RequestFields::default(), fields).unwrap();
+        let leaf = ResponseLeaf {
+            service: ServiceName::parse("wallet.bank.example.org").unwrap(),
+            sequence: 1,
+            index: 0,
+            time_ms: 1,
+            kind: LeafKind::App,
+            key: key_hash(&Client::Anonymous, &IdempotencyKey::parse("\"k\"").unwrap()),
+            id: Digest::of(b"id"),
+            until_ms: 1,
+            request: Digest::of(b"request"),
+            status,
+            fields: block.digest(),
+            content_length: content.len() as u64,
+            content: Digest::of(content.as_bytes()),
+            state: None,
+        };
+        PromisedAnswer {
+            index: 0,
+            leaf: leaf.to_text().into(),
+            fields: block.to_text().into(),
+        }
+    }
+
+    #[test]
+    fn each_part_that_differs_is_named_and_no_other() {
+        let fields = [("etag", "1"), ("vary", "x")];
+        let differs = |other| differing_parts(&[answer(200, "a", &fields), other]);
+        assert!(differs(answer(200, "a", &fields)).is_empty());
+        assert_eq!(differs(answer(201, "a", &fields)), ["the status"]);
+        assert_eq!(differs(answer(200, "b", &fields)), ["the content"]);
+        let others = answer(200, "a", &[("etag", "2"), ("age", "0"), ("vary", "x")]);
+        assert_eq!(differs(others), ["the header fields age, etag"]);
+    }
 
     #[test]
     fn the_detail_names_everything_that_differs() {
         let disagreement = Disagreement {
             answers: 3,
             lost: 0,
-            status: true,
-            fields: vec!["etag".into(), "x-id".into()],
-            content: true,
+            shown: vec![
+                answer(200, "a", &[("etag", "1")]),
+                answer(201, "b", &[("x-id", "1")]),
+            ],
         };
         assert_eq!(
             detail(&disagreement),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_consensus::{Members, Membership};
+use byzantine_consensus::Members;
 use tokio::sync::mpsc;
 
 use super::Foundation;
@@ -23,10 +23,7 @@ impl Foundation {
         Transfer::new(TransferParts {
             membership: Arc::clone(&self.membership),
             replica: self.replica,
-            members: Members::new(
-                Membership::clone(&self.membership),
-                Arc::new(self.authority()),
-            ),
+            members: Members::new(&self.membership, Arc::new(self.authority())),
             ledger: Arc::clone(ledger),
             snapshots: Arc::clone(snapshots),
         })

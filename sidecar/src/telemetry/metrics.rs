@@ -8,6 +8,7 @@ use prometheus::{
     Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
     IntGaugeVec, Opts, Registry, TextEncoder,
 };
+use strum::VariantArray;
 
 /// Seconds: from a fraction of a loopback round trip to an app at its limit.
 const SECONDS: [f64; 16] = [
@@ -108,16 +109,17 @@ impl Metrics {
         for phase in PHASES {
             self.quorum_latency.with_label_values(&[phase]);
         }
-        for reason in Reason::ALL {
-            self.view_changes.with_label_values(&[reason.label()]);
+        for reason in Reason::VARIANTS {
+            self.view_changes.with_label_values(&[<&str>::from(reason)]);
         }
         for replica in membership.ids() {
             let replica = replica.to_string();
             self.divergences.with_label_values(&[&replica]);
             self.equivocations.with_label_values(&[&replica]);
         }
-        for rejection in Rejection::ALL {
-            self.rejections.with_label_values(&[rejection.label()]);
+        for rejection in Rejection::VARIANTS {
+            self.rejections
+                .with_label_values(&[<&str>::from(rejection)]);
         }
         for queue in QUEUES {
             self.queue_depth.with_label_values(&[queue]);

@@ -95,7 +95,7 @@ impl Transfer {
         let (next, slow) = (following.follower.next(), following.asked.elapsed() > TICK);
         match following
             .follower
-            .follow(without_bodies(entries), &self.parts.members)
+            .follow(without_bodies(entries), &self.parts.members, |_| true)
         {
             Ok(Some(certified)) => {
                 self.await_command(|done| Command::Append(Box::new(certified), done))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Execution, ExecutionItem, Judgement, Outcome, Request, Sequence, UnixMillis,
+    Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
 use byzantine_proof::{Digest, ResponseLeaf};
 use byzantine_sidecar::Honest;
@@ -260,20 +260,15 @@ impl Bench {
         let (sequence, mut ordinal) = self.next;
         let items = calls.iter().zip(0..).map(|(call, index)| {
             let (method, target) = call.split_once(' ').unwrap();
-            let judgement = Judgement::Call { ordinal };
+            let judgement = Judgement::Call(ordinal);
             ordinal += 1;
-            item(index, method, target, judgement)
+            item((sequence, index), method, target, judgement)
         });
         let items = items.collect();
         self.next = (sequence + 1, ordinal);
-        let (time, batch) = (
-            UnixMillis(1000 * sequence),
-            Digest::of(&sequence.to_be_bytes()),
-        );
         Execution {
             sequence: Sequence(sequence),
-            time,
-            batch,
+            batch: Digest::of(&sequence.to_be_bytes()),
             items,
             recorded: None,
         }
@@ -306,25 +301,38 @@ impl Bench {
     }
 }
 
-pub(crate) fn item(index: u32, method: &str, target: &str, judgement: Judgement) -> ExecutionItem {
+pub(crate) fn item(
+    (sequence, index): (u64, u32),
+    method: &str,
+    target: &str,
+    judgement: Judgement,
+) -> ExecutionItem {
     let request = Request {
         method: method.into(),
         target: target.into(),
         headers: vec![("x-a".into(), b"1".to_vec())],
-        body: Bytes::from_static(if method == "POST" { b"body" } else { b"" }).into(),
+        body: Body::of(Bytes::from_static(if method == "POST" {
+            b"body"
+        } else {
+            b""
+        })),
         key: format!("k-{target}"),
     };
     ExecutionItem {
-        index,
+        place: Place {
+            sequence: Sequence(sequence),
+            index,
+            time: UnixMillis(1000 * sequence),
+            until: UnixMillis(60_000),
+        },
         request_id: request.id(),
         request,
         judgement,
-        until: UnixMillis(60_000),
     }
 }
 
 fn shown(outcome: &Outcome) -> String {
-    let Outcome::Answer(answer) = outcome else {
+    let Some(answer) = outcome else {
         return "lost".to_owned();
     };
     let leaf = ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).unwrap()).unwrap();

@@ -50,13 +50,10 @@ async fn what_needs_no_call_makes_none() {
     let mut batch = bench.batch(&["POST /a", "POST /forged", "POST /b"]);
     batch.items[1].request.headers = vec![("byzantine-ordinal".into(), b"9".to_vec())];
     batch.items.push(item(
-        3,
+        (1, 3),
         "POST",
         "/a",
-        Judgement::Reused {
-            sequence: byzantine_consensus::Sequence(1),
-            index: 0,
-        },
+        Judgement::Reused(byzantine_consensus::Sequence(1), 0),
     ));
     bench.send(batch).await;
     let outcomes = bench.outcomes().await;

@@ -150,7 +150,7 @@ async fn calls_that_a_durable_app_is_ahead_of_are_lost_and_a_foreign_app_refused
     assert_eq!(bench.outcomes().await, ["lost", "200 2"]);
     let (mut other, foreign) = (Bench::new(StateKind::Durable).await, Shared::default());
     let mut far = other.batch(&["POST /a"]);
-    let byzantine_consensus::Judgement::Call { ordinal } = &mut far.items[0].judgement else {
+    let byzantine_consensus::Judgement::Call(ordinal) = &mut far.items[0].judgement else {
         return;
     };
     *ordinal = 1_000_000;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Answer, Batch, Certificate, Certified, CheckpointCertificate, Content, Entries, Follower, Keys,
-    Request, RequestId, Sequence, Settled, SettledAnswer, UnixMillis,
+    Answer, Batch, Body, Certificate, Certified, CheckpointCertificate, Content, Entries, Follower,
+    Keys, Request, RequestId, Sequence, Settled, SettledAnswer, UnixMillis,
 };
 use byzantine_proof::tree::{Frontier, leaf_hash, verify_inclusion};
 use byzantine_proof::{
@@ -62,10 +62,10 @@ impl Chain {
     fn follow(&self, ledger: &Ledger, give: impl Fn(Sequence) -> Option<Entries>) {
         let (membership, keys) = (&*self.members.membership, &self.members.keys[0]);
         let keys = Keys::new(membership.clone(), keys.vote.clone(), keys.cosigner.clone());
-        let members = byzantine_consensus::Members::new(membership.clone(), Arc::new(keys));
+        let members = byzantine_consensus::Members::new(membership, Arc::new(keys));
         let mut follower = Follower::new(&ledger.tip());
         while let Some(entries) = give(follower.next()) {
-            if let Some(certified) = follower.follow(entries, &members).unwrap() {
+            if let Some(certified) = follower.follow(entries, &members, |_| true).unwrap() {
                 ledger.append_bare(certified).unwrap();
             }
         }
@@ -85,7 +85,7 @@ impl Chain {
         };
         let size_before = self.frontier.size();
         let settled = self.answer(&request);
-        let leaf = self.batch_leaf(batch.digest());
+        let leaf = self.batch_leaf(batch.id().digest);
         self.frontier.append(leaf_hash(&settled.answer.leaf));
         let path = self.frontier.hashes().iter().rev().copied().collect();
         self.frontier.append(leaf.hash());
@@ -176,7 +176,7 @@ fn request(number: u64) -> Request {
         method: "POST".to_owned(),
         target: format!("/{number}"),
         headers: Vec::new(),
-        body: Bytes::new().into(),
+        body: Body::of(Bytes::new()),
         key: format!("key-{number}"),
     }
 }

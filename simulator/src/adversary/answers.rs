@@ -18,8 +18,8 @@ impl Attack for CorruptReply {
             return;
         }
         for outcome in outcomes {
-            if let Outcome::Answer(answer) = outcome {
-                *outcome = falsified(answer).map_or(Outcome::Lost, Outcome::Answer);
+            if let Some(answer) = outcome {
+                *outcome = falsified(answer);
             }
         }
     }
@@ -90,9 +90,9 @@ pub(super) fn wrong_root() -> impl Attack {
         if let Frame::Attest(attestation) = frame
             && second_half(to)
         {
-            let (size, time) = (attestation.size, attestation.cosignature.time_seconds);
-            attestation.root = Digest::of(&size.to_be_bytes());
-            attestation.cosignature = scene.keys.cosign(size, &attestation.root, time);
+            let (size, time) = (attestation.tree.0, attestation.cosignature.time_seconds);
+            attestation.tree.1 = Digest::of(&size.to_be_bytes());
+            attestation.cosignature = scene.keys.cosign(attestation.tree, time);
         }
     })
 }
@@ -110,7 +110,7 @@ impl Attack for LyingGateway {
                 certificate.root = proven.answer.leaf_hash();
                 (certificate.size, proven.position) = (1, 0);
                 proven.path.clear();
-                let made = scene.keys.cosign(1, &certificate.root, 1);
+                let made = scene.keys.cosign((1, certificate.root), 1);
                 certificate.cosignatures = vec![(scene.me, made); scene.plan.options.members];
             }
             _ => return None,

@@ -20,14 +20,14 @@ fn mutate(frame: &mut Frame, random: &mut Random) {
     match (vote_of(frame), part) {
         (Some(vote), 0) => shift(&mut vote.view.0),
         (Some(vote), 1) => shift(&mut vote.sequence.0),
-        (Some(vote), _) => vote.digest = Batch::empty(vote.sequence).digest(),
+        (Some(vote), _) => vote.digest = Batch::empty(vote.sequence).id().digest,
         (None, _) => {}
     }
     match (frame, part) {
         (Frame::Result(it), 0) => shift(&mut it.body.sequence.0),
         (Frame::Result(it), 1) => it.body.leaves.push(None),
         (Frame::Result(it), _) => _ = it.body.leaves.pop(),
-        (Frame::Attest(it), 0) => shift(&mut it.size),
+        (Frame::Attest(it), 0) => shift(&mut it.tree.0),
         (Frame::Attest(it), _) => shift(&mut it.sequence.0),
         (Frame::Suspect(it), _) => shift(&mut it.body.view.0),
         (Frame::ViewChange(it), 0) => shift(&mut it.body.suspicions.view.0),

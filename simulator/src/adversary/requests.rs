@@ -17,7 +17,7 @@ pub(super) fn made_up(key: String) -> Request {
         method: "GET".to_owned(),
         target: "/balance/0".to_owned(),
         headers: Vec::new(),
-        body: Bytes::new().into(),
+        body: Body::of(Bytes::new()),
         key,
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn rewrites_for(
         {
             let (_, other) = replaced.entry(signed.body).or_insert_with(|| {
                 rewrite(scene, &mut batch);
-                (batch.digest(), batch.encode())
+                (batch.id().digest, batch.encode())
             });
             bytes.clone_from(other);
         }

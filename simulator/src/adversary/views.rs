@@ -108,7 +108,7 @@ pub(super) fn duplicate_view_changes() -> impl Attack {
 pub(super) fn counterfeit() -> impl Attack {
     claims(|scene, change| {
         let mut views = (0..change.view().0).rev().map(View);
-        if let Some(led) = views.find(|view| scene.keys.primary(*view) == scene.me) {
+        if let Some(led) = views.find(|view| view.primary(scene.plan.options.members) == scene.me) {
             let votes = (1..=4).map(|it| scene.sign(for_nothing(led, change.certified() + it)));
             change.prepared = votes.map(|vote| proof(scene, &vote)).collect();
         }

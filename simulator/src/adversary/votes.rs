@@ -9,7 +9,7 @@ use super::{Attack, Scene, vote_of};
 
 /// A vote for an empty batch.
 pub(super) fn for_nothing(view: View, sequence: Sequence) -> Vote {
-    let digest = Batch::empty(sequence).digest();
+    let digest = Batch::empty(sequence).id().digest;
     Vote {
         view,
         sequence,

@@ -138,6 +138,6 @@ pub(super) struct LostResults;
 
 impl Attack for LostResults {
     fn outcomes(&mut self, _: &mut Scene<'_>, outcomes: &mut [Outcome]) {
-        outcomes.fill(Outcome::Lost);
+        outcomes.fill(None);
     }
 }

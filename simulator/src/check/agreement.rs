@@ -54,7 +54,7 @@ pub fn rebuild(ledger: &Ledger, members: &Members) -> Result<LedgerState, Violat
     copy.wipe();
     let mut follower = Follower::new(&copy.state());
     while let Some(entries) = ledger.entries(follower.next(), WINDOW) {
-        match follower.follow(entries, members) {
+        match follower.follow(entries, members, |_| true) {
             Ok(Some(certified)) => copy.keep(certified)?,
             other => {
                 return Err(Violation::new(
@@ -74,10 +74,9 @@ pub fn stands_at(id: ReplicaId, at: &Standing, rebuilt: &LedgerState) -> Result<
         rebuilt.sequence,
         rebuilt.time,
         rebuilt.ordinal,
-        tree.size(),
-        tree.root(),
+        (tree.size() > 0).then(|| tree.root()),
     );
-    let found = (at.certified, at.time, at.ordinal, at.size, at.root);
+    let found = (at.certified, at.time, at.ordinal, at.root);
     Violation::unless(found == due, "state", || {
         format!("replica {id} stands at {found:?}, its ledger at {due:?}")
     })

@@ -9,12 +9,10 @@ impl Checks {
     /// A correct replica noticed something.
     pub fn noticed(&self, by: ReplicaId, notice: &Notice) -> Result<(), Violation> {
         let (named, what) = match notice {
-            Notice::Rejected {
-                replica,
-                rejection,
-                kind,
-            } if rejection.convicts() => (*replica, format!("{rejection} in {kind}")),
-            Notice::Equivocated { replica, sequence } => {
+            Notice::Rejected(replica, rejection, kind) if rejection.convicts() => {
+                (*replica, format!("{rejection} in {kind}"))
+            }
+            Notice::Equivocated(replica, sequence) => {
                 (*replica, format!("equivocation at sequence {sequence}"))
             }
             _ => return Ok(()),

@@ -25,10 +25,10 @@ pub fn witness(
         let missing = || Violation::new("validity", "the log has a call without its request");
         for item in settled.calls().ok_or_else(missing)?.items {
             bank.call(&item.request);
-            is_the_banks(&settled.answers[item.index as usize], &bank, odd_apps)?;
+            is_the_banks(&settled.answers[item.place.index as usize], &bank, odd_apps)?;
             runs.entry(item.request_id)
                 .or_default()
-                .push(settled.size_before + u64::from(item.index));
+                .push(settled.size_before + u64::from(item.place.index));
         }
     }
     calls.iter().try_for_each(|call| is_in_the_log(call, log))?;
@@ -56,7 +56,7 @@ fn is_in_the_log(call: &Call, log: &[Rc<Settled>]) -> Result<(), Violation> {
     Violation::unless(
         settled.is_none_or(|it| it.time.0 + HOUR >= call.clock.0),
         "time",
-        || format!("{} ran long before it was sent", call.id),
+        || format!("{:?} ran long before it was sent", call.id),
     )?;
     let found = settled.and_then(|it| {
         it.answers

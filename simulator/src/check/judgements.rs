@@ -49,7 +49,7 @@ impl Table {
             found.map_or(Ok(()), |found| self.remember(&request, found))?;
             Violation::unless(found == due, "judgement", || {
                 format!(
-                    "sequence {sequence}, {}: {found:?} where {due:?} is due",
+                    "sequence {sequence}, {:?}: {found:?} where {due:?} is due",
                     request.id
                 )
             })?;
@@ -80,7 +80,7 @@ impl Table {
         Violation::unless(
             !called || !self.barred.contains(&id),
             "exactly-once",
-            || format!("{id} has an end, and runs after its call or its 408"),
+            || format!("{id:?} has an end, and runs after its call or its 408"),
         )?;
         if kind == LeafKind::Late || (called && request.end.is_some() && !request.safe) {
             self.barred.insert(id);

@@ -35,7 +35,7 @@ impl Checks {
             (Frame::Commit(vote), true) => self.committed(by, vote),
             (Frame::Result(it), _) => self.answered(by, it.body.sequence, &it.body.leaves),
             (Frame::Promise(it), _) => self.answered(by, it.body.sequence, &it.body.leaves),
-            (Frame::Attest(it), _) => self.attested(by, it.size, it.root),
+            (Frame::Attest(it), _) => self.attested(by, it.tree.0, it.tree.1),
             _ => Ok(()),
         }
     }

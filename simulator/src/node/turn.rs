@@ -160,7 +160,7 @@ impl World for Surroundings<'_> {
         if let Notice::Dropped(id, why) = notice {
             self.dropped(id, why);
         }
-        if !matches!(notice, Notice::Phase { .. }) {
+        if !matches!(notice, Notice::Phase(..)) {
             self.turn.notices.push(notice);
         }
     }

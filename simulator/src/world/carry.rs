@@ -161,7 +161,7 @@ impl World {
         self.trace.line(self.now, || {
             format!(
                 "c{client} -> r{gateway} {:.6} {} {}",
-                id.to_string(),
+                id.0.to_string(),
                 request.target,
                 request.key
             )
@@ -186,7 +186,7 @@ impl World {
         let judge = (&self.membership, self.places[0].node.authority());
         let (client, believed) = (reply.client, self.clients.reply(reply, self.now, judge));
         self.trace.line(self.now, || {
-            format!("c{client} <- {:.6}: {believed:?}", reply.id.to_string())
+            format!("c{client} <- {:.6}: {believed:?}", reply.id.0.to_string())
         });
         match believed {
             Ok(kind) => {

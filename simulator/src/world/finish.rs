@@ -61,11 +61,14 @@ impl World {
     }
 
     fn is_at_rest(&self) -> bool {
+        let rests = |at: &Standing| {
+            at.waiting == 0 && !at.changing && [at.committed, at.executed] == [at.certified; 2]
+        };
         // A look at every replica costs more than most events: first those that are quick to tell.
         let nodes = self.places.iter().map(|place| &place.node);
         let mut waits = nodes.filter_map(|node| Some((node, node.replica()?)));
         if waits.any(|(node, replica)| {
-            (replica.is_waiting() || !node.submitted.is_empty())
+            (!rests(&replica.standing()) || !node.submitted.is_empty())
                 && !self.checks.impaired.contains(&node.id)
         }) {
             return false;
@@ -76,9 +79,6 @@ impl World {
         };
         let alike = |at: &Standing| {
             (first.root, first.view, first.certified) == (at.root, at.view, at.certified)
-        };
-        let rests = |at: &Standing| {
-            at.waiting == 0 && !at.changing && [at.committed, at.executed] == [at.certified; 2]
         };
         standings.len() == self.whole().len()
             && standings.iter().all(|at| rests(at) && alike(at))
@@ -159,12 +159,11 @@ impl World {
         ];
         let flags: String = flags.iter().filter(|it| it.0).map(|it| it.1).collect();
         format!(
-            "r{} v{}{flags} committed {} executed {} settled {} certified {} waiting {} own {}",
+            "r{} v{}{flags} committed {} executed {} certified {} waiting {} own {}",
             node.id,
             at.view,
             at.committed,
             at.executed,
-            at.settled,
             at.certified,
             at.waiting,
             node.submitted.len()

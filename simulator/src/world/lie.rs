@@ -94,8 +94,8 @@ impl World {
         let mut scene = Scene {
             me: node.id,
             plan: &self.plan,
-            view: replica.view(),
-            certified: replica.certified(),
+            view: replica.standing().view,
+            certified: replica.standing().certified,
             keys: &node.members,
             random: &mut self.lie_random,
             heard: &self.heard,

@@ -82,10 +82,10 @@ impl World {
     fn notices(&mut self, slot: usize, notice: &Notice, turn: &Turn) -> Result<(), Violation> {
         let place = &self.places[slot];
         match notice {
-            Notice::ViewChangeStarted { view, .. } => self.needs_few_views(*view),
+            Notice::ViewChangeStarted(view, _) => self.needs_few_views(*view),
             Notice::Dropped(id, Dropped::Gone) => self.is_long_over(slot, *id),
-            Notice::Proposed { sequence, .. } => self.proposes_news(slot, *sequence, turn),
-            Notice::VotesAgain { .. } => {
+            Notice::Proposed(sequence, _) => self.proposes_news(slot, *sequence, turn),
+            Notice::VotesAgain(_) => {
                 self.checks.impaired.remove(&place.node.id);
                 Ok(())
             }

@@ -6,16 +6,18 @@ use byzantine_consensus::limits::{
     BATCH_REQUESTS, NAMES, NEW_VIEW_FRAME, PROMISE_BYTES, SEQUENCES, VIEW_CHANGE_FRAME, frame_bytes,
 };
 use byzantine_consensus::{
-    Answer, Ask, Attestation, Batch, Blob, Certificate, CheckpointCertificate, Content, Entries,
-    Entry, Evidence, Frame, Give, NewView, Prepared, Promise, PromisedAnswer, Request, RequestId,
-    Resolution, ResultVote, Results, Sequence, Signed, Status, Submitted, Suspicion, Suspicions,
-    UnixMillis, View, ViewChange, Vote,
+    Answer, Ask, Attestation, Batch, Blob, Body, Certificate, CheckpointCertificate, Content,
+    Entries, Entry, Evidence, Frame, Give, NewView, Prepared, Promise, PromisedAnswer, Request,
+    RequestId, Resolution, ResultVote, Results, Sequence, Signed, Status, Submitted, Suspicion,
+    Suspicions, UnixMillis, View, ViewChange, Vote,
 };
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId, Signature, tree};
 use byzantine_sidecar::status;
 
 /// The longest that one frame may be, but for its head.
-pub(super) const FRAME: usize = frame_bytes(4, 1 << 20) - 1_000;
+pub(super) fn frame_length() -> usize {
+    frame_bytes(4, 1 << 20) - 1_000
+}
 
 /// The quorum of the largest service, which the limits have room for.
 const QUORUM: u8 = 20;
@@ -46,7 +48,7 @@ impl<'a> Longest<'a> {
         let all = votes.chain(self.views()).chain(self.bodies()).chain(repair);
         all.map(|frame| {
             let bytes = frame.encode();
-            let fits = bytes.len() <= FRAME + 1_000 && Frame::decode(&bytes).is_some();
+            let fits = bytes.len() <= frame_length() + 1_000 && Frame::decode(&bytes).is_some();
             assert!(fits, "a {} of {} bytes", frame.kind(), bytes.len());
             bytes
         })
@@ -61,8 +63,7 @@ impl<'a> Longest<'a> {
             Frame::Promise(self.promise(place)),
             Frame::Attest(Attestation {
                 sequence: vote.sequence,
-                size: self.round,
-                root: vote.digest,
+                tree: (self.round, vote.digest),
                 cosignature: self.liar.cosign(self.round, &vote.digest),
             }),
         ]
@@ -81,7 +82,7 @@ impl<'a> Longest<'a> {
 
     fn bodies(&self) -> [Frame; 5] {
         let resolve = self.resolve();
-        let (sequence, digest) = (resolve.sequence, resolve.digest());
+        let (sequence, digest) = (resolve.sequence, resolve.id().digest);
         let proposal = self.liar.sign(Vote {
             view: self.view,
             sequence,
@@ -91,8 +92,8 @@ impl<'a> Longest<'a> {
             Frame::PrePrepare(proposal, resolve.encode()),
             Frame::Requests(self.requests(NEW_VIEW_FRAME)),
             Frame::Waiting(self.ids()),
-            Frame::State(self.text(0, FRAME)),
-            Frame::Blob(self.text(1, FRAME)),
+            Frame::State(self.text(0, frame_length())),
+            Frame::Blob(self.text(1, frame_length())),
         ]
     }
 
@@ -115,14 +116,14 @@ impl<'a> Longest<'a> {
     }
 
     fn gifts(&self) -> [Give; 8] {
-        let requests = self.requests(FRAME);
+        let requests = self.requests(frame_length());
         [
             Give::Bodies(requests.iter().map(|it| it.request.clone()).collect()),
             Give::Requests(requests),
             Give::Batch(self.resolve().encode()),
             Give::Prepared(self.prepared(0)),
             Give::Results(self.next, Results(vec![self.result(0); MAX_MEMBERS])),
-            Give::Answers(self.next, self.answers(FRAME)),
+            Give::Answers(self.next, self.answers(frame_length())),
             Give::Suspicions(self.suspicions()),
             Give::Entries(Box::new(self.entries())),
         ]
@@ -206,7 +207,7 @@ impl<'a> Longest<'a> {
         let entry = Entry {
             batch: Batch::empty(self.next).encode(),
             requests: Vec::new(),
-            answers: self.answers(FRAME / SEQUENCES),
+            answers: self.answers(frame_length() / SEQUENCES),
             batch_leaf: Bytes::new(),
         };
         Entries {
@@ -234,7 +235,7 @@ impl<'a> Longest<'a> {
             method: "POST".to_owned(),
             target: "/x".to_owned(),
             headers: vec![("x-long".to_owned(), self.text(number, share(bytes)).into())],
-            body: Bytes::new().into(),
+            body: Body::of(Bytes::new()),
             key: format!("{}-{bytes}-{number}", self.round),
         };
         many(NAMES, |number| Submitted {

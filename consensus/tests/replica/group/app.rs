@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use byzantine_consensus::{
-    Answer, Disagreement, Event, Execution, ExecutionItem, Judgement, Outcome, Place, Request,
-    RequestId, Sequence, VerdictWriter,
+    Answer, Disagreement, Event, Execution, ExecutionItem, Judgement, Outcome, Place,
+    PromisedAnswer, Request, RequestId, Sequence, VerdictWriter,
 };
 use byzantine_proof::{Digest, FieldBlock, LeafKind, RequestFields, ResponseLeaf};
 
@@ -47,9 +47,7 @@ impl App {
         while !self.paused {
             let execution = self.queue.pop_front()?;
             let items = execution.items.iter();
-            let outcomes = items
-                .map(|it| self.outcome(id, execution.place(it), it))
-                .collect();
+            let outcomes = items.map(|it| self.outcome(id, it.place, it)).collect();
             if execution.recorded.is_none() {
                 return Some(Event::Ran {
                     sequence: execution.sequence,
@@ -64,19 +62,19 @@ impl App {
         let odd = self.odd && !item.request.target.starts_with("/even");
         let (kind, status, content) = match item.judgement {
             Judgement::Late => (LeafKind::Late, 408, "late".to_owned()),
-            Judgement::Reused { sequence, index } => {
+            Judgement::Reused(sequence, index) => {
                 (LeafKind::Reused, 422, format!("used at {sequence}/{index}"))
             }
-            Judgement::Call { ordinal } if !self.call(ordinal, item.request_id) => {
-                return Outcome::Lost;
+            Judgement::Call(ordinal) if !self.call(ordinal, item.request_id) => {
+                return None;
             }
-            Judgement::Call { ordinal } if odd => {
+            Judgement::Call(ordinal) if odd => {
                 (LeafKind::App, 200, format!("app {id} says {ordinal}"))
             }
-            Judgement::Call { ordinal } => (LeafKind::App, 200, ordinal.to_string()),
+            Judgement::Call(ordinal) => (LeafKind::App, 200, ordinal.to_string()),
         };
         let content = content + &" ".repeat(self.padding);
-        Outcome::Answer(answer(place, &item.request, kind, status, content))
+        Some(answer(place, &item.request, kind, status, content))
     }
 
     /// Makes a call; `false` if it was made before a crash, which took its answer.
@@ -95,7 +93,16 @@ pub(super) struct Verdicts;
 
 impl VerdictWriter for Verdicts {
     fn verdict(&self, place: Place, request: &Request, why: &Disagreement) -> Answer {
-        let content = if why.content { "differs" } else { "is equal" };
+        let digest = |it: &PromisedAnswer| {
+            ResponseLeaf::parse(str::from_utf8(&it.leaf).unwrap())
+                .unwrap()
+                .content
+        };
+        let differs = why
+            .shown
+            .iter()
+            .any(|it| digest(it) != digest(&why.shown[0]));
+        let content = if differs { "differs" } else { "is equal" };
         let text = format!(
             "{} answers, {} lost, content {content}",
             why.answers, why.lost

@@ -27,14 +27,14 @@ impl Group {
         self.notices[before..]
             .iter()
             .find_map(|(_, notice)| match notice {
-                Notice::Rejected { rejection, .. } => Some(*rejection),
+                Notice::Rejected(_, rejection, _) => Some(*rejection),
                 _ => None,
             })
     }
 
     /// What signs with a member's keys, without being counted.
     pub fn members(&self, id: usize) -> Members {
-        Members::new(self.config.membership.clone(), Arc::new(Seal::new(id)))
+        Members::new(&self.config.membership, Arc::new(Seal::new(id)))
     }
 
     pub fn sign<T: Statement>(&self, id: usize, body: T) -> Signed<T> {
@@ -229,7 +229,7 @@ pub fn vote(view: u64, batch: &Batch) -> Vote {
     Vote {
         view: View(view),
         sequence: batch.sequence,
-        digest: batch.digest(),
+        digest: batch.id().digest,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use byzantine_consensus::{Authority, Digest, ReplicaId};
+use byzantine_consensus::{Authority, Digest, ReplicaId, TreeHead};
 use byzantine_proof::{Cosignature, Member, Membership, SecretKey, ServiceName, Signature};
 
 use super::replica_id;
@@ -43,26 +43,20 @@ impl Authority for Seal {
         *claimed == signature(sender, digest)
     }
 
-    fn cosign(&self, size: u64, root: &Digest, time_seconds: u64) -> Cosignature {
-        let signature = self.sign(&checkpoint(size, root, time_seconds));
+    fn cosign(&self, tree: TreeHead, time_seconds: u64) -> Cosignature {
+        let signature = self.sign(&checkpoint(tree, time_seconds));
         Cosignature {
             time_seconds,
             signature,
         }
     }
 
-    fn verify_cosignature(
-        &self,
-        by: ReplicaId,
-        size: u64,
-        root: &Digest,
-        it: &Cosignature,
-    ) -> bool {
-        self.verify(by, &checkpoint(size, root, it.time_seconds), &it.signature)
+    fn verify_cosignature(&self, by: ReplicaId, tree: TreeHead, it: &Cosignature) -> bool {
+        self.verify(by, &checkpoint(tree, it.time_seconds), &it.signature)
     }
 }
 
-fn checkpoint(size: u64, root: &Digest, time: u64) -> Digest {
+fn checkpoint((size, root): TreeHead, time: u64) -> Digest {
     Digest::tagged(
         "checkpoint",
         &[&size.to_be_bytes(), &time.to_be_bytes(), root.as_bytes()],

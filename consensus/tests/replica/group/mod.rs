@@ -19,8 +19,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
-    Config, Event, Frame, Notice, Reason, Recipients, Replica, ReplicaId, Request, Standing, Time,
-    UnixMillis,
+    Body, Config, Event, Frame, Notice, Reason, Recipients, Replica, ReplicaId, Request, Standing,
+    Time, UnixMillis,
 };
 
 use host::Host;
@@ -237,18 +237,20 @@ impl Group {
     }
 
     pub fn views(&self) -> Vec<u64> {
-        self.running().map(|id| self.replica(id).view().0).collect()
+        self.running()
+            .map(|id| self.replica(id).standing().view.0)
+            .collect()
     }
 
     pub fn committed(&self) -> Vec<u64> {
         self.running()
-            .map(|id| self.replica(id).committed().0)
+            .map(|id| self.replica(id).standing().committed.0)
             .collect()
     }
 
     pub fn certified(&self) -> Vec<u64> {
         self.running()
-            .map(|id| self.replica(id).certified().0)
+            .map(|id| self.replica(id).standing().certified.0)
             .collect()
     }
 
@@ -290,7 +292,7 @@ impl Group {
     /// Why a replica suspected its primaries, in order.
     pub fn reasons(&self, id: usize) -> Vec<Reason> {
         let reason = |notice: &Notice| match notice {
-            Notice::Suspected { reason, .. } => Some(*reason),
+            Notice::Suspected(_, reason) => Some(*reason),
             _ => None,
         };
         self.told(id).filter_map(reason).collect()
@@ -303,7 +305,11 @@ impl Group {
         self.advance(2 * TIMEOUT);
         for id in self.running() {
             let standing = self.standing(id);
-            assert!(!self.replica(id).is_waiting(), "{id} waits: {standing:?}");
+            let done = [standing.executed, standing.certified] == [standing.committed; 2];
+            assert!(
+                done && !standing.changing && standing.waiting == 0,
+                "{id} waits: {standing:?}"
+            );
             assert_eq!(standing.certified.0, self.certified()[0], "replica {id}");
         }
         let heard = |sent: &&Sent| {
@@ -357,7 +363,7 @@ pub fn post(key: &str, target: &str) -> Request {
         method: "POST".into(),
         target: target.into(),
         headers: vec![],
-        body: Bytes::from_static(b"1").into(),
+        body: Body::of(Bytes::from_static(b"1")),
         key: key.into(),
     }
 }

@@ -28,10 +28,8 @@ impl Referee {
     /// No correct replica is blamed.
     pub(super) fn check_notice(&self, by: usize, notice: &Notice) {
         let blamed = match notice {
-            Notice::Rejected {
-                replica, rejection, ..
-            } if rejection.convicts() => replica,
-            Notice::Equivocated { replica, .. } => replica,
+            Notice::Rejected(replica, rejection, _) if rejection.convicts() => replica,
+            Notice::Equivocated(replica, _) => replica,
             _ => return,
         };
         assert!(
@@ -51,7 +49,7 @@ impl Referee {
             Frame::NewView(it) if it.sender == from => (it.body.view.0, 0, whole()),
             Frame::Result(it) => (0, it.body.sequence.0, whole()),
             Frame::Promise(it) => (0, it.body.sequence.0, whole()),
-            Frame::Attest(it) => (0, it.size, it.root),
+            Frame::Attest(it) => (0, it.tree.0, it.tree.1),
             _ => return,
         };
         let before = self

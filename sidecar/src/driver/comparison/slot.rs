@@ -59,22 +59,17 @@ impl Slot {
 
     pub(super) fn started(&mut self, items: &[ExecutionItem]) {
         let line = |it: &ExecutionItem| [&it.request.method, " ", &it.request.target].concat();
-        self.requests = items.iter().map(|it| (it.index, line(it))).collect();
+        self.requests = items.iter().map(|it| (it.place.index, line(it))).collect();
     }
 
     /// Puts outcomes in their places. Of a followed sequence the app is not given 408s and 422s.
     pub(super) fn ran(&mut self, outcomes: &[Outcome]) {
         self.ours = Vec::with_capacity(outcomes.len());
         for ((place, _), outcome) in self.requests.iter().zip(outcomes) {
-            self.ours.resize(*place as usize, Outcome::Lost);
+            self.ours.resize(*place as usize, None);
             self.ours.push(outcome.clone());
         }
-        self.bytes = self
-            .ours
-            .iter()
-            .filter_map(Outcome::answer)
-            .map(length)
-            .sum();
+        self.bytes = self.ours.iter().flatten().map(length).sum();
     }
 
     pub(super) fn claim(&mut self, member: ReplicaId, leaves: Leaves) {
@@ -87,7 +82,13 @@ impl Slot {
     /// Hashes the own leaves, unless a RESULT has named them.
     pub(super) fn claim_ours(&mut self) {
         if !self.ours.is_empty() && !self.claims.contains_key(&self.own) {
-            self.claim(self.own, self.ours.iter().map(Outcome::leaf_hash).collect());
+            self.claim(
+                self.own,
+                self.ours
+                    .iter()
+                    .map(|it| it.as_ref().map(Answer::leaf_hash))
+                    .collect(),
+            );
         }
     }
 
@@ -161,7 +162,7 @@ impl Slot {
     }
 
     fn answer(&self, place: usize) -> Option<&Answer> {
-        self.ours.get(place)?.answer()
+        self.ours.get(place)?.as_ref()
     }
 
     /// The hash of a certified leaf; `None` for a certified 502, which outvotes no member.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use byzantine_consensus::limits::{GIVE_BYTES, INLINE_BYTES};
-use byzantine_consensus::{ExecutionItem, Judgement, Request, Signed, UnixMillis};
+use byzantine_consensus::{Body, ExecutionItem, Judgement, Place, Request, Signed, UnixMillis};
 use byzantine_proof::{Digest, LeafKind, Signature};
 
 use super::slot::{DIFFERENCES, QUESTIONS};
@@ -39,15 +39,19 @@ fn item(index: u32) -> ExecutionItem {
         method: "GET".into(),
         target: format!("/{index}"),
         headers: Vec::new(),
-        body: Bytes::new().into(),
+        body: Body::of(Bytes::new()),
         key: "k".into(),
     };
     ExecutionItem {
-        index,
+        place: Place {
+            sequence: Sequence(1),
+            index,
+            time: UnixMillis(0),
+            until: UnixMillis(0),
+        },
         request_id: request.id(),
         request,
-        judgement: Judgement::Call { ordinal: 1 },
-        until: UnixMillis(0),
+        judgement: Judgement::Call(1),
     }
 }
 
@@ -69,12 +73,11 @@ impl Comparison {
     fn run(&mut self, sequence: Sequence, first: u32, ours: &[Answer]) {
         self.started(&Execution {
             sequence,
-            time: UnixMillis(0),
             batch: Digest::of(b""),
             items: (first..).take(ours.len()).map(item).collect(),
             recorded: None,
         });
-        let outcomes = ours.iter().cloned().map(Outcome::Answer).collect();
+        let outcomes = ours.iter().cloned().map(Some).collect();
         self.begin_turn(&[Event::Ran { sequence, outcomes }]);
     }
 
