@@ -37,8 +37,7 @@ impl Follower {
     /// all, so that they are fetched together. An error changes nothing.
     ///
     /// # Errors
-    /// [`Rejection::Supply`] where the entries are not those that were certified, and those of
-    /// [`CheckpointCertificate::check`].
+    /// Where the certificate is not valid, or the entries are not those that it covers.
     pub fn follow(
         &mut self,
         mut given: Entries,

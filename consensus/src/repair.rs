@@ -10,7 +10,6 @@ use crate::{BatchId, Context, Frame, ReplicaId, Sequence, View, length};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lack {
     NewView(View),
-
     Batch(BatchId, ReplicaId),
     Bodies(BatchId, ReplicaId),
     Order(View, Sequence),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::limits::PROMISE_BYTES;
 use crate::{
     Context, Digest, Evidence, Frame, Give, Notice, Promise, PromisedAnswer, Ran, Record,
-    Rejection, ReplicaId, Result, ResultVote, Results, Sequence, Signed, length,
+    Rejection, ReplicaId, Result, ResultVote, Results, Sequence, Signed, ensure, length,
 };
 
 #[derive(Debug, Default)]
@@ -126,8 +126,8 @@ impl Tally {
         match self.promise_of(signed.sender) {
             Some(first) if first.body == signed.body => {}
             Some(_) => cx.equivocated(signed.sender, signed.body.sequence, "PROMISE"),
-            None if !signed.body.is_sound() => return Err(Rejection::Malformed),
             None => {
+                ensure(signed.body.is_sound(), Rejection::Malformed)?;
                 cx.members.check(&signed)?;
                 self.promises.push(signed);
             }

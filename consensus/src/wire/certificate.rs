@@ -70,19 +70,6 @@ pub struct Certificate {
     pub cosignatures: Vec<(ReplicaId, Cosignature)>,
 }
 
-impl Certificate {
-    /// Checks that enough distinct members cosigned size and root.
-    ///
-    /// # Errors
-    /// [`Rejection::Certificate`] or [`Rejection::Cosignature`].
-    pub fn check(&self, members: &Members) -> Result {
-        let count = members.count(self.cosignatures.iter().map(|(by, _)| *by))?;
-        ensure(count >= members.cosigners, Rejection::Certificate)?;
-        let mut all = self.cosignatures.iter();
-        all.try_for_each(|(by, it)| members.check_cosigned(*by, (self.size, self.root), it))
-    }
-}
-
 /// A certificate with the proof of its sequence, for a replica that does not have the tree.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct CheckpointCertificate {
@@ -101,17 +88,18 @@ impl CheckpointCertificate {
         self.certificate.sequence
     }
 
-    /// Checks the certificate, and returns its sequence.
-    ///
-    /// # Errors
-    /// [`Rejection::Certificate`] or [`Rejection::Cosignature`].
-    pub fn check(&self, members: &Members) -> Result<Sequence> {
+    /// Checks that enough distinct members cosigned a tree that ends with its sequence.
+    pub(crate) fn check(&self, members: &Members) -> Result<Sequence> {
         let (sequence, Certificate { size, root, .. }) = (self.sequence(), &self.certificate);
         let leaf = BatchLeaf::parse(&self.batch_leaf).map_err(|_| Rejection::Certificate)?;
         let last = size.checked_sub(1).ok_or(Rejection::Certificate)?;
         let included = verify_inclusion(leaf.hash(), last, *size, &self.path, *root);
         let proved = included && leaf.sequence == sequence.0;
         ensure(proved, Rejection::Certificate)?;
-        self.certificate.check(members).map(|()| sequence)
+        let mut all = self.certificate.cosignatures.iter();
+        let count = members.count(all.clone().map(|(by, _)| *by))?;
+        ensure(count >= members.cosigners, Rejection::Certificate)?;
+        all.try_for_each(|(by, it)| members.check_cosigned(*by, (*size, *root), it))?;
+        Ok(sequence)
     }
 }

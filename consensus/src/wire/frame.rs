@@ -9,8 +9,8 @@ use crate::limits::{
 };
 use crate::{
     Answer, Attestation, Batch, BatchId, Blob, CheckpointCertificate, Digest, KnownRequest,
-    NewView, Prepared, Promise, RequestId, ResultVote, Results, Sequence, Signed, Status,
-    Suspicion, Suspicions, UnixMillis, ViewChange, Vote, at_most, request_id,
+    NewView, Prepared, Promise, ReplicaId, RequestId, ResultVote, Results, Sequence, Signed,
+    Status, Suspicion, Suspicions, UnixMillis, ViewChange, Vote, at_most, request_id,
 };
 
 /// The leaves of a whole window.
@@ -92,7 +92,7 @@ impl Frame {
     }
 
     /// The member on whose link alone a signed message counts.
-    pub(crate) fn speaker(&self) -> Option<crate::ReplicaId> {
+    pub(crate) fn speaker(&self) -> Option<ReplicaId> {
         match self {
             Self::Prepare(signed) => Some(signed.sender),
             Self::Suspect(signed) => Some(signed.sender),
