@@ -5,7 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use crate::{Certified, Execution, Frame, Recipients, Record, ReplicaId, Sequence, Stopped, World};
+use crate::{Certified, Frame, Recipients, Record, ReplicaId, Sequence, Stopped, World};
 
 /// Machines can only add to it, so they learn nothing of each other here.
 #[derive(Default)]
@@ -53,10 +53,6 @@ impl Outbox {
 
     pub(crate) fn send(&self, to: ReplicaId, frame: Frame) {
         self.act(move |world| world.send(Recipients::One(to), frame));
-    }
-
-    pub(crate) fn run(&self, execution: Execution) {
-        self.act(|world| world.run(execution));
     }
 
     pub(crate) fn keep(&mut self, certified: Certified) {

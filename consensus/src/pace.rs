@@ -11,7 +11,7 @@ use crate::limits::{
     FEW_DELAYS, MEASURED_REQUESTS, RECENT_DELAYS, SLOWNESS, SLOWNESS_DECAY, SLOWNESS_DOUBLINGS,
     SLOWNESS_FLOOR,
 };
-use crate::{Context, KnownRequest, RequestId, Stopwatch};
+use crate::{Context, KnownRequest, ReplicaId, RequestId, Sequence, Stopwatch};
 
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
@@ -20,7 +20,10 @@ pub(crate) struct Pace {
     /// What it read when this replica gave the primary a request.
     given: BTreeMap<RequestId, Duration>,
     delays: Recent,
-
+    /// The uncertified sequences whose proposals came on the primary's own link.
+    heard: Vec<Sequence>,
+    /// A bit for each of the last 16 batches: whether it committed before that.
+    unheard: u16,
     /// From the own vote until the batch committed.
     agreements: Recent,
     /// The median delay of each of the last n views that were measured.
@@ -55,8 +58,18 @@ impl Pace {
         self.given.is_empty() && cx.has_come(came + self.limit(cx))
     }
 
-    pub(crate) fn committed(&mut self, cx: &Context, voted: Option<Duration>) {
+    pub(crate) fn on_proposal(&mut self, cx: &Context, from: ReplicaId, sequence: Sequence) {
+        if from == cx.primary() {
+            self.heard
+                .retain(|at| *at > cx.certified && *at != sequence);
+            self.heard.push(sequence);
+        }
+    }
+
+    pub(crate) fn committed(&mut self, cx: &Context, sequence: Sequence, voted: Option<Duration>) {
         if let Some(voted) = voted {
+            let heard = cx.is_primary() || self.heard.contains(&sequence);
+            self.unheard = self.unheard << 1 | u16::from(!heard);
             self.agreements.note(cx.now().saturating_sub(voted));
         }
     }
@@ -71,14 +84,16 @@ impl Pace {
         if self.views.len() > cx.members.n {
             self.views.pop_front();
         }
-        self.given.clear();
+        (self.given, self.heard, self.unheard) = Default::default();
     }
 
-    /// Rule 26: whether the primary is slow, once the network was measured too.
+    /// Rule 26: whether the primary is slow: by its delays, once the network was measured too; or
+    /// because two rounds among the others mostly take less time than its own link.
     pub(crate) fn is_slow(&self, cx: &Context) -> bool {
         let delay = self.agreements.usual().and(self.delays.usual());
 
         delay.is_some_and(|it| it > self.limit(cx))
+            || (self.unheard.count_ones() > 8 && self.doublings(cx) < SLOWNESS_DOUBLINGS)
     }
 
     /// Doubles the limit, so that primaries which are all slow alike are kept in the end.

@@ -175,7 +175,7 @@ impl Replica {
     pub(super) fn on_commit(&mut self, from: ReplicaId, vote: Vote) {
         if let Some((proposed, voted)) = self.order.on_commit(&self.cx, from, vote) {
             self.timeouts.committed(&self.cx, proposed);
-            self.pace.committed(&self.cx, voted);
+            self.pace.committed(&self.cx, vote.sequence, voted);
         }
     }
 
@@ -222,7 +222,7 @@ impl Replica {
         if execution.recorded.is_none() {
             self.state.running(execution.sequence);
         }
-        self.cx.out.run(execution);
+        self.cx.out.act(|world| world.run(execution));
     }
 
     /// Rule 23: journals what is certified before the window moves. Any vote of the new window

@@ -60,6 +60,7 @@ impl Replica {
             Frame::Requests(all) => self.on_requests(Source::Gateway(from), &all, world)?,
             Frame::PrePrepare(signed, batch) => {
                 self.order.on_pre_prepare(cx, signed)?;
+                self.pace.on_proposal(cx, from, signed.body.sequence);
                 self.on_batch(&batch)?;
             }
             Frame::Prepare(signed) => self.order.on_prepare(cx, signed)?,

@@ -1,6 +1,6 @@
 //! A primary that proposes too slowly is left, and one that does what it can is not: rule 26.
 
-use byzantine_consensus::Reason;
+use byzantine_consensus::{Frame, Reason};
 
 use crate::group::clients::Clients;
 use crate::group::{ALL, Group, millis};
@@ -26,6 +26,18 @@ fn a_primary_that_stalls_within_the_timeout_is_left_and_throughput_comes_back() 
         );
         assert_eq!(group.views(), [1; 4], "the next one stays");
     }
+}
+
+#[test]
+fn a_primary_whose_proposals_commit_before_its_own_links_bring_them_is_left() {
+    let (mut group, mut clients) = (group(32), Clients::new(ALL, 4));
+    group.network.lose(|sent| match sent.frame {
+        Frame::PrePrepare(it, _) => sent.from == 0 && sent.to as u64 != 1 + it.body.sequence.0 % 3,
+        _ => false,
+    });
+    clients.run(&mut group, 3_000);
+    assert_eq!(group.views(), [1; 4]);
+    assert_eq!(group.reasons(2), [Reason::Slow]);
 }
 
 #[test]
