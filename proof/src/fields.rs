@@ -29,6 +29,8 @@ pub struct Field {
 pub struct FieldBlock {
     request_fields: RequestFields,
     fields: Vec<Field>,
+    /// Written once: each block is measured, hashed and sent.
+    text: String,
 }
 
 impl FieldBlock {
@@ -47,11 +49,8 @@ impl FieldBlock {
         let checked = fields.into_iter().map(|(name, value)| field(name, value));
         let mut fields: Vec<Field> = checked.collect::<Result<_, _>>()?;
         fields.sort_by(|left, right| left.name.cmp(&right.name));
-        let block = Self {
-            request_fields,
-            fields,
-        };
-        check_length(block.to_text().len()).map(|()| block)
+        let block = Self::of(request_fields, fields);
+        check_length(block.text.len()).map(|()| block)
     }
 
     /// Reads a block; only the exact form that [`FieldBlock::to_text`] writes is accepted.
@@ -69,11 +68,8 @@ impl FieldBlock {
             let parsed = parse_field(lines.next(expected)?);
             fields.push(parsed.ok_or_else(|| lines.error(expected))?);
         }
-        let block = Self {
-            request_fields,
-            fields,
-        };
-        let exact = block.fields.is_sorted_by(|a, b| a.name <= b.name) && block.to_text() == text;
+        let block = Self::of(request_fields, fields);
+        let exact = block.fields.is_sorted_by(|a, b| a.name <= b.name) && block.text == text;
         if exact {
             Ok(block)
         } else {
@@ -81,22 +77,30 @@ impl FieldBlock {
         }
     }
 
-    /// `byzantine-fields/v1`, two lines about the request, then a line per field.
-    pub fn to_text(&self) -> String {
-        let mut text = format!("byzantine-fields/v1\n{}", self.request_fields);
-        for Field { name, value } in &self.fields {
+    fn of(request_fields: RequestFields, fields: Vec<Field>) -> Self {
+        let mut text = format!("byzantine-fields/v1\n{request_fields}");
+        for Field { name, value } in &fields {
             // Writing to a String cannot fail.
             let _ = match printable(value) {
                 Some(value) => writeln!(text, "{name}: {value}"),
                 None => writeln!(text, "{name};bs: {}", base64_encode(value)),
             };
         }
-        text
+        Self {
+            request_fields,
+            fields,
+            text,
+        }
+    }
+
+    /// `byzantine-fields/v1`, two lines about the request, then a line per field.
+    pub fn to_text(&self) -> String {
+        self.text.clone()
     }
 
     /// SHA-256 of the text: the leaf's `fields`.
     pub fn digest(&self) -> Digest {
-        Digest::of(self.to_text().as_bytes())
+        Digest::of(self.text.as_bytes())
     }
 
     /// The certified fields, sorted by name.
