@@ -105,6 +105,8 @@ fn cargo(line: &str, copy: &Path) -> Command {
         .env("CARGO_TARGET_DIR", copy.with_file_name("target"));
     cargo
         .env("CARGO_INCREMENTAL", "1")
+        .env("CARGO_PROFILE_RELEASE_LTO", "false")
+        .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256")
         .env("CARGO_PROFILE_RELEASE_DEBUG", "false");
     cargo
 }

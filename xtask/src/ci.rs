@@ -32,7 +32,7 @@ const STEPS: &str = "
     stories on a cluster: cargo xtask e2e";
 
 /// The simulator at its fastest.
-const SIM: &str = "cargo run --locked --profile swarm --package byzantine-simulator \
+const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
      --features jemalloc --";
 
 /// Names steps that this machine cannot do, separated by commas; `.ci/run` finds them out.
