@@ -54,7 +54,7 @@ impl Order {
     }
 
     /// Rule 7: sends the primary's PRE-PREPARE, or a backup's PREPARE. A backup passes the proposal
-    /// on, so a primary gains nothing by leaving out some, and is convicted if it sends two.
+    /// on, so a primary gains nothing by leaving out some.
     pub(crate) fn vote(&mut self, cx: &Context, whole: &WholeBatch) {
         let (own, slot) = (vote_for(cx, whole), self.slot(whole.id.sequence));
         if cx.is_primary() {
