@@ -292,7 +292,7 @@ impl Order {
 }
 
 impl Slot {
-    /// Keeps the first PRE-PREPARE of the view. A second one convicts the primary.
+    /// Rule 27: keeps the first PRE-PREPARE. A second convicts the primary, and all are shown both.
     fn accept(&mut self, cx: &Context, signed: Signed<Vote>) {
         let first = self.proposal.get_or_insert(Proposal {
             signed,
@@ -301,8 +301,10 @@ impl Slot {
             voted: None,
             contradicted: false,
         });
-        if first.signed.body != signed.body {
-            first.contradicted = true;
+        if first.signed.body != signed.body && !std::mem::replace(&mut first.contradicted, true) {
+            for proposal in [first.signed, signed] {
+                cx.out.broadcast(Frame::PrePrepare(proposal, Bytes::new()));
+            }
             cx.equivocated(signed.sender, signed.body.sequence, "PRE-PREPARE");
         }
     }

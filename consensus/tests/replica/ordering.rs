@@ -72,6 +72,34 @@ fn a_primary_that_tells_backups_different_things_is_convicted_by_all_at_once() {
 }
 
 #[test]
+fn a_proposal_that_one_backup_alone_sees_and_cannot_agree_to_convicts_the_primary_everywhere() {
+    let mut group = Group::of_four();
+    group.crash(0);
+    let without_body = group.batch(1, &[post("withheld", "/")]);
+    group.forge(0, &[1], &group.pre_prepare(0, &without_body));
+    group.forge(
+        0,
+        &[2, 3],
+        &group.pre_prepare(0, &Batch::empty(Sequence(1))),
+    );
+    group.stabilize();
+    for id in BACKUPS {
+        assert_eq!(group.reasons(*id), [Reason::Equivocation]);
+    }
+    assert_eq!(group.views(), [1; 3]);
+}
+
+#[test]
+fn a_backup_passes_on_two_proposals_for_a_sequence_however_many_there_are() {
+    let mut group = Group::of_four();
+    for _ in 0..20 {
+        let requests = [group.new_request()];
+        group.forge(0, &[1], &group.pre_prepare(0, &group.batch(1, &requests)));
+    }
+    assert_eq!(group.said(1, "PRE-PREPARE").len(), 2);
+}
+
+#[test]
 fn a_backup_that_was_shown_another_batch_commits_by_the_proof_of_the_others() {
     let mut group = Group::of_four();
     group.crash(0);
