@@ -14,6 +14,8 @@ pub const INLINE_BYTES: usize = 8 << 10;
 pub const BLOB_BYTES: usize = 8 << 20;
 /// The longest encoded request: a head of 25 kB, and what it holds of its body.
 pub const REQUEST_BYTES: usize = 36 << 10;
+/// The most header fields of a request.
+pub const REQUEST_FIELDS: usize = 100;
 /// The most requests that a gateway has in flight.
 pub const GATEWAY_REQUESTS: usize = 256;
 /// The most bytes of requests that a gateway has in flight; one request always goes.

@@ -7,6 +7,7 @@
 mod content_digest;
 
 use bytes::Bytes;
+use byzantine_consensus::limits::REQUEST_FIELDS;
 use byzantine_consensus::{Body, Request, UnixMillis};
 use byzantine_proof::{
     FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, forwarded, is_forwarded,
@@ -233,6 +234,10 @@ fn split_target(target: &str) -> Result<(&str, Option<&str>), Problem> {
 }
 
 fn check_headers(request: &Request, dropped: &FieldNames) -> Result<(), Problem> {
+    if request.headers.len() > REQUEST_FIELDS {
+        let detail = format!("There are more than {REQUEST_FIELDS} header fields.");
+        return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
+    }
     let names = request.headers.iter().map(|(name, _)| 1 + name.len());
     if names.sum::<usize>() > MAX_NAME_BYTES {
         let detail = format!("The header fields' names have more than {MAX_NAME_BYTES} bytes.");
@@ -409,6 +414,18 @@ mod tests {
     fn bodies_have_a_limit() {
         let problem = canonical(HttpRequest::post("/"), &[b'x'; 101]).unwrap_err();
         assert_eq!(problem.kind, ProblemKind::BodyTooLarge);
+    }
+
+    #[test]
+    fn more_fields_than_the_core_takes_are_refused_since_http2_does_not_count_them() {
+        let with = |count| {
+            (0..count).fold(HttpRequest::get("/"), |it, at| {
+                it.header(format!("x{at}"), "1")
+            })
+        };
+        let most = canonical(with(REQUEST_FIELDS), b"").unwrap();
+        assert_eq!(Request::decode(&most.encode()), Some(most));
+        assert_eq!(kind(with(REQUEST_FIELDS + 1)), ProblemKind::HeadersTooLarge);
     }
 
     #[test]

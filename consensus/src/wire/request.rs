@@ -4,8 +4,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{Client, Digest, IdempotencyKey, key_hash};
 
-use crate::limits::REQUEST_BYTES;
-use crate::{Blob, Body, RequestId, UnixMillis};
+use crate::limits::{REQUEST_BYTES, REQUEST_FIELDS};
+use crate::{Blob, Body, RequestId, UnixMillis, at_most};
 
 /// One HTTP request in canonical form.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -15,6 +15,7 @@ pub struct Request {
     /// The target in origin form: path and query.
     pub target: String,
     /// Forwarded header fields: lower-case names, in the order received.
+    #[borsh(deserialize_with = "at_most::<_, _, REQUEST_FIELDS>")]
     pub headers: Vec<(String, Vec<u8>)>,
     /// The body, or its name.
     pub body: Body,
@@ -137,6 +138,19 @@ mod tests {
         let room = REQUEST_BYTES - with_field(0).encode().len();
         assert!(KnownRequest::parse(&with_field(room).encode()).is_some());
         assert!(KnownRequest::parse(&with_field(room + 1).encode()).is_none());
+    }
+
+    #[test]
+    fn it_has_a_hundred_fields_at_most() {
+        for (count, valid) in [(100, true), (101, false), (3_600, false)] {
+            let headers = vec![("x".into(), b"1".to_vec()); count];
+            let bytes = Request {
+                headers,
+                ..request()
+            }
+            .encode();
+            assert_eq!(Request::decode(&bytes).is_some(), valid, "{count}");
+        }
     }
 
     #[test]

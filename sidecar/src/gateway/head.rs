@@ -9,7 +9,7 @@ use super::violation::Violation;
 pub(super) const MAX_HEAD_BYTES: usize = 16 * 1024;
 
 /// The most header fields.
-pub(super) const MAX_FIELDS: usize = 100;
+pub(super) const MAX_FIELDS: usize = byzantine_consensus::limits::REQUEST_FIELDS;
 
 /// No body is longer; what is beyond makes parsers overflow.
 const MAX_CONTENT_LENGTH: u64 = 1 << 48;
