@@ -88,6 +88,9 @@ pub trait World {
     /// Reads the ledger from `first` on for the member `to`; `None` where it has nothing to give.
     fn entries(&mut self, to: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped>;
 
+    /// What the own app answered in a certified sequence, by place, while that is remembered.
+    fn outcomes(&self, sequence: Sequence) -> Option<&[Outcome]>;
+
     /// Whether a long body is here, and durable with the next sync. If not, the world fetches it
     /// from `holder`, and the replica asks again for what named it.
     fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool;

@@ -268,14 +268,14 @@ impl Replica {
                 let entries = world.entries(from, first.max(Sequence(1)))?;
                 Vec::from_iter(entries.map(|it| Frame::Give(Give::Entries(Box::new(it)))))
             }
-            other => Vec::from_iter(self.look_up(&other).map(Frame::Give)),
+            other => Vec::from_iter(self.look_up(&other, world).map(Frame::Give)),
         };
         frames.extend(passed.then(|| Frame::Status(self.status())));
         self.repair.give(&self.cx, from, frames);
         Ok(())
     }
 
-    fn look_up(&self, ask: &Ask) -> Option<Give> {
+    fn look_up(&self, ask: &Ask, world: &dyn World) -> Option<Give> {
         Some(match ask {
             Ask::Requests(ids) => Give::Requests(Give::fitting(
                 ids.iter().filter_map(|id| self.requests.submitted(id)),
@@ -287,8 +287,9 @@ impl Replica {
                 Give::Bodies(asked.map(|(_, it)| it.bytes.clone()).collect())
             }
             Ask::Answers(sequence, places) => {
-                let ran = self.answers.ran(*sequence)?;
-                let asked = places.iter().filter_map(|at| ran.answer(usize::from(*at)));
+                let ran = self.answers.ran(*sequence).map(|it| &it.outcomes[..]);
+                let all = (0..=u8::MAX).zip(ran.or_else(|| world.outcomes(*sequence))?);
+                let asked = all.filter_map(|(at, it)| it.as_ref().filter(|_| places.contains(&at)));
                 Give::Answers(*sequence, Give::fitting(asked.cloned()))
             }
             _ => return None,

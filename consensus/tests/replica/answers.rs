@@ -1,7 +1,7 @@
 //! RESULTs, PROMISEs and ATTESTs: rules 13 to 17 and 22.
 
 use byzantine_consensus::limits::{BATCH_REQUESTS, INLINE_BYTES, UNCERTIFIED_BYTES};
-use byzantine_consensus::{Event, Frame, Give, Rejection};
+use byzantine_consensus::{Ask, Event, Frame, Give, Rejection, Sequence};
 
 use crate::group::forge::digest;
 use crate::group::{ALL, Group, TIMEOUT, millis};
@@ -168,4 +168,23 @@ fn requests_wait_while_many_answers_are_not_certified_and_no_view_ends() {
         (group.views(), group.calls()),
         (vec![0; 4], vec![4 * BATCH_REQUESTS; 4])
     );
+}
+
+#[test]
+fn answers_of_certified_sequences_are_given_within_a_members_share() {
+    let mut group = Group::of_four();
+    group.serve(0, 16);
+    let host = &mut group.nodes[1].host;
+    let mut answer = host.ledger.sequences[0].answers[0].answer.clone();
+    answer.content = vec![0; INLINE_BYTES].into();
+    host.remembered = Some(vec![Some(answer); BATCH_REQUESTS]);
+    for sequence in (1..=16).map(Sequence) {
+        group.forge(
+            3,
+            &[1],
+            &Frame::Ask(Ask::Answers(sequence, (0..=u8::MAX).collect())),
+        );
+    }
+    let given = group.said(1, "GIVE").len();
+    assert!((1..=2).contains(&given), "{given} frames of 1 MiB at once");
 }

@@ -11,9 +11,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use byzantine_consensus::limits::WINDOW;
-use byzantine_consensus::{
-    Answer, Ask, Event, Execution, Frame, Give, Outcome, ResultVote, Sequence,
-};
+use byzantine_consensus::{Answer, Event, Execution, Frame, Give, Outcome, ResultVote, Sequence};
 use byzantine_proof::ReplicaId;
 
 use crate::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
@@ -27,8 +25,6 @@ pub(super) struct Comparison {
     slots: BTreeMap<Sequence, Slot>,
     /// What the app has run in this turn.
     ran: Vec<Sequence>,
-    /// Who has asked for which answers in this turn.
-    questions: Vec<(ReplicaId, Sequence, Vec<u8>)>,
     effects: Vec<Effect>,
 }
 
@@ -49,7 +45,6 @@ impl Comparison {
             certified,
             slots: BTreeMap::new(),
             ran: Vec::new(),
-            questions: Vec::new(),
             effects: Vec::new(),
         }
     }
@@ -92,7 +87,7 @@ impl Comparison {
         }
     }
 
-    /// Does what the core has not: it sends no RESULT and gives no answers of what is certified.
+    /// Does what the core has not: it sends no RESULT for what is certified.
     pub(super) fn end_turn(&mut self) {
         let ran = std::mem::take(&mut self.ran);
         for sequence in &ran {
@@ -101,11 +96,11 @@ impl Comparison {
         if !ran.is_empty() {
             self.bound_answers();
         }
-        for (member, sequence, places) in std::mem::take(&mut self.questions) {
-            if let Some(slot) = self.slots.get_mut(&sequence) {
-                self.effects.extend(slot.give(member, &places));
-            }
-        }
+    }
+
+    /// The own outcomes by place, which the core gives to members whose apps answered otherwise.
+    pub(super) fn outcomes(&self, sequence: Sequence) -> Option<&[Outcome]> {
+        self.slots.get(&sequence).map(Slot::outcomes)
     }
 
     pub(super) fn take_effects(&mut self) -> Vec<Effect> {
@@ -122,9 +117,6 @@ impl Comparison {
     fn on_frame(&mut self, from: ReplicaId, frame: &Frame) {
         match frame {
             Frame::Result(signed) if signed.sender == from => self.on_result(from, &signed.body),
-            Frame::Ask(Ask::Answers(at, places)) => {
-                self.questions.push((from, *at, places.clone()));
-            }
             Frame::Give(Give::Answers(at, answers)) => self.on_answers(from, *at, answers),
             _ => {}
         }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use byzantine_consensus::{
-    Blob, Certified, Config, Entries, Execution, Found, Frame, Members, Notice, Recipients, Record,
-    RequestId, Sequence, Stopped, World,
+    Blob, Certified, Config, Entries, Execution, Found, Frame, Members, Notice, Outcome,
+    Recipients, Record, RequestId, Sequence, Stopped, World,
 };
 use byzantine_proof::{Digest, ReplicaId};
 use tokio::sync::mpsc::error::TrySendError;
@@ -203,6 +203,10 @@ impl World for Surroundings {
             }
             entries => entries.map_err(|error| self.stop(error)),
         }
+    }
+
+    fn outcomes(&self, sequence: Sequence) -> Option<&[Outcome]> {
+        self.comparison.outcomes(sequence)
     }
 
     fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool {

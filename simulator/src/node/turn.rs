@@ -4,7 +4,7 @@
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
     BatchId, Blob, Certified, Digest, Dropped, Entries, Event, Execution, Found, Frame, Notice,
-    Recipients, Record, ReplicaId, RequestId, Sequence, Stopped, World,
+    Outcome, Recipients, Record, ReplicaId, RequestId, Sequence, Stopped, World,
 };
 
 use super::Node;
@@ -90,6 +90,10 @@ impl World for Surroundings<'_> {
         self.call()?;
         let fitting = self.node.random.pick(&[1, 3, WINDOW, WINDOW]);
         Ok(self.node.ledger.entries(first, fitting))
+    }
+
+    fn outcomes(&self, _: Sequence) -> Option<&[Outcome]> {
+        None
     }
 
     fn has(&mut self, blob: &Blob, _: ReplicaId) -> bool {

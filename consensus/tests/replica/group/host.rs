@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Recipients, Record,
+    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Outcome, Recipients, Record,
     Recovered, ReplicaId, RequestId, Sequence, Stopped, World,
 };
 
@@ -23,6 +23,8 @@ pub struct Host {
     /// Whether the next sync fails, and loses what it covered.
     pub fails_sync: bool,
     pub lacks_blobs: bool,
+    /// What it gives as the outcomes of any certified sequence.
+    pub remembered: Option<Vec<Outcome>>,
     /// How far its turn has got in time. Only a sync takes any.
     pub(super) clock: Duration,
     pub(super) outbox: Vec<(Duration, Recipients, Frame)>,
@@ -51,6 +53,10 @@ impl World for Host {
 
     fn entries(&mut self, _: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped> {
         Ok(self.ledger.entries(first.0, 8))
+    }
+
+    fn outcomes(&self, _: Sequence) -> Option<&[Outcome]> {
+        self.remembered.as_deref()
     }
 
     fn has(&mut self, _: &Blob, _: ReplicaId) -> bool {

@@ -3,8 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_consensus::limits::GIVE_BYTES;
-use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Give, Outcome, Sequence};
+use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Outcome, Sequence};
 use byzantine_proof::{Digest, LeafKind, ReplicaId};
 
 use super::Effect;
@@ -13,9 +12,6 @@ use crate::status::Divergence;
 
 /// The most answers of one member that are fetched to show people what differs.
 pub(super) const DIFFERENCES: usize = 8;
-
-/// The most questions of one member that are answered. It can still ask for the ledger's entry.
-pub(super) const QUESTIONS: usize = 4;
 
 /// Hashes by place; `None` where there is nothing to compare.
 type Leaves = Vec<Option<Digest>>;
@@ -34,7 +30,6 @@ pub(super) struct Slot {
     claims: BTreeMap<ReplicaId, Claim>,
     /// The places at which a member's answer differs from ours and has not come yet.
     awaited: BTreeMap<ReplicaId, Vec<u8>>,
-    questions: BTreeMap<ReplicaId, usize>,
 }
 
 struct Claim {
@@ -53,7 +48,6 @@ impl Slot {
             certified: None,
             claims: BTreeMap::new(),
             awaited: BTreeMap::new(),
-            questions: BTreeMap::new(),
         }
     }
 
@@ -142,15 +136,8 @@ impl Slot {
         })
     }
 
-    /// Gives a member own answers, once they are certified. Until then the core does.
-    pub(super) fn give(&mut self, member: ReplicaId, places: &[u8]) -> Option<Effect> {
-        self.certified.as_ref()?;
-        let questions = self.questions.entry(member).or_default();
-        *questions += 1;
-        (*questions <= QUESTIONS).then(|| {
-            let give = Give::Answers(self.sequence, self.fitting(places));
-            Effect::Send(member, Frame::Give(give))
-        })
+    pub(super) fn outcomes(&self) -> &[Outcome] {
+        &self.ours
     }
 
     pub(super) const fn bytes(&self) -> usize {
@@ -183,18 +170,6 @@ impl Slot {
             .iter()
             .position(|at| claimed[usize::from(*at)] == hash)?;
         theirs.is_consistent().then(|| awaited.remove(found))
-    }
-
-    /// The own answers at these places, each once, as far as one GIVE takes them.
-    fn fitting(&self, places: &[u8]) -> Vec<Answer> {
-        let asked = (0..=u8::MAX).filter(|at| places.contains(at));
-        let mut bytes = 0;
-        let fits = |answer: &&Answer| {
-            bytes += length(answer);
-            bytes <= GIVE_BYTES
-        };
-        let answers = asked.filter_map(|at| self.answer(at.into()));
-        answers.take_while(fits).cloned().collect()
     }
 }
 

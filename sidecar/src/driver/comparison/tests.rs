@@ -1,11 +1,13 @@
 //! One replica's comparison, with the test in the place of core and peers.
 
 use bytes::Bytes;
-use byzantine_consensus::limits::{GIVE_BYTES, INLINE_BYTES};
-use byzantine_consensus::{Body, ExecutionItem, Judgement, Place, Request, Signed, UnixMillis};
+use byzantine_consensus::limits::INLINE_BYTES;
+use byzantine_consensus::{
+    Ask, Body, ExecutionItem, Judgement, Place, Request, Signed, UnixMillis,
+};
 use byzantine_proof::{Digest, LeafKind, Signature};
 
-use super::slot::{DIFFERENCES, QUESTIONS};
+use super::slot::DIFFERENCES;
 use super::*;
 use crate::difference::{leaf, tests::answer};
 
@@ -148,22 +150,14 @@ fn a_certified_502_outvotes_nobody() {
 }
 
 #[test]
-fn a_question_is_left_to_the_core_unless_its_sequence_is_certified_when_the_turn_ends() {
+fn the_own_answers_outlast_a_certificate_of_others() {
     let (mut comparison, ours) = (fresh(), answers("a", 1));
-    comparison.run(FIRST, 0, &ours);
-    assert_eq!(comparison.hear(ask([0])), []);
-    let frame = ask([0, 0, 9]);
-    comparison.begin_turn(&[Event::Received { from: PEER, frame }]);
-    let effects = comparison.certify(FIRST, &ours);
-    assert_eq!(effects, [Effect::Send(PEER, give(&ours))]);
-}
-
-#[test]
-fn a_member_that_asks_for_ever_gets_a_few_frames_of_limited_length() {
-    let mut comparison = agreed(&answers(&"a".repeat(INLINE_BYTES), 256));
-    let given = (0..20).flat_map(|_| comparison.hear(ask(0..=255)));
-    let fit = given.map(|it| matches!(it, Effect::Send(_, it) if it.encode().len() <= GIVE_BYTES));
-    assert!(fit.eq([true; QUESTIONS]));
+    comparison.run(FIRST, 1, &ours);
+    comparison.certify(FIRST, &answers("b", 2));
+    assert_eq!(
+        comparison.outcomes(FIRST).unwrap(),
+        [None, Some(ours[0].clone())]
+    );
 }
 
 #[test]
