@@ -148,8 +148,9 @@ impl Answers {
         let covered = self.slots.range(..=checkpoint.sequence());
         let (mut calls, mut frontier) = (self.log.ordinal, self.log.frontier.clone());
         let read = |(_, it): (_, &Slot)| Settled::read(it.entry()?, &mut calls, &mut frontier);
+        let sequences: Option<_> = covered.map(read).collect();
         Some(Certified {
-            sequences: covered.map(read).collect::<Option<_>>()?,
+            sequences: sequences.expect("a leaf is the own, or was read when it came"),
             frontier,
             checkpoint,
         })
