@@ -122,40 +122,14 @@ impl Order {
         Some((proposal.came.monotonic, proposal.voted))
     }
 
-    /// The proposals that this replica has neither agreed to nor declined.
-    pub(crate) fn undecided(&self) -> Vec<BatchId> {
-        let undecided = self.proposals().filter(|it| !it.decided);
-        undecided.map(|it| it.signed.body.batch()).collect()
+    /// The proposals that this replica has neither agreed to nor declined, and when they came.
+    pub(crate) fn undecided(&self) -> Vec<(BatchId, Time)> {
+        let all = self.proposals().filter(|it| !it.decided);
+        all.map(|it| (it.signed.body.batch(), it.came)).collect()
     }
 
-    /// Rule 7: whether a backup agrees to the first proposal for a sequence of its window, once
-    /// the batch is whole: now, not yet, or never. `timeout` is its T, and `fits` says the same
-    /// of a fresh batch for the answers before it.
-    pub(crate) fn may_prepare(
-        &self,
-        cx: &Context,
-        whole: &WholeBatch,
-        timeout: Duration,
-        fits: impl FnOnce() -> Result<bool>,
-    ) -> Result<bool> {
-        let (sequence, batch) = (whole.id.sequence, &whole.batch);
-        let (Some(demands), Some(proposal)) = (&self.demands, self.proposal(sequence)) else {
-            return Ok(false);
-        };
-        if sequence <= demands.last {
-            let demanded = demands.batches.contains(&whole.id);
-            return demanded.then_some(true).ok_or(Rejection::NotReproposed);
-        }
-        let (bound, reserved) = (cx.config.clock_bound, sequence == cx.last());
-        match batch.content {
-            Content::Requests { time, .. } => {
-                let recent = time.after(timeout + bound) >= proposal.came.unix;
-                ensure(recent, Rejection::Clock)?;
-                Ok(time <= cx.time.unix.after(bound) && !reserved && fits()?)
-            }
-            Content::Empty => Ok(!reserved && fits()?),
-            Content::Resolve(_) => fits(),
-        }
+    pub(crate) const fn demands(&self) -> Option<&Demands> {
+        self.demands.as_ref()
     }
 
     /// Notes that this replica will never agree to a proposal, and why.

@@ -1,5 +1,6 @@
 //! All that a turn's events, or the time, have made possible.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::Replica;
@@ -12,7 +13,7 @@ use crate::timeouts::Owed;
 use crate::{
     Abstention, Ask, Batch, BatchId, Certified, Content, Execution, Follower, Frame, Give, NewView,
     Notice, Reason, Record, Rejection, ReplicaId, Result, Run, Sequence, Signed, Stopped,
-    Suspicions, ViewChange, Vote, WholeBatch, World, ensure,
+    Suspicions, UnixMillis, ViewChange, Vote, WholeBatch, World, ensure,
 };
 
 impl Replica {
@@ -38,7 +39,6 @@ impl Replica {
         Ok(())
     }
 
-    /// Rules 7 and 29: a replica that sits out neither opens a view, nor proposes, nor prepares.
     /// Any order is safe. In this one, what needs no sync comes first and so does not wait for it.
     fn step(&mut self, world: &mut dyn World) -> Result<(), Stopped> {
         self.batches.gather(|id| self.requests.get(id));
@@ -46,18 +46,22 @@ impl Replica {
             self.certify(certified);
         }
         self.start_committed(world)?;
-        let takes_part = self.cx.votes && !self.views.sits_out();
-        match (takes_part, self.cx.is_primary()) {
+        match (self.takes_part(), self.cx.is_primary()) {
             (true, true) if self.views.is_changing() => self.open_view(),
             (true, true) => self.propose(),
-            (true, false) => self.prepare(),
-            (false, _) => {}
+            (false, true) => {}
+            (_, false) => self.prepare(),
         }
         self.commit();
         self.answers.vote(&self.cx);
         self.review_abstention();
         self.watch_primary();
         Ok(())
+    }
+
+    /// Rule 29: a replica that sits out or abstains neither opens a view, proposes, nor prepares.
+    const fn takes_part(&self) -> bool {
+        self.cx.votes && !self.views.sits_out()
     }
 
     /// Drops the requests that have lapsed, and the batches that no vote names any more.
@@ -139,27 +143,39 @@ impl Replica {
     }
 
     fn prepare(&mut self) {
-        for id in self.order.undecided() {
-            if let Err(why) = self.prepare_one(id) {
-                self.order.decline(&self.cx, id.sequence, why);
+        for (id, came) in self.order.undecided() {
+            match self.may_prepare(id, came.unix) {
+                Ok(Some(whole)) => self.vote(&whole),
+                Ok(None) => {}
+                Err(why) => self.order.decline(&self.cx, id.sequence, why),
             }
         }
     }
 
-    fn prepare_one(&mut self, id: BatchId) -> Result {
+    /// Rule 7: all that must hold before a backup agrees to the first proposal for a sequence.
+    /// It agrees now (the batch), not yet (`None`), or never (an error).
+    fn may_prepare(&self, id: BatchId, came: UnixMillis) -> Result<Option<Arc<WholeBatch>>> {
         ensure(!self.batches.is_too_long(&id), Rejection::TooMany)?;
-        let Some(whole) = self.batches.whole(&id).cloned() else {
-            return Ok(());
+        let demands = self.order.demands().filter(|_| self.takes_part());
+        let Some((whole, demands)) = self.batches.whole(&id).zip(demands) else {
+            return Ok(None);
         };
-        let (cx, timeout) = (&self.cx, self.timeouts.timeout(&self.cx));
-        let fits = || match whole.batch.content {
-            Content::Resolve(_) => self.answers.may_resolve(cx, &whole.batch),
-            _ => Ok(self.answer_bytes_before(cx.last()) < UNCERTIFIED_BYTES_AT_MOST),
-        };
-        if self.order.may_prepare(cx, &whole, timeout, fits)? {
-            self.vote(&whole);
+        if id.sequence <= demands.last {
+            ensure(demands.batches.contains(&id), Rejection::NotReproposed)?;
+            return Ok(Some(Arc::clone(whole)));
         }
-        Ok(())
+        let (cx, timeout) = (&self.cx, self.timeouts.timeout(&self.cx));
+        let (bound, reserved) = (cx.config.clock_bound, id.sequence == cx.last());
+        let fits = || self.answer_bytes_before(cx.last()) < UNCERTIFIED_BYTES_AT_MOST;
+        let now = match whole.batch.content {
+            Content::Requests { time, .. } => {
+                ensure(time.after(timeout + bound) >= came, Rejection::Clock)?;
+                time <= cx.time.unix.after(bound) && !reserved && fits()
+            }
+            Content::Empty => !reserved && fits(),
+            Content::Resolve(_) => self.answers.may_resolve(cx, &whole.batch)?,
+        };
+        Ok(now.then(|| Arc::clone(whole)))
     }
 
     fn commit(&mut self) {
