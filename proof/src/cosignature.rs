@@ -25,13 +25,18 @@ pub struct Cosignature {
 }
 
 impl Cosignature {
-    /// Cosigns `checkpoint` at `time_seconds`, which is below 2^63.
-    pub fn cosign(key: &SecretKey, checkpoint: &Checkpoint, time_seconds: u64) -> Self {
-        let signature = key.sign(message(checkpoint, time_seconds).as_bytes());
+    /// A signature with the time that it claims to cover.
+    pub const fn new(time_seconds: u64, signature: Signature) -> Self {
         Self {
             time_seconds,
             signature,
         }
+    }
+
+    /// Cosigns `checkpoint` at `time_seconds`, which is below 2^63.
+    pub fn cosign(key: &SecretKey, checkpoint: &Checkpoint, time_seconds: u64) -> Self {
+        let signature = key.sign(message(checkpoint, time_seconds).as_bytes());
+        Self::new(time_seconds, signature)
     }
 
     /// Checks that `key` made this cosignature on `checkpoint`, at a time that others accept.

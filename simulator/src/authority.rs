@@ -8,8 +8,8 @@ use std::collections::HashSet;
 use std::hash::BuildHasherDefault;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use byzantine_consensus::{Authority, Digest, Keys, ReplicaId, TreeHead};
-use byzantine_proof::{Cosignature, Signature};
+use byzantine_consensus::{Authority, Digest, Keys, ReplicaId, Subject};
+use byzantine_proof::Signature;
 
 use crate::random::Mixer;
 
@@ -63,83 +63,47 @@ impl Signer {
     pub fn new(own: ReplicaId, notary: Arc<Notary>, keys: Option<Keys>) -> Self {
         Self { own, notary, keys }
     }
+}
 
-    /// Whether the table says so, or `keys` do.
-    fn is_valid(&self, text: Text, made: &Signature, keys: impl Fn(&Keys) -> bool) -> bool {
-        let Some(own) = &self.keys else {
-            return *made == padded(&text) && self.notary.table().signed.contains(&text);
+impl Authority for Signer {
+    fn sign(&self, subject: Subject) -> Signature {
+        let (by, mut table) = (self.own, self.notary.table());
+        if let Subject::Checkpoint((size, root), _) = subject {
+            table.fresh.push(Cosigned { by, size, root });
+        }
+        if let Some(keys) = &self.keys {
+            return keys.sign(subject);
+        }
+        let text = text(by, subject);
+        table.signed.insert(text);
+        padded(&text)
+    }
+
+    fn verify(&self, by: ReplicaId, subject: Subject, made: &Signature) -> bool {
+        let (text, mut table) = (text(by, subject), self.notary.table());
+        let Some(keys) = &self.keys else {
+            return *made == padded(&text) && table.signed.contains(&text);
         };
-        let seen = (text, *made);
-        if self.notary.table().valid.contains(&seen) {
-            return true;
-        }
-        let valid = keys(own);
-        if valid {
-            self.notary.table().valid.insert(seen);
-        }
+        let valid = table.valid.contains(&(text, *made)) || keys.verify(by, subject, made);
+        table.valid.extend(valid.then_some((text, *made)));
         valid
     }
 }
 
-impl Authority for Signer {
-    fn sign(&self, digest: &Digest) -> Signature {
-        if let Some(keys) = &self.keys {
-            return keys.sign(digest);
-        }
-        let text = vote_text(self.own, digest);
-        self.notary.table().signed.insert(text);
-        padded(&text)
-    }
-
-    fn verify(&self, sender: ReplicaId, digest: &Digest, signature: &Signature) -> bool {
-        let text = vote_text(sender, digest);
-        self.is_valid(text, signature, |keys| {
-            keys.verify(sender, digest, signature)
-        })
-    }
-
-    fn cosign(&self, (size, root): TreeHead, time_seconds: u64) -> Cosignature {
-        let by = self.own;
-        let mut table = self.notary.table();
-        table.fresh.push(Cosigned { by, size, root });
-        if let Some(keys) = &self.keys {
-            return keys.cosign((size, root), time_seconds);
-        }
-        let text = cosignature_text(by, size, &root, time_seconds);
-        table.signed.insert(text);
-        let signature = padded(&text);
-        Cosignature {
-            time_seconds,
-            signature,
-        }
-    }
-
-    fn verify_cosignature(
-        &self,
-        cosigner: ReplicaId,
-        (size, root): TreeHead,
-        cosignature: &Cosignature,
-    ) -> bool {
-        let text = cosignature_text(cosigner, size, &root, cosignature.time_seconds);
-        self.is_valid(text, &cosignature.signature, |keys| {
-            keys.verify_cosignature(cosigner, (size, root), cosignature)
-        })
-    }
-}
-
-fn vote_text(sender: ReplicaId, digest: &Digest) -> Text {
+fn text(by: ReplicaId, subject: Subject) -> Text {
     let mut text = [PADDING; 49];
-    text[..32].copy_from_slice(digest.as_bytes());
-    text[32] = sender.0;
-    text
-}
-
-fn cosignature_text(by: ReplicaId, size: u64, root: &Digest, time: u64) -> Text {
-    let mut text = [0; 49];
-    text[..32].copy_from_slice(root.as_bytes());
-    text[32..40].copy_from_slice(&size.to_be_bytes());
-    text[40..48].copy_from_slice(&time.to_be_bytes());
-    text[48] = by.0;
+    match subject {
+        Subject::Message(digest) => {
+            text[..32].copy_from_slice(digest.as_bytes());
+            text[32] = by.0;
+        }
+        Subject::Checkpoint((size, root), time) => {
+            text[..32].copy_from_slice(root.as_bytes());
+            text[32..40].copy_from_slice(&size.to_be_bytes());
+            text[40..48].copy_from_slice(&time.to_be_bytes());
+            text[48] = by.0;
+        }
+    }
     text
 }
 
@@ -158,12 +122,12 @@ mod tests {
         let notary = Arc::new(Notary::default());
         let signer = |id| Signer::new(ReplicaId(id), Arc::clone(&notary), None);
         let (zero, one) = (signer(0), signer(1));
-        let digest = Digest::of(b"x");
-        let signature = zero.sign(&digest);
-        assert!(one.verify(ReplicaId(0), &digest, &signature));
-        assert!(!one.verify(ReplicaId(1), &digest, &signature));
-        let forged = padded(&vote_text(ReplicaId(1), &digest));
-        assert!(!zero.verify(ReplicaId(1), &digest, &forged));
+        let message = Subject::Message(Digest::of(b"x"));
+        let signature = zero.sign(message);
+        assert!(one.verify(ReplicaId(0), message, &signature));
+        assert!(!one.verify(ReplicaId(1), message, &signature));
+        let forged = padded(&text(ReplicaId(1), message));
+        assert!(!zero.verify(ReplicaId(1), message, &forged));
     }
 
     #[test]
@@ -171,14 +135,13 @@ mod tests {
         let notary = Arc::new(Notary::default());
         let signer = Signer::new(ReplicaId(0), Arc::clone(&notary), None);
         let root = Digest::of(b"root");
-        let made = signer.cosign((3, root), 9);
-        assert!(signer.verify_cosignature(ReplicaId(0), (3, root), &made));
-        assert!(!signer.verify_cosignature(ReplicaId(0), (4, root), &made));
-        let later = Cosignature {
-            time_seconds: 10,
-            ..made
-        };
-        assert!(!signer.verify_cosignature(ReplicaId(0), (3, root), &later));
+        let made = signer.sign(Subject::Checkpoint((3, root), 9));
+        let covers =
+            |tree, time| signer.verify(ReplicaId(0), Subject::Checkpoint(tree, time), &made);
+        assert!(covers((3, root), 9));
+        assert!(!covers((4, root), 9));
+        assert!(!covers((3, Digest::of(b"other")), 9));
+        assert!(!covers((3, root), 10));
         assert_eq!(notary.take_cosigned().len(), 1);
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Authority, Blob, Body, Digest, Membership, Request, RequestId, UnixMillis,
+    Authority, Blob, Body, Digest, Membership, Request, RequestId, Subject, UnixMillis,
 };
 use byzantine_proof::tree::verify_inclusion;
 use byzantine_proof::{LeafKind, ResponseLeaf};
@@ -289,7 +289,10 @@ fn believe(
     let mut signers: Vec<_> = certificate
         .cosignatures
         .iter()
-        .filter(|(by, made)| authority.verify_cosignature(*by, (size, root), made))
+        .filter(|(by, made)| {
+            let subject = Subject::Checkpoint((size, root), made.time_seconds);
+            authority.verify(*by, subject, &made.signature)
+        })
         .map(|(by, _)| *by)
         .collect();
     signers.sort_unstable();

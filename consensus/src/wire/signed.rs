@@ -9,14 +9,19 @@ use crate::{Digest, Membership, Rejection, ReplicaId, Result, ensure};
 
 /// The keys of the membership, and this replica's own. Real ones outside; a table in simulations.
 pub trait Authority: Send + Sync {
-    /// Signs with this replica's vote key.
-    fn sign(&self, digest: &Digest) -> Signature;
-    /// Whether `sender`'s vote key made `signature` over `digest`.
-    fn verify(&self, sender: ReplicaId, digest: &Digest, signature: &Signature) -> bool;
-    /// Signs a checkpoint with this replica's cosigner key.
-    fn cosign(&self, tree: TreeHead, time_seconds: u64) -> Cosignature;
-    /// Whether a member's key made `cosignature` over a checkpoint.
-    fn verify_cosignature(&self, by: ReplicaId, tree: TreeHead, cosignature: &Cosignature) -> bool;
+    /// Signs with this replica's key for such a subject.
+    fn sign(&self, subject: Subject) -> Signature;
+    /// Whether a member's key for such a subject made the signature.
+    fn verify(&self, by: ReplicaId, subject: Subject, signature: &Signature) -> bool;
+}
+
+/// All that a replica signs in agreement.
+#[derive(Debug, Clone, Copy)]
+pub enum Subject {
+    /// For replicas: the hash of a message's kind, origin with epoch, sender and body.
+    Message(Digest),
+    /// For clients: a tree, and its agreed time in seconds. (C2SP tlog-cosignature)
+    Checkpoint(TreeHead, u64),
 }
 
 /// The size and the root of a tree. (RFC 9162 §4.9)
@@ -75,7 +80,7 @@ impl Members {
     /// Signs with the authority's key, in the name of `sender`.
     pub fn sign<T: Statement>(&self, sender: ReplicaId, body: T) -> Signed<T> {
         Signed {
-            signature: self.authority.sign(&self.digest(sender, &body)),
+            signature: self.authority.sign(self.subject(sender, &body)),
             sender,
             body,
         }
@@ -89,14 +94,14 @@ impl Members {
         self.verify(signed.sender, &signed.body, &signed.signature)
     }
 
-    /// What a vote key signs: the kind, the origin with its epoch, the sender and the message.
-    fn digest<T: Statement>(&self, sender: ReplicaId, body: &T) -> Digest {
-        Digest::tagged(T::TAG, &[&super::encode(&(self.origin, sender, body))])
+    fn subject<T: Statement>(&self, sender: ReplicaId, body: &T) -> Subject {
+        let bytes = super::encode(&(self.origin, sender, body));
+        Subject::Message(Digest::tagged(T::TAG, &[&bytes]))
     }
 
     fn verify<T: Statement>(&self, sender: ReplicaId, body: &T, signature: &Signature) -> Result {
-        let digest = self.digest(sender, body);
-        let valid = self.authority.verify(sender, &digest, signature);
+        let subject = self.subject(sender, body);
+        let valid = self.authority.verify(sender, subject, signature);
         ensure(valid, Rejection::Signature)
     }
 
@@ -133,11 +138,13 @@ impl Members {
 
     /// Cosigns a tree with the authority's key.
     pub fn cosign(&self, tree: TreeHead, time_seconds: u64) -> Cosignature {
-        self.authority.cosign(tree, time_seconds)
+        let subject = Subject::Checkpoint(tree, time_seconds);
+        Cosignature::new(time_seconds, self.authority.sign(subject))
     }
 
     pub(crate) fn check_cosigned(&self, by: ReplicaId, tree: TreeHead, it: &Cosignature) -> Result {
-        let valid = self.authority.verify_cosignature(by, tree, it);
+        let subject = Subject::Checkpoint(tree, it.time_seconds);
+        let valid = self.authority.verify(by, subject, &it.signature);
         ensure(valid, Rejection::Cosignature)
     }
 }
@@ -166,22 +173,22 @@ impl Keys {
 }
 
 impl Authority for Keys {
-    fn sign(&self, digest: &Digest) -> Signature {
-        self.vote.sign(digest.as_bytes())
+    fn sign(&self, subject: Subject) -> Signature {
+        match subject {
+            Subject::Message(digest) => self.vote.sign(digest.as_bytes()),
+            Subject::Checkpoint(tree, time) => {
+                Cosignature::cosign(&self.cosigner, &self.checkpoint(tree), time).signature
+            }
+        }
     }
 
-    fn verify(&self, sender: ReplicaId, digest: &Digest, signature: &Signature) -> bool {
-        let member = self.membership.member(sender);
-        member.is_some_and(|it| it.vote.verify_strict(digest.as_bytes(), signature).is_ok())
-    }
-
-    fn cosign(&self, tree: TreeHead, time_seconds: u64) -> Cosignature {
-        Cosignature::cosign(&self.cosigner, &self.checkpoint(tree), time_seconds)
-    }
-
-    fn verify_cosignature(&self, by: ReplicaId, tree: TreeHead, cosignature: &Cosignature) -> bool {
-        let member = self.membership.member(by);
-        let checkpoint = self.checkpoint(tree);
-        member.is_some_and(|member| cosignature.verify(&member.cosigner, &checkpoint).is_ok())
+    fn verify(&self, by: ReplicaId, subject: Subject, signature: &Signature) -> bool {
+        let checked = self.membership.member(by).map(|member| match subject {
+            Subject::Message(digest) => member.vote.verify_strict(digest.as_bytes(), signature),
+            Subject::Checkpoint(tree, time) => {
+                Cosignature::new(time, *signature).verify(&member.cosigner, &self.checkpoint(tree))
+            }
+        });
+        matches!(checked, Some(Ok(())))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use byzantine_consensus::{Authority, Digest, ReplicaId, TreeHead};
-use byzantine_proof::{Cosignature, Member, Membership, SecretKey, ServiceName, Signature};
+use byzantine_consensus::{Authority, Digest, ReplicaId, Subject, TreeHead};
+use byzantine_proof::{Member, Membership, SecretKey, ServiceName, Signature};
 
 use super::replica_id;
 
@@ -33,26 +33,14 @@ impl Seal {
 }
 
 impl Authority for Seal {
-    fn sign(&self, digest: &Digest) -> Signature {
+    fn sign(&self, subject: Subject) -> Signature {
         self.signatures.fetch_add(1, Relaxed);
-        signature(self.owner, digest)
+        signature(self.owner, subject)
     }
 
-    fn verify(&self, sender: ReplicaId, digest: &Digest, claimed: &Signature) -> bool {
+    fn verify(&self, sender: ReplicaId, subject: Subject, claimed: &Signature) -> bool {
         self.checks.fetch_add(1, Relaxed);
-        *claimed == signature(sender, digest)
-    }
-
-    fn cosign(&self, tree: TreeHead, time_seconds: u64) -> Cosignature {
-        let signature = self.sign(&checkpoint(tree, time_seconds));
-        Cosignature {
-            time_seconds,
-            signature,
-        }
-    }
-
-    fn verify_cosignature(&self, by: ReplicaId, tree: TreeHead, it: &Cosignature) -> bool {
-        self.verify(by, &checkpoint(tree, it.time_seconds), &it.signature)
+        *claimed == signature(sender, subject)
     }
 }
 
@@ -63,7 +51,11 @@ fn checkpoint((size, root): TreeHead, time: u64) -> Digest {
     )
 }
 
-fn signature(by: ReplicaId, digest: &Digest) -> Signature {
+fn signature(by: ReplicaId, subject: Subject) -> Signature {
+    let digest = match subject {
+        Subject::Message(digest) => digest,
+        Subject::Checkpoint(tree, time) => checkpoint(tree, time),
+    };
     let mut bytes = [by.0; 64];
     bytes[..32].copy_from_slice(digest.as_bytes());
     Signature::from_bytes(bytes)
