@@ -56,16 +56,14 @@ impl Order {
     /// Rule 7: sends the primary's PRE-PREPARE, or a backup's PREPARE. A backup passes the proposal
     /// on, so a primary gains nothing by leaving out some.
     pub(crate) fn vote(&mut self, cx: &Context, whole: &WholeBatch) {
-        let (own, slot) = (vote_for(cx, whole), self.slot(whole.id.sequence));
+        let (own, slot, out) = (vote_for(cx, whole), self.slot(whole.id.sequence), &cx.out);
         if cx.is_primary() {
             slot.accept(cx, own);
-            cx.out
-                .broadcast(Frame::PrePrepare(own, whole.bytes.clone()));
+            out.broadcast(Frame::PrePrepare(own, whole.bytes.clone()));
         } else if let Some(Proposal { signed, .. }) = slot.proposal {
             slot.add_prepare(cx, own);
-            cx.out
-                .broadcast(Frame::PrePrepare(signed, whole.if_short()));
-            cx.out.broadcast(Frame::Prepare(own));
+            out.broadcast(Frame::PrePrepare(signed, whole.if_short()));
+            out.broadcast(Frame::Prepare(own));
             cx.tell(Notice::Phase("pre_prepare", whole.id.sequence));
         }
         slot.decide(Some(cx.now()));

@@ -91,7 +91,6 @@ impl Pace {
     /// because two rounds among the others mostly take less time than its own link.
     pub(crate) fn is_slow(&self, cx: &Context) -> bool {
         let delay = self.agreements.usual().and(self.delays.usual());
-
         delay.is_some_and(|it| it > self.limit(cx))
             || (self.unheard.count_ones() > 8 && self.doublings(cx) < SLOWNESS_DOUBLINGS)
     }

@@ -38,8 +38,4 @@ impl Ran {
     pub(crate) fn record(&self, sequence: Sequence) -> Record {
         Record::Ran(sequence, self.outcomes.clone())
     }
-
-    pub(crate) fn answer(&self, index: usize) -> Option<&Answer> {
-        self.outcomes.get(index)?.as_ref()
-    }
 }

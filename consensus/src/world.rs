@@ -59,7 +59,7 @@ pub struct Found {
 }
 
 impl Found {
-    /// The leaf that answers the request `id` at the agreed time `time`, if one is remembered.
+    /// Rule 11: the one test for a duplicate. It gives the leaf that answers `id` at that time.
     pub fn answer(&self, id: RequestId, time: UnixMillis) -> Option<Remembered> {
         let mut leaves = self.call.into_iter().chain(self.refusal);
         leaves.find(|leaf| leaf.id == id && leaf.until >= time)

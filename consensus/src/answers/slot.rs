@@ -130,7 +130,9 @@ impl Slot {
 
     fn answer(&self, index: usize, leaf: &Digest) -> Option<&Answer> {
         match &self.ran {
-            Some(own) if own.leaves.get(index) == Some(&Some(*leaf)) => own.answer(index),
+            Some(own) if own.leaves.get(index) == Some(&Some(*leaf)) => {
+                own.outcomes[index].as_ref()
+            }
             _ => self.others.get(leaf),
         }
     }

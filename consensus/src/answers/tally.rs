@@ -111,9 +111,9 @@ impl Tally {
     }
 
     fn open_answers(&self, cx: &Context, ran: &Ran) -> Vec<PromisedAnswer> {
-        let places = (0..=u8::MAX).take(ran.leaves.len());
-        let open = places.filter(|at| self.most(usize::from(*at)) < cx.members.quorum);
-        let open = open.filter_map(|at| Some(PromisedAnswer::new(at, ran.answer(at.into())?)));
+        let all = (0..=u8::MAX).zip(&ran.outcomes);
+        let open = all.filter(|(at, _)| self.most(usize::from(*at)) < cx.members.quorum);
+        let open = open.filter_map(|(at, it)| Some(PromisedAnswer::new(at, it.as_ref()?)));
         let mut bytes = 0;
         let fits = |answer: &PromisedAnswer| {
             bytes += length(answer);

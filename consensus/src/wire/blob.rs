@@ -63,6 +63,7 @@ impl Body {
             Self::Blob(blob) => blob.length,
         }
     }
+
     /// Whether it has the form that [`Body::of`] gives it.
     pub(super) const fn is_valid(&self) -> bool {
         match self {
