@@ -115,8 +115,7 @@ impl Order {
             cx.tell(Notice::Phase("commit", vote.sequence));
         }
         slot.committed_in_view = vote.view == cx.view;
-        let proposal = slot.proposal.as_mut().filter(|_| slot.committed_in_view)?;
-        proposal.contradicted |= proposal.signed.body != vote;
+        let proposal = slot.proposal.as_ref().filter(|_| slot.committed_in_view)?;
         Some((proposal.came.monotonic, proposal.voted))
     }
 

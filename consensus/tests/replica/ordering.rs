@@ -90,6 +90,18 @@ fn a_proposal_that_one_backup_alone_sees_and_cannot_agree_to_convicts_the_primar
 }
 
 #[test]
+fn a_second_proposal_is_shown_also_if_its_commits_came_first() {
+    let (mut group, batch) = (Group::of_four(), Batch::empty(Sequence(1)));
+    let without_body = group.batch(1, &[post("withheld", "/")]);
+    group.forge(0, &[1], &group.pre_prepare(0, &without_body));
+    for id in [0, 2, 3] {
+        group.forge(id, &[1], &Frame::Commit(vote(0, &batch)));
+    }
+    group.forge(2, &[1], &group.pre_prepare(0, &batch));
+    assert_eq!(group.said(1, "PRE-PREPARE").len(), 2);
+}
+
+#[test]
 fn a_backup_passes_on_two_proposals_for_a_sequence_however_many_there_are() {
     let mut group = Group::of_four();
     for _ in 0..20 {
