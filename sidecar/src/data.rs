@@ -15,7 +15,7 @@ pub(crate) const JOURNAL: &str = "journal";
 
 /// The file that names the format. The first version wrote none.
 const FORMAT_FILE: &str = "FORMAT";
-const FORMAT: &[u8] = b"byzantine-data/3\n";
+const FORMAT: &[u8] = b"byzantine-data/4\n";
 
 /// Checks that a directory is new or of this version, and changes nothing. Opening the journal or
 /// the ledger would: both mend what they take for damage.
