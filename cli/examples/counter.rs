@@ -31,7 +31,12 @@ fn main() -> io::Result<()> {
 
 fn serve(stream: &TcpStream) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
-    while let Some((line, length)) = head(&mut reader)? {
+    while let Some(Head {
+        line,
+        length,
+        close,
+    }) = head(&mut reader)?
+    {
         io::copy(
             &mut (&mut reader).take(length.min(MAX_BODY_BYTES)),
             &mut io::sink(),
@@ -45,25 +50,36 @@ fn serve(stream: &TcpStream) -> io::Result<()> {
         // In one piece: a second one would wait until the first is acknowledged.
         let mut writer = stream;
         writer.write_all(response.as_bytes())?;
+        if close {
+            break;
+        }
     }
     Ok(())
 }
 
-/// The request line and the body's length; `None` at the end of the connection.
-fn head(reader: &mut BufReader<&TcpStream>) -> io::Result<Option<(String, u64)>> {
-    let (mut head, mut first, mut length) = (reader.take(MAX_HEAD_BYTES), String::new(), 0);
-    if head.read_line(&mut first)? == 0 {
+#[derive(Default)]
+struct Head {
+    line: String,
+    /// Of the body.
+    length: u64,
+    /// Whether the connection ends after the answer. (RFC 9112 §9.6)
+    close: bool,
+}
+
+/// The next request's head; `None` at the end of the connection.
+fn head(reader: &mut BufReader<&TcpStream>) -> io::Result<Option<Head>> {
+    let (mut reader, mut head) = (reader.take(MAX_HEAD_BYTES), Head::default());
+    if reader.read_line(&mut head.line)? == 0 {
         return Ok(None);
     }
     loop {
-        let mut line = String::new();
-        head.read_line(&mut line)?;
-        let line = line.trim_end().to_ascii_lowercase();
-        if line.is_empty() {
-            return Ok(Some((first, length)));
-        }
-        if let Some(value) = line.strip_prefix("content-length:") {
-            length = value.trim().parse().unwrap_or(0);
+        let mut field = String::new();
+        reader.read_line(&mut field)?;
+        match field.to_ascii_lowercase().split_once(':') {
+            Some(("content-length", value)) => head.length = value.trim().parse().unwrap_or(0),
+            Some(("connection", value)) => head.close |= value.contains("close"),
+            Some(_) => {}
+            None => return Ok(Some(head)),
         }
     }
 }
@@ -83,5 +99,21 @@ fn answer(line: &str) -> (&'static str, String) {
             "404 Not Found",
             "{\"error\":\"GET / and POST /add are here\"}".to_owned(),
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_is_answered_after_connection_close() -> io::Result<()> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let mut client = TcpStream::connect(listener.local_addr()?)?;
+        client.write_all(&b"GET / HTTP/1.1\r\nConnection: close\r\n\r\n".repeat(2))?;
+        client.shutdown(std::net::Shutdown::Write)?;
+        serve(&listener.accept()?.0)?;
+        assert_eq!(io::read_to_string(client)?.matches("200 OK").count(), 1);
+        Ok(())
     }
 }

@@ -19,6 +19,12 @@ const MAX_BYTES: u64 = 128 * 1024;
 /// Whether it certainly does not, and goes on with the same connection.
 pub(super) async fn are_skipped(address: &str, host: &str, path: &str) -> bool {
     let tried = tokio::time::timeout(LATE_TIMEOUT, answers(address, host, path)).await;
+    if tried.is_err() {
+        tracing::warn!(
+            "waited {LATE_TIMEOUT:?} for the app to answer two pipelined requests and close, so \
+             each request with a body gets a new connection: make it honour `Connection: close`"
+        );
+    }
     tried.is_ok_and(|answers| answers.is_ok_and(|answers| is_harmless(&answers)))
 }
 
