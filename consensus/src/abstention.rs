@@ -23,19 +23,18 @@ impl Abstention {
     /// Rule 30: learns the bound, and ends once it is reached. Not between two views, since the
     /// replica may have sent a VIEW-CHANGE or a NEW-VIEW for that one before.
     pub(crate) fn review(self, cx: &Context, others: &Statuses, changing: bool) -> Option<Self> {
+        let reached = |sequence, view| cx.certified >= sequence && cx.view >= view && !changing;
         let next = match self {
             Self::Unbounded => bound(cx, others).or(Some(self)),
-            Self::Until { sequence, view }
-                if cx.certified >= sequence && cx.view >= view && !changing =>
-            {
-                cx.tell(Notice::VotesAgain(sequence));
-                None
-            }
-            Self::Until { .. } => Some(self),
+            Self::Until { sequence, view } => (!reached(sequence, view)).then_some(self),
         };
         if next != Some(self) {
             cx.out.write(Record::Abstaining(next));
             cx.out.sync();
+        }
+        // After the sync, since people may take it as leave to replace the next disk.
+        if next.is_none() {
+            cx.tell(Notice::VotesAgain(self.awaits()));
         }
         next
     }

@@ -103,6 +103,13 @@ impl World for Host {
     }
 
     fn tell(&mut self, notice: Notice) {
+        if let Notice::VotesAgain(_) = notice {
+            assert_eq!(
+                self.synced,
+                self.journal.len(),
+                "a crash would take it back"
+            );
+        }
         self.notices.push(notice);
     }
 }
