@@ -152,6 +152,19 @@ pub struct State {
     /// Where the app's volume is mounted.
     #[schemars(extend("format" = "path"))]
     pub mount_path: Option<String>,
+    /// What happens when a replayed write gives another response than the certified one. If absent,
+    /// `Strict` for new services and `Report` for those of behavior version 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay: Option<Replay>,
+}
+
+/// What happens when a replayed write gives another response than the certified one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Replay {
+    /// The replica stays unready and names the request.
+    Strict,
+    /// The replica reports the difference and continues.
+    Report,
 }
 
 /// Where an app's state lives.

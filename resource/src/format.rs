@@ -30,7 +30,7 @@ pub struct Format {
 }
 
 /// All of them.
-static FORMATS: [Format; 8] = [
+static FORMATS: [Format; 9] = [
     Format {
         name: "domain",
         longest: 253,
@@ -46,6 +46,15 @@ static FORMATS: [Format; 8] = [
         except: None,
         why: "it is not a header name in lower case",
         next_step: "write one such as `x-tenant`",
+    },
+    Format {
+        name: "host",
+        longest: 300,
+        pattern: r"^(https?://)?([a-z0-9]([-a-z0-9._]*[a-z0-9])?|\[[0-9a-f:]+\])(:[0-9]{1,5})?$",
+        except: None,
+        why: "it is not a lower-case host with an optional scheme and port",
+        next_step: "write one such as `shop.example` or `https://shop.example:8443`, without a \
+                    path or wildcard",
     },
     Format {
         name: "image",
@@ -122,6 +131,11 @@ impl Format {
 /// The schema of header names, each listed once.
 pub(crate) fn headers(_: &mut SchemaGenerator) -> Schema {
     list("header", "set")
+}
+
+/// The schema of hosts; their order matters.
+pub(crate) fn hosts(_: &mut SchemaGenerator) -> Schema {
+    list("host", "atomic")
 }
 
 /// The schema of paths, each listed once.

@@ -25,6 +25,12 @@ pub struct Http {
     /// Response headers that are removed, because they differ between replicas.
     #[schemars(schema_with = "format::headers")]
     pub drop_response_headers: Vec<String>,
+    /// The hosts by which clients reach the service, such as `https://shop.example`. The app sees
+    /// its client's host and scheme if they are listed, and otherwise the first entry. An entry
+    /// without a scheme or port matches any. If empty: loopback and the service's cluster names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "format::hosts")]
+    pub hosts: Vec<String>,
     /// Which web pages may call.
     pub cors: Cors,
 }
@@ -37,6 +43,7 @@ impl Default for Http {
             unordered_paths: Vec::new(),
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
+            hosts: Vec::new(),
             cors: Cors::default(),
         }
     }

@@ -26,7 +26,9 @@ mod template;
 mod text;
 mod validation;
 
-pub use application::{Application, Determinism, EnvironmentVariable, FileMount, State, StateType};
+pub use application::{
+    Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
+};
 pub use consensus::Consensus;
 pub use error::ResourceError;
 pub use exposure::{Exposure, ExposureType, NetworkPolicy};

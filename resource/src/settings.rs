@@ -11,7 +11,7 @@ impl Spec {
     /// or not at all.
     pub fn sidecar_settings(&self, http: &Http) -> Value {
         let (app, consensus) = (&self.app, &self.consensus);
-        json!({
+        let mut settings = json!({
             "app": {
                 "healthPath": app.health_path,
                 "timeout": app.timeout,
@@ -37,6 +37,14 @@ impl Spec {
             },
             "proofs": {"transport": self.proofs.transport},
             "storage": {"keepBodies": self.storage.ledger.keep_bodies},
-        })
+        });
+        // Only when set: sidecars of earlier releases refuse fields that they do not know.
+        if let Some(replay) = app.state.replay {
+            settings["replay"] = json!(replay);
+        }
+        if !http.hosts.is_empty() {
+            settings["http"]["hosts"] = json!(http.hosts);
+        }
+        settings
     }
 }

@@ -96,6 +96,9 @@ pub struct Config {
     /// What is kept on disk.
     #[serde(default)]
     pub storage: Storage,
+    /// What happens when a replayed write gives another response than the certified one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<ReplayCheck>,
     /// What is logged, and how.
     #[serde(default)]
     pub log: Log,
@@ -175,6 +178,15 @@ pub struct AppState {
     pub snapshot_path: Option<String>,
 }
 
+/// What happens when a replayed write gives another response than the certified one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReplayCheck {
+    /// The replica stays unready. The default from behavior version 2 on.
+    Strict,
+    /// The difference is reported, and the replay continues.
+    Report,
+}
+
 /// How an app keeps its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum StateKind {
@@ -202,6 +214,9 @@ pub struct Http {
     pub drop_response_headers: Vec<String>,
     /// Paths passed to this replica's app without ordering or proof.
     pub unordered_paths: Vec<String>,
+    /// The hosts that the app may see, as `[scheme://]host[:port]`; the first is the default.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
     /// Origins whose pages may read responses.
     pub cors_allow_origins: Vec<String>,
     /// The ports of all gateways, where they listen on loopback alone: then only loopback names
@@ -217,6 +232,7 @@ impl Default for Http {
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
             unordered_paths: Vec::new(),
+            hosts: Vec::new(),
             cors_allow_origins: Vec::new(),
             loopback_ports: Vec::new(),
         }

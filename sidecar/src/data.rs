@@ -4,6 +4,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use crate::behavior::Behavior;
 use crate::durable;
 use crate::error::SidecarError;
 
@@ -15,7 +16,30 @@ pub(crate) const JOURNAL: &str = "journal";
 
 /// The file that names the format. The first version wrote none.
 const FORMAT_FILE: &str = "FORMAT";
-const FORMAT: &[u8] = b"byzantine-data/4\n";
+
+/// Format 5 has the files of format 4. The name keeps releases that only know behavior version 1
+/// from replaying requests differently than they were executed.
+const fn format(behavior: Behavior) -> &'static [u8] {
+    match behavior {
+        Behavior::V1 => b"byzantine-data/4\n",
+        Behavior::V2 => b"byzantine-data/5\n",
+    }
+}
+
+fn behavior_of(named: &[u8]) -> Option<Behavior> {
+    let mut known = [Behavior::V1, Behavior::V2].into_iter();
+    known.find(|behavior| format(*behavior) == named)
+}
+
+fn has_data(path: &Path) -> bool {
+    path.join(LEDGER).exists() || path.join(JOURNAL).exists()
+}
+
+/// The behavior version that the directory's data was written with; `None` if it has no data.
+pub(crate) fn behavior(path: &Path) -> Option<Behavior> {
+    let named = fs::read(path.join(FORMAT_FILE)).unwrap_or_default();
+    has_data(path).then(|| behavior_of(&named).unwrap_or_default())
+}
 
 /// Checks that a directory is new or of this version, and changes nothing. Opening the journal or
 /// the ledger would: both mend what they take for damage.
@@ -24,10 +48,8 @@ const FORMAT: &[u8] = b"byzantine-data/4\n";
 /// [`SidecarError::DataFormat`] or [`SidecarError::DataDirectory`].
 pub fn check(path: &Path) -> Result<(), SidecarError> {
     let usable = match fs::read(path.join(FORMAT_FILE)) {
-        Ok(format) => format == FORMAT,
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            !path.join(LEDGER).exists() && !path.join(JOURNAL).exists()
-        }
+        Ok(named) => behavior_of(&named).is_some(),
+        Err(error) if error.kind() == ErrorKind::NotFound => !has_data(path),
         Err(error) => return Err(unusable(path, error)),
     };
     let path = path.to_owned();
@@ -37,7 +59,7 @@ pub fn check(path: &Path) -> Result<(), SidecarError> {
 }
 
 /// Takes a directory for this process, as long as the returned file is open.
-pub(crate) fn claim(path: &Path) -> Result<File, SidecarError> {
+pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarError> {
     check(path)?;
     let failed = |source| unusable(path, source);
     fs::create_dir_all(path).map_err(failed)?;
@@ -46,8 +68,8 @@ pub(crate) fn claim(path: &Path) -> Result<File, SidecarError> {
         TryLockError::WouldBlock => SidecarError::DataDirectoryInUse { path: path.into() },
         TryLockError::Error(source) => failed(source),
     })?;
-    if !path.join(FORMAT_FILE).exists() {
-        durable::write(&path.join(FORMAT_FILE), FORMAT).map_err(failed)?;
+    if !has_data(path) {
+        durable::write(&path.join(FORMAT_FILE), format(behavior)).map_err(failed)?;
     }
     Ok(lock)
 }
@@ -66,7 +88,7 @@ mod tests {
         for name in [LEDGER, JOURNAL, FORMAT_FILE] {
             let data = tempfile::tempdir().unwrap();
             fs::write(data.path().join(name), "old").unwrap();
-            let error = claim(data.path()).unwrap_err().to_string();
+            let error = claim(data.path(), Behavior::V1).unwrap_err().to_string();
             assert!(
                 error.contains("another version") && error.contains("--fresh"),
                 "{error}"
@@ -79,13 +101,13 @@ mod tests {
     #[test]
     fn an_own_directory_is_taken_by_one_process_at_a_time() {
         let data = tempfile::tempdir().unwrap();
-        let first = claim(data.path()).unwrap();
+        let first = claim(data.path(), Behavior::V1).unwrap();
         fs::write(data.path().join(LEDGER), "").unwrap();
         assert!(matches!(
-            claim(data.path()),
+            claim(data.path(), Behavior::V1),
             Err(SidecarError::DataDirectoryInUse { .. })
         ));
         drop(first);
-        claim(data.path()).unwrap();
+        claim(data.path(), Behavior::V1).unwrap();
     }
 }

@@ -31,6 +31,12 @@ pub enum SidecarError {
         Byzantine-Seed and choose `determinism: Own`"
     )]
     Page { source: std::io::Error },
+    #[error("cannot use the behavior record {}: {source}; check its permissions, restore it from \
+        another replica, or run the release that wrote it", path.display())]
+    BehaviorRecord {
+        path: PathBuf,
+        source: std::io::Error,
+    },
     #[error("cannot read the membership {}: {source}; `membership` in the configuration must \
         name the file that `byz run` or the operator wrote", path.display())]
     MembershipUnreadable {

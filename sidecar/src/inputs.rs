@@ -9,6 +9,7 @@ use std::io;
 use byzantine_determinism::{Page, Secret, Start};
 use byzantine_proof::Digest;
 
+use crate::behavior::Behavior;
 use crate::config::{App, StateKind};
 use crate::error::SidecarError;
 
@@ -26,6 +27,14 @@ impl Inputs {
     /// # Errors
     /// [`SidecarError::Secret`] or [`SidecarError::Page`].
     pub fn open(app: &App) -> Result<Self, SidecarError> {
+        Self::open_with(app, Behavior::V1)
+    }
+
+    /// The same for a service of that behavior version.
+    ///
+    /// # Errors
+    /// [`SidecarError::Secret`] or [`SidecarError::Page`].
+    pub fn open_with(app: &App, _behavior: Behavior) -> Result<Self, SidecarError> {
         let secret = Secret::read(&app.secret)?;
         let page = prepare(app, &secret).map_err(|source| SidecarError::Page { source })?;
         Ok(Self { secret, page })

@@ -10,6 +10,7 @@
 )]
 
 pub mod admin;
+pub mod behavior;
 pub mod blobs;
 pub mod canonical;
 pub mod config;

@@ -19,6 +19,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::admin::{Admin, Excerpts, Reporter, WaitingAdmin};
+use crate::behavior::Behavior;
 use crate::blobs::BlobStore;
 use crate::canonical::RequestRules;
 use crate::config::{self, Config, ConfigError};
@@ -66,9 +67,10 @@ pub async fn run_until(
 ) -> Result<(), SidecarError> {
     config.check()?;
     process::prepare();
-    let lock = data::claim(&config.data)?;
+    let behavior = Behavior::of(&config)?;
+    let lock = data::claim(&config.data, behavior)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
-    let inputs = Inputs::open(&config.app)?;
+    let inputs = Inputs::open_with(&config.app, behavior)?;
     let mut stop = Box::pin(stop);
     let (credentials, admin) = match &config.enrolment {
         None => (given(&config)?, None),
@@ -82,7 +84,7 @@ pub async fn run_until(
         }
     };
     let _affirming = affirming(&config, &credentials)?;
-    let foundation = Foundation::lay(config, credentials, lock)?;
+    let foundation = Foundation::lay(config, behavior, credentials, lock)?;
     // Reading a long ledger takes time, in which clients had better be refused than kept waiting.
     let stores = foundation.stores()?;
     let listeners = Listeners::bind(&foundation.config, admin).await?;
@@ -132,6 +134,7 @@ fn affirming(config: &Config, credentials: &Credentials) -> Result<JoinSet<()>, 
 /// What must be good before anything listens.
 struct Foundation {
     config: Config,
+    behavior: Behavior,
     membership: Arc<Membership>,
     replica: ReplicaId,
     keys: Keystore,
@@ -172,7 +175,12 @@ struct Running {
 }
 
 impl Foundation {
-    fn lay(config: Config, credentials: Credentials, lock: File) -> Result<Self, SidecarError> {
+    fn lay(
+        config: Config,
+        behavior: Behavior,
+        credentials: Credentials,
+        lock: File,
+    ) -> Result<Self, SidecarError> {
         let Credentials {
             membership, keys, ..
         } = credentials;
@@ -184,7 +192,9 @@ impl Foundation {
         }
         check_keys(&config, &membership, &keys)?;
         let dropped = dropped_fields(&config)?;
+        behavior.pin(&config.keys)?;
         Ok(Self {
+            behavior,
             membership: Arc::new(membership),
             replica,
             keys,
@@ -448,6 +458,7 @@ impl Foundation {
             ledger: Arc::clone(&stores.ledger),
             snapshots: Arc::clone(&stores.snapshots),
             health,
+            behavior: self.behavior,
             state: self.config.app.state.kind,
             checkpoint_interval: self.config.consensus.checkpoint_interval,
             excerpts: Excerpts::new(&self.config.data),

@@ -13,6 +13,9 @@ pub struct Status {
     pub service: String,
     /// The origin under which this epoch signs.
     pub origin: String,
+    /// The behavior version of the service; 0 if the replica does not report one.
+    #[serde(default)]
+    pub behavior: u32,
     /// Which replica speaks.
     pub replica: u8,
     /// Its view.
@@ -109,6 +112,36 @@ pub struct AppStatus {
     pub data_differ: bool,
     /// What it is doing, or what is wrong with it.
     pub detail: String,
+    /// How far the replay has come; absent when none is running.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<ReplayProgress>,
+    /// Whether a replayed write gave another response than the certified one. The replica stays
+    /// unready, and `detail` names the request. Restarting the same app does not help.
+    #[serde(default)]
+    pub replay_mismatch: bool,
+    /// Differences in the latest replay that did not stop it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay_differences: Option<ReplayDifferences>,
+}
+
+/// The progress of a replay, in calls.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReplayProgress {
+    /// Calls replayed so far.
+    pub done: u64,
+    /// Calls to replay in all.
+    pub total: u64,
+}
+
+/// Replayed calls whose responses were not the certified ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReplayDifferences {
+    /// How many.
+    pub count: u64,
+    /// The first one: the request, the difference and the likely causes.
+    pub first: String,
 }
 
 /// How far back calls are kept, and what an app is rebuilt from.

@@ -18,6 +18,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use crate::blobs::BlobStore;
 use crate::ledger::{Ledger, LedgerError};
 use crate::room::RoomWatch;
+use crate::status::{ReplayDifferences, ReplayProgress};
 use crate::tasks::beside;
 use crate::telemetry::unix_milliseconds;
 
@@ -311,6 +312,12 @@ pub struct AppHealth {
     pub rebuilding: bool,
     /// Its state can no longer be trusted.
     pub diverged: Option<Diverged>,
+    /// How far the running replay has come.
+    pub replay: Option<ReplayProgress>,
+    /// A replayed write gave another response than the certified one, so the app is not used.
+    pub replay_mismatch: bool,
+    /// Differences in the replay that did not stop it.
+    pub replay_differences: Option<ReplayDifferences>,
     /// Cause and next step in plain words.
     pub detail: String,
 }

@@ -7,6 +7,7 @@ use byzantine_proof::{Membership, ReplicaId};
 use tokio::sync::watch;
 
 use super::excerpts::Excerpts;
+use crate::behavior::Behavior;
 use crate::config::StateKind;
 use crate::driver::Snapshot;
 use crate::ledger::Ledger;
@@ -27,6 +28,8 @@ pub struct Reporter {
     pub snapshots: Arc<Snapshots>,
     /// Its app.
     pub health: watch::Receiver<AppHealth>,
+    /// The behavior version of the service.
+    pub behavior: Behavior,
     /// What its app keeps.
     pub state: StateKind,
     /// A replica that lags by more sequences is not ready.
@@ -71,6 +74,7 @@ impl Reporter {
         let mut status = Status {
             service: membership.service().to_string(),
             origin: membership.origin().to_string(),
+            behavior: self.behavior.number(),
             replica: self.replica.0,
             members: membership.n(),
             quorum: membership.order_quorum(),
@@ -128,6 +132,9 @@ impl Reporter {
             diverged: health.diverged.is_some(),
             data_differ: health.diverged == Some(Diverged::Data),
             detail: health.detail.clone(),
+            replay: health.replay,
+            replay_mismatch: health.replay_mismatch,
+            replay_differences: health.replay_differences.clone(),
         }
     }
 
@@ -135,6 +142,8 @@ impl Reporter {
         let health = self.health.borrow();
         let what = if health.diverged.is_some() {
             "the app's state is not what was agreed on"
+        } else if health.replay_mismatch {
+            "the replay did not reproduce a certified response"
         } else if health.rebuilding {
             "the app is being brought up to date"
         } else if health.healthy {
