@@ -187,7 +187,7 @@ mod tests {
         format!(
             "## Requests\n\n| what | limit | then |\n|---|---|---|\n\
              | a request's or an answer's body | `http.maxBodyBytes`, {BLOB_BYTES} at most | 413; a certified 502 |\n\
-             | a request's head | 16 KiB, 100 fields, 1 KiB of forwarded names | 431 |\n\
+             | a request's head | 64 KiB, 1,024 fields; with behavior version 1, 16 KiB, 100 forwarded fields and 1 KiB of their names | 431 |\n\
              | an encoded request, long bodies apart | {REQUEST_BYTES} bytes | refused |\n\
              | requests of one gateway in flight | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
              | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\

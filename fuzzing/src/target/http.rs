@@ -4,7 +4,7 @@
 use byzantine_sidecar::gateway::strict_head;
 
 /// As many as a gateway lets through.
-const FIELDS: usize = 100;
+const FIELDS: usize = 1024;
 
 pub(super) fn check(bytes: &[u8]) {
     let Some(length) = strict_head(bytes) else {

@@ -162,8 +162,7 @@ impl Framing {
             self.state = State::Head { scanned: 0 };
             return Ok(length);
         }
-        let text = std::str::from_utf8(line).map_err(|_| Violation::Byte)?;
-        head::field_line(text)?;
+        head::field_line(line)?;
         let passed = passed + length;
         if passed > MAX_TRAILER_BYTES {
             return Err(Violation::Chunk);

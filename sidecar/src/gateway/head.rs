@@ -6,10 +6,10 @@
 use super::violation::Violation;
 
 /// The longest head in bytes.
-pub(super) const MAX_HEAD_BYTES: usize = 16 * 1024;
+pub(super) const MAX_HEAD_BYTES: usize = 64 * 1024;
 
 /// The most header fields.
-pub(super) const MAX_FIELDS: usize = byzantine_consensus::limits::REQUEST_FIELDS;
+pub(super) const MAX_FIELDS: usize = 1024;
 
 /// No body is longer; what is beyond makes parsers overflow.
 const MAX_CONTENT_LENGTH: u64 = 1 << 48;
@@ -25,33 +25,37 @@ pub(super) enum BodyFraming {
 
 /// Reads a head that ends with its empty line.
 pub(super) fn check(head: &[u8]) -> Result<BodyFraming, Violation> {
-    let text = std::str::from_utf8(head).map_err(|_| Violation::Byte)?;
-    let lines = text.strip_suffix("\r\n\r\n").ok_or(Violation::LineEnding)?;
-    let mut lines = lines.split("\r\n");
-    let version = request_line(lines.next().unwrap_or_default())?;
+    let lines = head.strip_suffix(b"\r\n").ok_or(Violation::LineEnding)?;
+    let mut lines = lines
+        .split_inclusive(|byte| *byte == b'\n')
+        .map(|line| line.strip_suffix(b"\r\n").ok_or(Violation::LineEnding));
+    let first = lines.next().ok_or(Violation::LineEnding)??;
+    let version = request_line(std::str::from_utf8(first).map_err(|_| Violation::Byte)?)?;
     let mut fields = Fields::default();
     for (number, line) in lines.enumerate() {
         if number == MAX_FIELDS {
             return Err(Violation::TooLarge);
         }
-        let (name, value) = field_line(line)?;
+        let (name, value) = field_line(line?)?;
         fields.take(name, value)?;
     }
     fields.framing(version)
 }
 
-/// A field line's name and trimmed value.
-pub(super) fn field_line(line: &str) -> Result<(&str, &str), Violation> {
-    if line.starts_with([' ', '\t']) {
+/// A field line's name and trimmed value. The value may contain bytes above 127 (RFC 9110 §5.5).
+pub(super) fn field_line(line: &[u8]) -> Result<(&[u8], &[u8]), Violation> {
+    if matches!(line.first(), Some(b' ' | b'\t')) {
         return Err(Violation::Folding);
     }
-    let (name, value) = line.split_once(':').ok_or(Violation::FieldLine)?;
+    let colon = line.iter().position(|byte| *byte == b':');
+    let colon = colon.ok_or(Violation::FieldLine)?;
+    let (name, value) = (&line[..colon], &line[colon + 1..]);
     if !is_token(name) {
         return Err(Violation::FieldLine);
     }
-    let visible = |byte: u8| matches!(byte, b' '..=b'~' | b'\t');
-    if value.bytes().all(visible) {
-        Ok((name, value.trim()))
+    let allowed = |byte: &u8| matches!(byte, b' '..=b'~' | b'\t' | 0x80..);
+    if value.iter().all(allowed) {
+        Ok((name, value.trim_ascii()))
     } else {
         Err(Violation::Byte)
     }
@@ -74,7 +78,7 @@ fn request_line(line: &str) -> Result<Version, Violation> {
     if !target_is_visible {
         return Err(Violation::Byte);
     }
-    if !is_token(method) || target.is_empty() || target.contains('#') {
+    if !is_token(method.as_bytes()) || target.is_empty() || target.contains('#') {
         return Err(Violation::RequestLine);
     }
     match version {
@@ -93,19 +97,19 @@ struct Fields {
 }
 
 impl Fields {
-    fn take(&mut self, name: &str, value: &str) -> Result<(), Violation> {
-        if name.eq_ignore_ascii_case("host") {
+    fn take(&mut self, name: &[u8], value: &[u8]) -> Result<(), Violation> {
+        if name.eq_ignore_ascii_case(b"host") {
             self.hosts += 1;
             is_host(value).then_some(()).ok_or(Violation::Host)
-        } else if name.eq_ignore_ascii_case("content-length") {
+        } else if name.eq_ignore_ascii_case(b"content-length") {
             let length = self.length.replace(content_length(value)?);
             length
                 .is_none()
                 .then_some(())
                 .ok_or(Violation::ContentLength)
-        } else if name.eq_ignore_ascii_case("transfer-encoding") {
+        } else if name.eq_ignore_ascii_case(b"transfer-encoding") {
             let first = !std::mem::replace(&mut self.chunked, true);
-            let known = first && value.eq_ignore_ascii_case("chunked");
+            let known = first && value.eq_ignore_ascii_case(b"chunked");
             known.then_some(()).ok_or(Violation::TransferEncoding)
         } else {
             Ok(())
@@ -126,7 +130,8 @@ impl Fields {
     }
 }
 
-fn content_length(value: &str) -> Result<u64, Violation> {
+fn content_length(value: &[u8]) -> Result<u64, Violation> {
+    let value = std::str::from_utf8(value).map_err(|_| Violation::ContentLength)?;
     let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
     let length = digits.then(|| value.parse().ok()).flatten();
     length
@@ -134,14 +139,14 @@ fn content_length(value: &str) -> Result<u64, Violation> {
         .ok_or(Violation::ContentLength)
 }
 
-fn is_host(value: &str) -> bool {
+fn is_host(value: &[u8]) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~!$&'()*+;=:[]%".contains(&byte);
-    value.bytes().all(allowed)
+    value.iter().copied().all(allowed)
 }
 
-fn is_token(name: &str) -> bool {
+fn is_token(name: &[u8]) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
-    !name.is_empty() && name.bytes().all(allowed)
+    !name.is_empty() && name.iter().copied().all(allowed)
 }
 
 #[cfg(test)]
@@ -167,6 +172,13 @@ mod tests {
             "transfer-encoding: Chunked",
         ];
         assert_eq!(checked(&chunked), Ok(BodyFraming::Chunked));
+    }
+
+    #[test]
+    fn field_values_may_contain_any_byte_above_127() {
+        let value: Vec<u8> = (0x80..=0xff).collect();
+        let head = [b"GET / HTTP/1.1\r\nhost: a\r\nx: ", &value[..], b"\r\n\r\n"].concat();
+        assert_eq!(check(&head), Ok(BodyFraming::Fixed(0)));
     }
 
     #[test]
@@ -211,7 +223,17 @@ mod tests {
             (&["host: a", ": x"], Violation::FieldLine),
             (&["host: a", " x: 1"], Violation::Folding),
             (&["host: a", "x: a\0"], Violation::Byte),
-            (&["host: a", "x: ä"], Violation::Byte),
+            (&["host: a", "x: a\x7f"], Violation::Byte),
+            (&["host: a", "ä: x"], Violation::FieldLine),
+            (&["host: ä"], Violation::Host),
+            (
+                &["host: a", "content-length: 5\u{a0}"],
+                Violation::ContentLength,
+            ),
+            (
+                &["host: a", "transfer-encoding: \u{85}chunked"],
+                Violation::TransferEncoding,
+            ),
         ];
         refuse(&cases);
     }

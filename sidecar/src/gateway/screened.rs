@@ -64,6 +64,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
         buffer.put_slice(&self.held[..count]);
         self.held.drain(..count);
         self.cleared -= count;
+        if self.held.is_empty() {
+            // An idle connection keeps no buffer here.
+            self.held = Vec::new();
+        }
     }
 
     /// Looks at what is held; whether something may be handed out now.

@@ -30,6 +30,11 @@ const IDLE_CHECK: Duration = Duration::from_secs(5);
 /// the least that the protocol begins with. 512 connections hold 32 MiB, if nothing is read.
 const WINDOW_BYTES: u32 = 65_535;
 
+/// The HTTP/1.1 head limits as HTTP/2 counts them: 32 extra bytes for each field, including the four
+/// pseudo-header fields (RFC 9113 §6.5.2).
+#[allow(clippy::cast_possible_truncation, reason = "about 100,000")]
+const HEADER_LIST_BYTES: u32 = (MAX_HEAD_BYTES + 32 * (MAX_FIELDS + 4)) as u32;
+
 /// Streams that a peer may reset, or make us reset, before its connection is closed
 /// (CVE-2023-44487, CVE-2025-8671).
 const MAX_RESET_STREAMS: usize = 32;
@@ -103,7 +108,7 @@ fn builder() -> Builder<TokioExecutor> {
         .header_read_timeout(None)
         .half_close(true)
         .max_headers(MAX_FIELDS + 1)
-        .max_buf_size(4 * MAX_HEAD_BYTES);
+        .max_buf_size(MAX_HEAD_BYTES + 1024);
     builder
         .http2()
         .timer(TokioTimer::new())
@@ -113,7 +118,7 @@ fn builder() -> Builder<TokioExecutor> {
         .max_send_buf_size(WINDOW_BYTES as usize)
         .max_pending_accept_reset_streams(MAX_RESET_STREAMS)
         .max_local_error_reset_streams(MAX_RESET_STREAMS)
-        .max_header_list_size(16 * 1024)
+        .max_header_list_size(HEADER_LIST_BYTES)
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_INTERVAL);
     builder

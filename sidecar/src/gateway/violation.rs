@@ -14,7 +14,7 @@ pub(super) const REFUSED_METHOD: &str = "BYZANTINE-REFUSED";
 pub(super) enum Violation {
     /// A line that does not end in CR LF, or a CR elsewhere.
     LineEnding,
-    /// A control character or a byte beyond ASCII.
+    /// A control character, or a byte above 127 in the request line.
     Byte,
     /// Not `method target HTTP/1.x`.
     RequestLine,
@@ -77,7 +77,9 @@ impl Violation {
             Self::LineEnding => {
                 "A line of the head does not end in CR LF, or a CR stands elsewhere."
             }
-            Self::Byte => "The head has a control character or a byte beyond ASCII.",
+            Self::Byte => {
+                "The head has a control character, or its first line has a byte above 127."
+            }
             Self::RequestLine => "The first line is not `method target HTTP/1.1`.",
             Self::FieldLine => "A header line is not a field name, a colon and a value.",
             Self::Folding => "A header line is folded, which RFC 9112 §5.2 forbids.",
@@ -90,7 +92,7 @@ impl Violation {
                 "Transfer-Encoding and Content-Length together say where the body ends twice."
             }
             Self::Chunk => "The chunked body is framed wrongly.",
-            Self::TooLarge => "The head has more than 16 KiB or more than 100 fields.",
+            Self::TooLarge => "The head has more than 64 KiB or more than 1,024 fields.",
             Self::Slow => "The head of the request did not arrive within 10 seconds.",
         }
     }

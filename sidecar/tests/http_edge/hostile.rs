@@ -197,8 +197,8 @@ fn heads() -> Vec<(String, Fate)> {
         ),
         (get("content-digest: sha-256=:AAAA:\r\n"), Refused(400)),
         (get("upgrade: websocket\r\n"), Refused(501)),
-        (get(&format!("x: {}\r\n", "y".repeat(20_000))), Refused(431)),
-        (get(&"x: y\r\n".repeat(200)), Refused(431)),
+        (get(&format!("x: {}\r\n", "y".repeat(70_000))), Refused(431)),
+        (get(&"x: y\r\n".repeat(1100)), Refused(431)),
         (
             get("connection: host, content-length\r\n"),
             Ordered(&["GET /g"]),

@@ -5,6 +5,7 @@
 mod app;
 mod clients;
 mod executing;
+mod heads;
 mod hostile;
 mod recovering;
 mod service;
