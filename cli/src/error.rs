@@ -86,8 +86,8 @@ pub(crate) enum CliError {
     )]
     DifferentTargets { first: String, other: String },
     #[error(
-        "`{key}` is no Idempotency-Key\n  next: use 1 to 128 of letters, digits, `.`, `_`, \
-             `~`, `-`, or a string in double quotes"
+        "`{key}` is no Idempotency-Key\n  next: use 1 to 255 visible ASCII characters, \
+             or a string in double quotes"
     )]
     Key { key: String },
     #[error("no verified answer:\n{attempts}\n  next: {next}")]

@@ -21,6 +21,9 @@ use crate::error::CliError;
 /// The longest response body, twice what a gateway lets pass.
 const MAX_BODY_BYTES: usize = 16 << 20;
 
+/// The most header fields of a response. Its head may be as long as hyper's buffer, 408 KiB.
+const MAX_FIELDS: usize = 1100;
+
 /// A client that keeps connections.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpClient(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
@@ -56,7 +59,8 @@ impl HttpClient {
             .https_or_http()
             .enable_http1()
             .wrap_connector(connector);
-        Self(Client::builder(TokioExecutor::new()).build(connector))
+        let mut builder = Client::builder(TokioExecutor::new());
+        Self(builder.http1_max_headers(MAX_FIELDS).build(connector))
     }
 
     pub(crate) async fn get(

@@ -31,6 +31,9 @@ mod relay;
 /// Connections that are served at a time; further ones wait.
 const CONNECTIONS: usize = 256;
 
+/// The most header fields of a request, as at a gateway.
+const MAX_FIELDS: usize = 1024;
+
 /// How long a connection may go without a whole request head.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
@@ -117,6 +120,7 @@ async fn serve(relay: Arc<Relay>, stream: TcpStream, watcher: Watcher) {
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT)
+        .max_headers(MAX_FIELDS)
         .half_close(true)
         .serve_connection(TokioIo::new(stream), service);
     let _ = watcher.watch(connection).await;

@@ -1,5 +1,7 @@
 //! The request that a user describes on the command line.
 
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use clap::Args;
@@ -21,7 +23,7 @@ pub(crate) struct RequestOptions {
     pub(crate) body: Option<String>,
     /// A header field to send, such as 'Content-Type: application/json'; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE")]
-    pub(crate) headers: Vec<String>,
+    pub(crate) headers: Vec<OsString>,
     /// The Idempotency-Key; the same key names the same request, however often it is sent
     #[arg(long, value_name = "KEY")]
     pub(crate) key: Option<String>,
@@ -39,19 +41,19 @@ impl RequestOptions {
     }
 
     pub(crate) fn fields(&self) -> Result<HeaderMap, CliError> {
-        self.headers.iter().map(|text| field(text)).collect()
+        self.headers.iter().map(|it| field(it.as_bytes())).collect()
     }
 }
 
-fn field(text: &str) -> Result<(HeaderName, HeaderValue), CliError> {
+fn field(line: &[u8]) -> Result<(HeaderName, HeaderValue), CliError> {
     let refused = || CliError::Header {
-        text: text.to_owned(),
+        text: String::from_utf8_lossy(line).into_owned(),
     };
-    let (name, value) = text.split_once(':').ok_or_else(refused)?;
-    let value = value.trim_matches([' ', '\t']).parse();
+    let colon = line.iter().position(|byte| *byte == b':');
+    let (name, value) = line.split_at(colon.ok_or_else(refused)?);
     Ok((
-        name.parse().map_err(|_| refused())?,
-        value.map_err(|_| refused())?,
+        HeaderName::from_bytes(name).map_err(|_| refused())?,
+        HeaderValue::from_bytes(value[1..].trim_ascii()).map_err(|_| refused())?,
     ))
 }
 
@@ -69,11 +71,11 @@ mod tests {
 
     #[test]
     fn headers_are_read_as_curl_reads_them() {
-        let (name, value) = field("X-Tenant:  a ").unwrap();
+        let (name, value) = field(b"X-Tenant:  a ").unwrap();
         assert_eq!((name.as_str(), value.as_bytes()), ("x-tenant", &b"a"[..]));
-        assert_eq!(field("x:").unwrap().1, "");
+        assert_eq!(field(b"x:").unwrap().1, "");
         for bad in ["x", "a b: c", ": c", "a: \u{1}"] {
-            assert!(field(bad).is_err(), "{bad}");
+            assert!(field(bad.as_bytes()).is_err(), "{bad}");
         }
     }
 }

@@ -1,8 +1,10 @@
 //! `byz verify` on the published vectors, written as `curl -si` would have saved them.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::Write as _;
+use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -73,7 +75,7 @@ fn verify(vector: &Value, saved: &[u8]) -> Output {
                 field[0].as_str().unwrap(),
                 field[1].as_str().unwrap()
             );
-            command.args(["-H", &field]);
+            command.arg("-H").arg(OsString::from_vec(bytes(&field)));
         }
         command.args((request["partial"] == false).then_some("--all-headers"));
         if let Some(key) = request["key"].as_str() {

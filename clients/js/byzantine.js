@@ -44,11 +44,24 @@ const fits63Bits = (number) => BigInt(number) < 2n ** 63n
 const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
 const isPrintable = (text) => /^[ -~]*$/.test(text)
 const toUtf8 = (text) => new TextEncoder().encode(text)
-const fromBytes = (bytes) => String.fromCharCode.apply(null, new Uint8Array(bytes))
 const hexByte = (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')
 const hex = (bytes) => Array.from(bytes, hexByte).join('')
 const bigEndian = (bytes) => BigInt(`0x${hex(bytes)}`)
 const littleEndian = (bytes) => bigEndian([...bytes].reverse())
+
+/**
+ * In slices, since a call takes only so many arguments.
+ * @param {ArrayBuffer | Uint8Array} buffer
+ * @returns {string}
+ */
+function fromBytes(buffer) {
+  const bytes = new Uint8Array(buffer)
+  let string = ''
+  for (let i = 0; i < bytes.length; i += 8192) {
+    string += String.fromCharCode.apply(null, bytes.subarray(i, i + 8192))
+  }
+  return string
+}
 
 function toBytes(string) {
   const bytes = new Uint8Array(string.length)
@@ -264,7 +277,9 @@ async function isConsistent([first, second], path) {
 // ---- The proof's form (§9, §10; steps 1 and 2) ----
 
 const WELL_KNOWN = '/.well-known/byzantine'
-const MAX_PROOF_BYTES = 20480
+const MAX_BLOCK_BYTES = 96 * 1024
+const MAX_PROOF_BYTES = 160 * 1024
+const MAX_HEADER_BYTES = 192 * 1024
 const CHECKPOINT = grammar(`(${ORIGIN})`, `(${DECIMAL})`, `(${DIGEST})`)
 const PROOF = grammar(
   'c2sp\\.org/tlog-proof@v1',
@@ -282,7 +297,7 @@ function demandForm(condition, part) {
 function proofIn(headers) {
   const [value, ...more] = valuesOf(headers, 'byzantine-proof')
   demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
-  demandForm(more.length === 0 && value.length <= 32768 && isPrintable(value), 'header')
+  demandForm(more.length === 0 && value.length <= MAX_HEADER_BYTES && isPrintable(value), 'header')
   const text = tryTo(() => decodeURIComponent(value.slice(2, -1))) ?? ''
   const escaped = fromBytes(toUtf8(text)).replace(/[^ !#$&-~]/g, (byte) => `%${hexByte(byte)}`)
   demandForm(value === `%"${escaped}"`, 'header')
@@ -392,7 +407,7 @@ const demandOfBlock = (condition) => demand(condition, 'E_FIELDS', 'the field bl
 async function checkBlock(leaf, text) {
   const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
   demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
-  const parts = text.length <= 4096 && BLOCK.exec(text)?.groups
+  const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
   demandOfBlock(parts)
   const [listed, dropped] = [parts.listed, parts.dropped].map((names) => names.split(' ').slice(1))
   const fields = parts.fields.split('\n').slice(1).map(parseField)
@@ -423,8 +438,8 @@ const NEVER_FORWARDED = new RegExp(
 const quoteKey = (key) => `"${key.replace(/["\\]/g, '\\$&')}"`
 
 function parseKey(value = '') {
-  if (/^[\w.~-]{1,128}$/.test(value)) return value
-  return /^"((?:[ !#-[\]-~]|\\["\\]){1,128})"$/.exec(value)?.[1].replace(/\\(.)/g, '$1')
+  if (/^(?!")[!-~]{1,255}$/.test(value)) return value
+  return /^"((?:[ !#-[\]-~]|\\["\\]){1,255})"$/.exec(value)?.[1].replace(/\\(.)/g, '$1')
 }
 
 /** Returns the names of the fields that could not be checked. */
@@ -448,10 +463,20 @@ async function signatureBase({ method, url, headers = [], body = EMPTY, hashing 
     ['idempotency-key', quoteKey(key)],
     ['content-digest', `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`],
     ...present.map((name) => [name, requestValue(headers, name)]),
-  ]
-  const names = components.map(([name]) => `"${name}"`).join(' ')
-  components.push(['@signature-params', `(${names});tag="byzantine-request"`])
-  return components.map(([name, value]) => `"${name}": ${value}`).join('\n')
+  ].map(([name, value]) => component(name, value))
+  const names = components.map(([name]) => name).join(' ')
+  components.push(['"@signature-params"', `(${names});tag="byzantine-request"`])
+  return components.map(([name, value]) => `${name}: ${value}`).join('\n')
+}
+
+/**
+ * A signature base is ASCII, so other values are byte sequences (RFC 9421 §2.1.3).
+ * @param {string} name
+ * @param {string} value
+ * @returns {[string, string]}
+ */
+function component(name, value) {
+  return /[\x80-\xff]/.test(value) ? [`"${name}";bs`, `:${btoa(value)}:`] : [`"${name}"`, value]
 }
 
 /** Path and query as they are written; `URL` would normalise them. */
@@ -465,7 +490,8 @@ function targetOf(url) {
 
 function requestValue(headers, field) {
   const value = valuesOf(headers, field).join(field === 'cookie' ? '; ' : ', ')
-  demand(/^[\t -~]*$/.test(value), 'E_REQUEST', `the field \`${field}\` is not ASCII`, { field })
+  const invalid = `the field \`${field}\` has a character that HTTP does not allow`
+  demand(/^[\t -~\x80-\xff]*$/.test(value), 'E_REQUEST', invalid, { field })
   return value
 }
 
@@ -1000,7 +1026,7 @@ async function repeatable({ servers, partial }, request) {
 function takeKey(headers) {
   if (!headers.has('idempotency-key')) return undefined
   const key = parseKey(headers.get('idempotency-key'))
-  if (!key) throw new TypeError('Idempotency-Key must be 1 to 128 ASCII characters in quotes')
+  if (!key) throw new TypeError('Idempotency-Key must be 1 to 255 visible ASCII characters')
   headers.delete('idempotency-key')
   return key
 }

@@ -11,7 +11,7 @@ use crate::request_fields::RequestFields;
 use crate::text::{Lines, base64_decode, base64_encode, is_lower_token};
 
 /// The longest block in bytes.
-const MAX_BLOCK_BYTES: usize = 4096;
+const MAX_BLOCK_BYTES: usize = 96 * 1024;
 
 const FORMAT: &str = "field block";
 
@@ -36,6 +36,9 @@ pub struct FieldBlock {
 impl FieldBlock {
     /// The longest block's length in bytes.
     pub const MAX_BYTES: usize = MAX_BLOCK_BYTES;
+
+    /// The longest block that a service of behavior version 1 certifies, in bytes.
+    pub const V1_MAX_BYTES: usize = 4096;
 
     /// Joins response fields, given in the order received; outer spaces and tabs of values are
     /// cut off, letter case of names does not matter.
@@ -237,7 +240,7 @@ mod tests {
             block(&[("a", b"x\ny")]),
             Err(ProofError::FieldValue { .. })
         ));
-        let long = vec![b'x'; 5000];
+        let long = vec![b'x'; FieldBlock::MAX_BYTES];
         assert!(matches!(
             block(&[("a", &long)]),
             Err(ProofError::TooLong { .. })

@@ -69,26 +69,25 @@ pub fn is_forwarded(name: &str, dropped: &FieldNames) -> bool {
 
 /// The fields that reach the app: one line for each lower-case name.
 pub fn forwarded(headers: Headers<'_>, dropped: &FieldNames) -> BTreeMap<String, Vec<u8>> {
-    let names = headers.iter().map(|(name, _)| name.to_ascii_lowercase());
-    let mut names: BTreeSet<String> = names.collect();
-    names.retain(|name| is_forwarded(name, dropped) && !is_nominated(name, headers));
-    let field = |name: String| {
-        let value = joined(&name, headers);
-        (name, value)
-    };
-    names.into_iter().map(field).collect()
+    let nominated = nominated(headers);
+    let mut fields: BTreeMap<String, Vec<u8>> = BTreeMap::new();
+    for (name, value) in headers {
+        let name = name.to_ascii_lowercase();
+        let hop = nominated.contains(name.as_bytes()) && !ALWAYS_FORWARDED.contains(&&*name);
+        if hop || !is_forwarded(&name, dropped) {
+            continue;
+        }
+        // A field's lines as one (RFC 9110 §5.3; for cookies RFC 9113 §8.2.3).
+        let separator: &[u8] = if name == "cookie" { b"; " } else { b", " };
+        let joined = fields.entry(name).and_modify(|it| it.extend(separator));
+        joined.or_default().extend(trim(value));
+    }
+    fields
 }
 
-/// Whether `Connection` says that a field is for the next hop alone.
-fn is_nominated(name: &str, headers: Headers<'_>) -> bool {
+/// The fields that `Connection` says are for the next hop alone, in lower case.
+fn nominated(headers: Headers<'_>) -> BTreeSet<Vec<u8>> {
     let lists = values(headers, "connection");
-    let mut options = lists.flat_map(|list| list.split(|byte| *byte == b','));
-    let named = options.any(|option| trim(option).eq_ignore_ascii_case(name.as_bytes()));
-    named && !ALWAYS_FORWARDED.contains(&name)
-}
-
-/// A field's lines as one (RFC 9110 §5.3; for cookies RFC 9113 §8.2.3).
-fn joined(name: &str, headers: Headers<'_>) -> Vec<u8> {
-    let separator: &[u8] = if name == "cookie" { b"; " } else { b", " };
-    values(headers, name).collect::<Vec<_>>().join(separator)
+    let options = lists.flat_map(|list| list.split(|byte| *byte == b','));
+    options.map(|it| trim(it).to_ascii_lowercase()).collect()
 }

@@ -22,7 +22,7 @@ const PROOF_PAGES: &str = "/.well-known/byzantine/proof/";
 pub const MAX_INLINE_BYTES: usize = 3 * 1024;
 
 /// The longest header value that is looked at.
-const MAX_HEADER_BYTES: usize = 32 * 1024;
+const MAX_HEADER_BYTES: usize = 192 * 1024;
 
 /// The value of [`PROOF_HEADER`] for a proof's text.
 pub fn encode_header(proof: &str) -> String {
@@ -119,7 +119,8 @@ mod tests {
         for value in bad {
             assert!(decode_header(value.as_bytes()).is_err(), "{value}");
         }
-        assert!(decode_header(&vec![b'x'; 40_000]).is_err());
+        let long = encode_header(&"x".repeat(MAX_HEADER_BYTES));
+        assert!(decode_header(long.as_bytes()).is_err());
     }
 
     #[test]

@@ -7,15 +7,15 @@ use sfv::{BareItem, Item, Parser};
 use crate::error::ProofError;
 
 /// The longest key in characters.
-const MAX_LENGTH: usize = 128;
+const MAX_LENGTH: usize = 255;
 
 /// A key that names one request of one client, whatever gateway it is sent to and however often.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct IdempotencyKey(String);
 
 impl IdempotencyKey {
-    /// Reads a header value: a quoted RFC 9651 string without parameters, or a bare
-    /// `[A-Za-z0-9._~-]{1,128}`, which means the same quoted.
+    /// Reads a header value: a quoted RFC 9651 string without parameters, or 1 to 255 visible
+    /// ASCII characters that do not start with a double quote, which mean the same quoted.
     ///
     /// # Errors
     /// [`ProofError::IdempotencyKey`].
@@ -32,7 +32,7 @@ impl IdempotencyKey {
         }
     }
 
-    /// A key of 1 to 128 printable ASCII characters, spaces among them.
+    /// A key of 1 to 255 printable ASCII characters, spaces among them.
     ///
     /// # Errors
     /// [`ProofError::IdempotencyKey`].
@@ -61,8 +61,7 @@ impl fmt::Display for IdempotencyKey {
 }
 
 fn is_bare(text: &str) -> bool {
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._~-".contains(&byte);
-    (1..=MAX_LENGTH).contains(&text.len()) && text.bytes().all(allowed)
+    !text.starts_with('"') && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 #[cfg(test)]
@@ -88,8 +87,18 @@ mod tests {
     }
 
     #[test]
+    fn unquoted_keys_may_have_any_visible_character() {
+        let longest = "k".repeat(255);
+        for text in ["order:17", "YQ+/==", "?1", r#"a"\b"#, "a;b,c", &longest] {
+            let key = IdempotencyKey::parse(text).unwrap();
+            assert_eq!(key.as_str(), text);
+            assert_eq!(IdempotencyKey::parse(&key.to_string()), Ok(key));
+        }
+    }
+
+    #[test]
     fn other_values_are_refused() {
-        let long = "a".repeat(129);
+        let long = "a".repeat(256);
         let quoted = format!("\"{long}\"");
         let bad = [
             "",
@@ -98,8 +107,8 @@ mod tests {
             "\"a",
             "\"a\";b",
             "\"a\", \"b\"",
-            "?1",
-            ":YQ==:",
+            " a",
+            "a\u{7f}",
             "ä",
         ];
         for text in bad.into_iter().chain([long.as_str(), quoted.as_str()]) {

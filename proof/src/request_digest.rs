@@ -10,7 +10,7 @@ use crate::error::ProofError;
 use crate::forwarding::{ALWAYS_FORWARDED, forwarded};
 use crate::idempotency_key::IdempotencyKey;
 use crate::request_fields::{FieldNames, RequestFields};
-use crate::text::is_token;
+use crate::text::{base64_encode, is_token};
 
 /// The components that every base has, in this order.
 const COMPONENTS: [&str; 5] = [
@@ -57,7 +57,7 @@ impl RequestParts<'_> {
     /// [`ProofError::RequestField`] for what no gateway takes.
     pub fn base(&self, dropped: &FieldNames) -> Result<RequestBase, ProofError> {
         let mut fields = forwarded(self.headers, dropped);
-        if let Some((name, _)) = fields.iter().find(|(_, value)| !is_visible(value)) {
+        if let Some((name, _)) = fields.iter().find(|(_, value)| has_control(value)) {
             return Err(ProofError::RequestField { name: name.clone() });
         }
         let own = ALWAYS_FORWARDED.map(|name| Some(name).zip(fields.remove(name)));
@@ -76,16 +76,16 @@ impl RequestParts<'_> {
         fields: impl Iterator<Item = (&'a str, Vec<u8>)>,
     ) -> Result<String, ProofError> {
         let mut text = self.fixed_lines()?;
-        let mut components: Vec<&str> = COMPONENTS.to_vec();
+        let mut components = COMPONENTS.map(|name| format!("\"{name}\"")).to_vec();
         for (name, value) in fields {
-            let value = String::from_utf8_lossy(&value);
+            let (identifier, value) = component(name, &value);
             // Writing to a String cannot fail.
-            let _ = writeln!(text, "\"{name}\": {value}");
-            components.push(name);
+            let _ = writeln!(text, "{identifier}: {value}");
+            components.push(identifier);
         }
-        let list = components.join("\" \"");
+        let list = components.join(" ");
         Ok(format!(
-            "{text}\"@signature-params\": (\"{list}\");tag=\"byzantine-request\""
+            "{text}\"@signature-params\": ({list});tag=\"byzantine-request\""
         ))
     }
 
@@ -108,8 +108,22 @@ impl RequestParts<'_> {
     }
 }
 
-fn is_visible(value: &[u8]) -> bool {
-    value.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\t'))
+/// A field's component identifier and value. A signature base is ASCII, so a value with other
+/// bytes is written as a byte sequence (RFC 9421 §2.1.3).
+fn component(name: &str, value: &[u8]) -> (String, String) {
+    match std::str::from_utf8(value) {
+        Ok(text) if text.is_ascii() => (format!("\"{name}\""), text.to_owned()),
+        _ => (
+            format!("\"{name}\";bs"),
+            format!(":{}:", base64_encode(value)),
+        ),
+    }
+}
+
+fn has_control(value: &[u8]) -> bool {
+    value
+        .iter()
+        .any(|byte| byte.is_ascii_control() && *byte != b'\t')
 }
 
 fn check_path(path: &str) -> Result<(), ProofError> {

@@ -11,7 +11,7 @@ use crate::verify_error::VerifyError;
 const MAX_HOPS: usize = 64;
 
 /// More header fields than any gateway sends.
-const MAX_FIELDS: usize = 256;
+const MAX_FIELDS: usize = 1100;
 
 /// The parts of a saved response: all of them lie in the bytes that were read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl<'a> SavedResponse<'a> {
         let end = bytes.iter().position(|byte| *byte == b'\n');
         let (line, rest) = bytes.split_at(end.ok_or(SavedResponseError::NoStatusLine)?);
         let (status, reason) = status(line.strip_suffix(b"\r").unwrap_or(line))?;
-        let mut fields = [httparse::EMPTY_HEADER; MAX_FIELDS];
+        let mut fields = vec![httparse::EMPTY_HEADER; MAX_FIELDS];
         let length = match httparse::parse_headers(&rest[1..], &mut fields) {
             Ok(httparse::Status::Complete((length, _))) => Ok(length),
             Ok(httparse::Status::Partial) => Err(SavedResponseError::Unfinished),

@@ -8,7 +8,7 @@ use crate::note::{SignedCheckpoint, SignedNote};
 use crate::text::{Lines, base64_decode, base64_encode, decimal, digest};
 
 /// The longest proof in bytes: leaf and field block at their limits, 63 hashes, 16 signatures.
-const MAX_PROOF_BYTES: usize = 20 * 1024;
+const MAX_PROOF_BYTES: usize = 160 * 1024;
 
 /// No tree is deeper.
 const MAX_PATH: usize = 63;
@@ -175,5 +175,7 @@ pub(crate) mod tests {
         let hash = format!("{}\n", Digest::of(b"sibling").to_base64());
         assert!(TlogProof::parse(&text.replace(&hash, &hash.repeat(64))).is_err());
         assert!(TlogProof::parse(&"x".repeat(30_000)).is_err());
+        let long = TlogProof::parse(&"x".repeat(MAX_PROOF_BYTES + 1));
+        assert!(matches!(long, Err(ProofError::TooLong { .. })));
     }
 }

@@ -397,7 +397,7 @@ fn shown_values(name: &str, values: &[String]) -> String {
 
 /// A line of a signature base as it may stand in a log.
 fn without_secret(line: &str) -> &str {
-    let secret = line.starts_with("\"authorization\":");
+    let secret = line.starts_with("\"authorization\"");
     if secret {
         "\"authorization\": …"
     } else {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use crate::service::{Exchange, KEY, Log, TIME_MS, membership, secret, transfer};
+use crate::service::{Exchange, Log, TIME_MS, membership, secret, transfer};
 use crate::vector::{Request, Vector};
 use byzantine_proof::tree::consistency_path;
 use byzantine_proof::{
@@ -31,7 +31,7 @@ fn request(exchange: &Exchange) -> Request {
         headers: owned(&exchange.request_headers),
         body: exchange.request_body.clone(),
         partial: false,
-        key: Some(KEY.to_owned()),
+        key: Some(exchange.key.to_owned()),
         client: exchange.client,
     }
 }
@@ -43,7 +43,7 @@ pub(crate) fn received(about: &str, log: &Log, exchange: &Exchange, proof: &Tlog
     add("content-length", exchange.body.len().to_string());
     add(
         "idempotency-key",
-        IdempotencyKey::parse(KEY).unwrap().to_string(),
+        IdempotencyKey::parse(exchange.key).unwrap().to_string(),
     );
     add("byzantine-proof", encode_header(&proof.to_text()));
     Vector {
@@ -467,6 +467,23 @@ fn second_digest(vectors: &mut BTreeMap<&'static str, Vector>) {
     });
 }
 
+/// What services of behavior version 2 certify and those of version 1 refuse.
+fn wide(vectors: &mut BTreeMap<&'static str, Vector>) {
+    let exchange = Exchange {
+        key: "order:17/YQ+=",
+        request_headers: vec![
+            ("Authorization", b"Basic \xff".to_vec()),
+            ("Cookie", "city=Zürich".into()),
+        ],
+        ..transfer()
+    };
+    let mut vector = answered("Bytes above 127, and an unquoted key.", &exchange);
+    vectors.insert("request-bytes", vector.clone());
+    vector.about = "Another byte that is not UTF-8.".to_owned();
+    vector.request.as_mut().unwrap().headers[0].1 = b"Basic \xfe".to_vec();
+    vectors.insert("request-bytes-altered", vector);
+}
+
 fn bad_response(vectors: &mut BTreeMap<&'static str, Vector>) {
     let status = |vector: &mut Vector| vector.status = 200;
     vectors.insert("other-status", altered("The status was changed.", status));
@@ -521,6 +538,7 @@ pub(crate) fn made() -> BTreeMap<&'static str, Vector> {
     bad_leaf(&mut vectors);
     bad_request(&mut vectors);
     second_digest(&mut vectors);
+    wide(&mut vectors);
     bad_response(&mut vectors);
     vectors
 }

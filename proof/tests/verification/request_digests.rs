@@ -35,6 +35,41 @@ fn the_digests_are_those_of_the_specification() {
     assert_eq!(base.fields.digest, Digest::of(second.as_bytes()));
 }
 
+fn base_with(headers: &[(&str, &[u8])]) -> Result<RequestBase, ProofError> {
+    let parts = RequestParts {
+        method: "GET",
+        path: "/",
+        query: None,
+        key: &IdempotencyKey::parse("a:b").unwrap(),
+        content: Digest::of(b""),
+        headers,
+    };
+    parts.base(&FieldNames::default())
+}
+
+#[test]
+fn bytes_above_127_are_digested_without_loss() {
+    let base = base_with(&[
+        ("authorization", b"\xff"),
+        ("content-type", b"a/b"),
+        ("cookie", b"a=\xfe"),
+    ]);
+    let first = "\"@method\": GET\n\"@path\": /\n\"@query\": ?\n\"idempotency-key\": \"a:b\"\n\
+        \"content-digest\": sha-256=:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=:\n\
+        \"authorization\";bs: :/w==:\n\"content-type\": a/b\n\
+        \"@signature-params\": (\"@method\" \"@path\" \"@query\" \"idempotency-key\" \
+        \"content-digest\" \"authorization\";bs \"content-type\");tag=\"byzantine-request\"";
+    let base = base.unwrap();
+    assert_eq!(base.text, first);
+    let start = format!("byzantine-request-fields/v1\n{}\n", base.digest.to_base64());
+    let second = [start.as_bytes(), b"cookie: a=\xfe\n"].concat();
+    assert_eq!(base.fields.digest, Digest::of(&second));
+    for control in [b"\n", b"\0", b"\x7f"] {
+        let refused = base_with(&[("x", control)]);
+        assert!(matches!(refused, Err(ProofError::RequestField { .. })));
+    }
+}
+
 #[test]
 fn what_no_gateway_takes_has_no_digest() {
     for path in "*|a|/a b|/a/../b|/%2E%2e/b|/./|/ä|/a#b|/a?b|/a\n".split('|') {
@@ -54,4 +89,8 @@ fn an_error_shows_no_credentials() {
         error.contains("authorization") && !error.contains("Bearer"),
         "{error}"
     );
+    let own = vector.request.as_mut().unwrap();
+    own.headers[2].1 = b"\xffsecret".to_vec();
+    let error = vector.verify().unwrap_err().to_string();
+    assert!(!error.contains("/3NlY3JldA=="), "{error}");
 }

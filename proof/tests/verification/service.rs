@@ -34,6 +34,7 @@ pub(crate) struct Exchange {
     pub(crate) method: &'static str,
     pub(crate) path: &'static str,
     pub(crate) query: Option<&'static str>,
+    pub(crate) key: &'static str,
     pub(crate) request_headers: Vec<(&'static str, Vec<u8>)>,
     pub(crate) dropped: Vec<&'static str>,
     pub(crate) request_body: Vec<u8>,
@@ -51,6 +52,7 @@ pub(crate) fn transfer() -> Exchange {
         method: "POST",
         path: "/transfers",
         query: None,
+        key: KEY,
         request_headers: vec![
             header("Accept", "*/*"),
             header("Content-Type", "application/json"),
@@ -144,7 +146,7 @@ impl Log {
 
     pub(crate) fn certified(&self, exchange: &Exchange) -> (ResponseLeaf, FieldBlock) {
         let request = Self::request(exchange);
-        let key = IdempotencyKey::parse(KEY).unwrap();
+        let key = IdempotencyKey::parse(exchange.key).unwrap();
         let fields = exchange
             .fields
             .iter()
@@ -170,7 +172,7 @@ impl Log {
     }
 
     pub(crate) fn request(exchange: &Exchange) -> RequestBase {
-        let key = IdempotencyKey::parse(KEY).unwrap();
+        let key = IdempotencyKey::parse(exchange.key).unwrap();
         let headers: Vec<(&str, &[u8])> = exchange
             .request_headers
             .iter()

@@ -10,7 +10,7 @@ from ._text import digest, from_base64, lines, match, require
 Fields = Sequence[tuple[str, str]]
 """Field lines in their order, one character for each byte (ISO 8859-1)."""
 
-MAX_BLOCK_BYTES = 4096
+MAX_BLOCK_BYTES = 96 * 1024
 
 TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
 FORM = f"""\

@@ -11,8 +11,8 @@ from ._leaf import Leaf
 from ._note import Note
 from ._text import decimal, digest, from_base64, lines, match, require, sha256
 
-MAX_PROOF_BYTES = 20 * 1024
-MAX_HEADER_BYTES = 32 * 1024
+MAX_PROOF_BYTES = 160 * 1024
+MAX_HEADER_BYTES = 192 * 1024
 
 FORM = r"c2sp\.org/tlog-proof@v1\nextra (.*)\nindex (.*)\n((?:.+\n){0,63})\n((?s:.*))"
 PAGES = "/.well-known/byzantine/proof/"

@@ -36,8 +36,8 @@ class OwnRequest:
 
 def parse_key(value: str) -> str:
     """The key in a value of `Idempotency-Key`."""
-    form = r'([A-Za-z0-9._~-]{1,128})|"((?:[ !#-\[\]-~]|\\["\\]){1,128})"'
-    bare, quoted = match(form, value, "an Idempotency-Key of 1 to 128 characters").groups()
+    form = r'((?!")[!-~]{1,255})|"((?:[ !#-\[\]-~]|\\["\\]){1,255})"'
+    bare, quoted = match(form, value, "an Idempotency-Key of 1 to 255 characters").groups()
     return bare or re.sub(r"\\(.)", r"\1", quoted)
 
 
@@ -82,20 +82,28 @@ def first_digest(request: OwnRequest, key: str) -> bytes:
         "idempotency-key": quote_key(key),
         "content-digest": f"sha-256=:{to_base64(sha256(request.body))}:",
     } | {name: _joined(request.headers, name) for name in present}
-    base = "".join(f'"{name}": {value}\n' for name, value in components.items())
-    names = " ".join(f'"{name}"' for name in components)
+    encoded = dict(_component(name, value) for name, value in components.items())
+    base = "".join(f"{name}: {value}\n" for name, value in encoded.items())
+    names = " ".join(encoded)
     return sha256(f'{base}"@signature-params": ({names});tag="byzantine-request"')
 
 
 def second_digest(first: bytes, headers: Fields, names: set[str]) -> bytes:
     lines = "".join(f"{name}: {_joined(headers, name)}\n" for name in sorted(names))
-    return sha256(f"byzantine-request-fields/v1\n{to_base64(first)}\n{lines}")
+    return sha256(f"byzantine-request-fields/v1\n{to_base64(first)}\n{lines}".encode("latin-1"))
 
 
 def forwarded_names(headers: Fields, dropped: tuple[str, ...]) -> set[str]:
     names = {name.lower() for name, _ in headers}
     names -= {*IN_FIRST_DIGEST, *members(headers, "connection")}
     return {name for name in names if _is_forwarded(name, dropped)}
+
+
+def _component(name: str, value: str) -> tuple[str, str]:
+    """A signature base is ASCII, so other values are byte sequences (RFC 9421 §2.1.3)."""
+    if value.isascii():
+        return f'"{name}"', value
+    return f'"{name}";bs', f":{to_base64(value.encode('latin-1'))}:"
 
 
 def _is_forwarded(name: str, dropped: tuple[str, ...]) -> bool:
@@ -114,7 +122,7 @@ def _target(url: str) -> tuple[str, str]:
 
 def _joined(headers: Fields, name: str) -> str:
     value = ("; " if name == "cookie" else ", ").join(values(headers, name))
-    require(re.fullmatch("[\t -~]*", value), f"`{name}` has a value beyond visible ASCII")
+    require(re.fullmatch("[\t -~\x80-\xff]*", value), f"`{name}` has an invalid character")
     return value
 
 

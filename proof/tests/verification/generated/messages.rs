@@ -31,7 +31,17 @@ const REQUESTS: &[(&str, &str, [&str; 2])] = &[
     ("a_b:1", "a-b:1", ["E_REQUEST"; 2]),
     ("", "a:1", ["E_REQUEST", VERIFIED]),
     ("a:1", "a:2|b:1", ["E_REQUEST", VERIFIED]),
-    ("a:ä", "a:2|b:1", ["E_REQUEST"; 2]),
+    ("a:ä", "a:2|b:1", ["E_REQUEST", VERIFIED]),
+    ("a:\u{7f}", "a:2|b:1", ["E_REQUEST"; 2]),
+    ("a:ä", "a:ä", [VERIFIED; 2]),
+    ("a:ä", "a:ö", ["E_REQUEST"; 2]),
+    ("a:à", "a:à", [VERIFIED; 2]),
+    (
+        "content-type:ä|content-type:b",
+        "content-type:ä, b",
+        [VERIFIED; 2],
+    ),
+    ("authorization:ä", "authorization::w6Q=:", ["E_REQUEST"; 2]),
     ("a:1", "b:1", ["E_REQUEST"; 2]),
     ("", "authorization:x", ["E_REQUEST"; 2]),
     ("connection:close , A|a:1", "", [VERIFIED; 2]),
@@ -68,6 +78,7 @@ const RESPONSES: &[(&str, &str, &str)] = &[
 
 pub(super) fn add(lines: &mut Lines) {
     requests(lines);
+    keys(lines);
     targets(lines);
     responses(lines);
     codings(lines);
@@ -104,6 +115,14 @@ fn asked(sent: &str, ordered: &'static str, partial: bool) -> Vector {
     let request = vector.request.as_mut().unwrap();
     (request.headers, request.partial) = (fields(sent), partial);
     vector
+}
+
+fn keys(lines: &mut Lines) {
+    let longest: &str = "k".repeat(255).leak();
+    for key in ["a:b", "YQ+/==", "?1", r#"a"\b"#, r#""a b""#, longest] {
+        let vector = genuine(&Exchange { key, ..transfer() });
+        lines.add(&format!("The key {key}"), VERIFIED, vector);
+    }
 }
 
 fn targets(lines: &mut Lines) {

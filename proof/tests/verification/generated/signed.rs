@@ -150,7 +150,7 @@ fn blocks(lines: &mut Lines, TlogProof { leaf, fields, .. }: &TlogProof) {
         add("E_FIELDS", names, swapped(fields, " accept", names));
         add("E_FIELDS", &dropped, swapped(fields, "dropped", &dropped));
     }
-    for (expect, length) in [(VERIFIED, 4096), ("E_FIELDS", 4097)] {
+    for (expect, length) in [(VERIFIED, 4096), (VERIFIED, 98_304), ("E_FIELDS", 98_305)] {
         let value = "x".repeat(length - fields.len() - "vary: \n".len());
         add(
             expect,
