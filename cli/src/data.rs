@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_resource::Determinism;
+use byzantine_resource::{Determinism, Http};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::error::CliError;
 use crate::files;
@@ -13,7 +14,7 @@ use crate::run::gateway_port;
 pub(crate) const SERVICE_FILE: &str = "service.json";
 
 /// Where `byz run` keeps services unless told otherwise.
-const DEFAULT_PLACE: &str = ".byzantine";
+pub(crate) const DEFAULT_PLACE: &str = ".byzantine";
 
 /// What makes two runs runs of one service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,11 +37,33 @@ pub(crate) struct Identity {
 impl Identity {
     /// The first part that differs: its name, this value and the other.
     pub(crate) fn first_difference(&self, other: &Self) -> Option<[String; 3]> {
-        let parts = |identity| serde_json::to_value(identity).expect("text and numbers serialise");
-        let (ours, theirs) = (parts(self), parts(other));
+        let (ours, theirs) = (self.parts(), other.parts());
         let mut all = ours.as_object().into_iter().flatten();
         let (name, ours) = all.find(|(name, value)| theirs[*name] != **value)?;
         Some([name.clone(), ours.to_string(), theirs[name].to_string()])
+    }
+
+    /// Takes over the body limit of `other` if that is higher. Every stored request still fits.
+    pub(crate) fn raise_body_limit_to(&mut self, other: &Self) {
+        let parse = |identity: &Self| serde_json::from_str::<Http>(&identity.http);
+        if let (Ok(mut ours), Ok(theirs)) = (parse(self), parse(other)) {
+            ours.max_body_bytes = ours.max_body_bytes.max(theirs.max_body_bytes);
+            self.http = serde_json::to_string(&ours).unwrap_or_default();
+        }
+    }
+
+    /// The fields, with those of `http` one by one. The list of hosts may change between runs.
+    fn parts(&self) -> Value {
+        let mut parts = json!(self);
+        if let Ok(http) = serde_json::from_str::<Http>(&self.http)
+            && let Value::Object(fields) = json!(http)
+        {
+            parts["http"] = Value::Null;
+            for (name, value) in fields.into_iter().filter(|(name, _)| name != "hosts") {
+                parts[format!("http.{name}")] = value;
+            }
+        }
+        parts
     }
 }
 

@@ -178,6 +178,18 @@ pub(crate) enum CliError {
         .path.display()
     )]
     DamagedData { path: PathBuf, why: String },
+    #[error(
+        "{} has more than {limit} to copy for each replica; the largest part is {}\n  next: {next}",
+        .directory.display(), .largest.display()
+    )]
+    TooLargeToCopy {
+        directory: PathBuf,
+        limit: String,
+        largest: PathBuf,
+        next: &'static str,
+    },
+    #[error("cannot mount the replica's view of the project: {source}\n  next: use --view copy")]
+    Mount { source: io::Error },
     #[error("cannot start {what}: {source}\n  next: check the limits of processes and memory")]
     Spawn { what: String, source: io::Error },
     #[error(
@@ -256,6 +268,7 @@ impl CliError {
             | Self::Manifest { .. }
             | Self::ForeignData { .. }
             | Self::NotOurs { .. }
+            | Self::TooLargeToCopy { .. }
             | Self::RequestText { .. } => 2,
             Self::Read { .. }
             | Self::InputTooLong { .. }

@@ -10,15 +10,20 @@ mod child;
 mod command;
 mod configuration;
 mod console;
+mod creation;
 mod directory;
 mod guard;
 mod instance;
 mod log_file;
 mod plan;
 mod ports;
+mod processes;
 mod readiness;
+mod replay;
+mod shared_files;
 mod sidecar;
 mod supervisor;
+mod view;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -41,17 +46,24 @@ pub(crate) use directory::ReplicaDirectory;
 pub(crate) use guard::{GuardArguments, execute as guard};
 pub(crate) use instance::Instance;
 pub(crate) use plan::{gateway_port, own_program_directory};
+pub(crate) use shared_files::SharedFiles;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
+#[allow(unused_imports, reason = "for `byz doctor`")]
+pub(crate) use view::{Base, ProjectArguments, View};
 
 /// Arguments of `byz run`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Replica i listens on PORT + 10*i for clients, +1 for its peers, +2 for administration, all on
-127.0.0.1. Its app gets the environment variables PORT and BYZANTINE_REPLICA and a directory of its
-own; {port}, {replica} and {data} in the command are replaced. A program beside byz is found first,
-then PATH is searched. The same data directory resumes where it stopped.
+127.0.0.1. Its app gets the environment variables PORT and BYZANTINE_REPLICA, and starts in a
+private, writable view of the project directory; {port}, {replica} and {data} (a directory of its
+own) in the command are replaced. A program beside byz is found first, then PATH is searched. The
+same data directory resumes where it stopped: with --state memory, the app's files are reset and
+all requests are replayed.
 
 Examples:
+  byz run -- npm start
+  byz run -- python manage.py runserver {port}
   byz run -- python3 -m http.server {port} --bind 127.0.0.1 --directory /usr/share/doc
   byz run -f byzantineservice.yaml
   byz run -f byzantineservice.yaml --fault 2=wrong-answer    watch it survive a liar
@@ -98,6 +110,19 @@ pub(crate) struct RunArguments {
     /// outside the order; without one any answer to GET / will do, but for a 5xx
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
+    /// What happens when a replayed write gives another response than the certified one; `strict`
+    /// for new services
+    #[arg(long, value_enum)]
+    replay: Option<ReplayOption>,
+    /// A host by which clients reach the service, such as shop.example; may be repeated; loopback
+    /// if not given
+    #[arg(long = "host", value_name = "HOST")]
+    hosts: Vec<String>,
+    /// The largest request or response body; 1048576 if not given; can be raised later
+    #[arg(long, value_name = "BYTES")]
+    max_body_bytes: Option<u64>,
+    #[command(flatten)]
+    project: ProjectArguments,
     /// What the sidecars log
     #[arg(long, default_value = "warn", value_name = "LEVEL")]
     #[arg(value_parser = ["error", "warn", "info", "debug", "trace"])]
@@ -128,6 +153,15 @@ enum DeterminismOption {
     Provided,
     /// Its own: it reads the headers Byzantine-Time and Byzantine-Seed, or needs neither
     Own,
+}
+
+/// `--replay`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum ReplayOption {
+    /// The replica stays unready and names the request
+    Strict,
+    /// The replica reports the difference and continues
+    Report,
 }
 
 /// `--fault I=KIND`.
@@ -170,6 +204,9 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     ));
     let watcher = readiness::Watcher::new(&plan, &directory, console.clone());
     let watching = tokio::spawn(watcher.run(phase.subscribe()));
+    let apps = (0..plan.replicas()).map(|replica| directory.replica(replica).0);
+    let shared = SharedFiles::new(apps.collect());
+    tokio::spawn(shared.report(console.clone(), phase.subscribe()));
     let ended = supervisor::run(&plan, &directory, &ports, &console, &phase).await;
     // The watcher ends with the phase; a panic of its own changes nothing here.
     let _ = watching.await;

@@ -12,11 +12,15 @@ use super::console::Label;
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
+use super::view::View;
 use crate::error::CliError;
 use crate::files;
 
 /// Where an app's temporary files are, beside its page.
 pub(crate) const TEMPORARY: &str = "tmp";
+
+/// `PORT` and `BYZANTINE_REPLICA`, which end every app's environment.
+const OWN_VARIABLES: usize = 2;
 
 /// The app of a replica, under its guard.
 pub(super) fn app(
@@ -32,14 +36,24 @@ pub(super) fn app(
         replica,
         data: &data,
     };
-    let given = variables(plan, replica);
+    let mut given = variables(plan, replica);
     let provided = match plan.service.spec.app.determinism() {
         Determinism::Own => Vec::new(),
-        Determinism::Provided => provided(&run.library(), &directory.page(), &given),
+        Determinism::Provided => provided(&run.library(replica), &directory.page(), &given),
     };
-    let mut launch = guarded(&plan.command, &values, &directory.0, &provided)?;
+    let mut launch = match run.view(replica) {
+        None => guarded(&plan.command, &values, &directory.0, &provided)?,
+        Some(view) => {
+            for (_, value) in &mut given {
+                *value = view.translate(value);
+            }
+            guarded_in(&view, &plan.command, &values, &provided)?
+        }
+    };
     launch.what = format!("the app of replica {replica}");
-    launch.environment.splice(..0, given);
+    // Later variables win: the manifest's over inherited ones, and ours over the manifest's.
+    let ours = launch.environment.len() - OWN_VARIABLES;
+    launch.environment.splice(ours..ours, given);
     Ok(launch)
 }
 
@@ -91,6 +105,25 @@ pub(super) fn guarded(
         directory: values.data.to_owned(),
         log: directory.join("app.log"),
     })
+}
+
+/// [`guarded`] for an app that runs in a view.
+pub(super) fn guarded_in(
+    view: &View,
+    command: &Template,
+    values: &Values<'_>,
+    provided: &[(String, String)],
+) -> Result<Launch, CliError> {
+    let mut launch = guarded(command, values, view.directory(), provided)?;
+    for argument in &mut launch.arguments {
+        *argument = view.translate_path(Path::new(argument));
+    }
+    let mounts = view.mounts().map(|mounts| mounts.arguments());
+    let mounts = mounts.into_iter().flatten().map(OsString::from);
+    launch.arguments.splice(1..1, mounts);
+    launch.environment.splice(..0, view.environment());
+    launch.directory = view.working_directory();
+    Ok(launch)
 }
 
 /// The sidecar of a replica.
@@ -158,6 +191,6 @@ fn variables(plan: &Plan, replica: usize) -> Vec<(String, String)> {
 }
 
 /// `byz` itself, even if its file was replaced since.
-fn this_program() -> std::path::PathBuf {
+pub(super) fn this_program() -> std::path::PathBuf {
     std::env::current_exe().unwrap_or_else(|_| "byz".into())
 }

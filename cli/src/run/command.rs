@@ -28,7 +28,20 @@ impl Template {
     /// [`CliError::NothingToRun`], [`CliError::Placeholder`], [`CliError::NoProgram`] or
     /// [`CliError::NotExecutable`].
     pub(crate) fn new(words: &[String], beside: &Path) -> Result<Self, CliError> {
+        Self::in_project(words, beside, None)
+    }
+
+    /// [`Template::new`], but a relative path to the program is tried in `project` first.
+    pub(crate) fn in_project(
+        words: &[String],
+        beside: &Path,
+        project: Option<&Path>,
+    ) -> Result<Self, CliError> {
         let (program, _) = words.split_first().ok_or(CliError::NothingToRun)?;
+        let project = project.and_then(|project| project.canonicalize().ok());
+        let inside = project.map(|project| project.join(program));
+        let inside = inside.filter(|path| program.contains('/') && path.exists());
+        let program = inside.as_deref().and_then(Path::to_str).unwrap_or(program);
         let nothing = Values {
             port: 0,
             replica: 0,
@@ -51,6 +64,20 @@ impl Template {
     /// The words as they were given.
     pub(crate) fn words(&self) -> &[String] {
         &self.words
+    }
+
+    /// Whether an argument has the placeholder `{data}`.
+    pub(crate) fn names_data(&self) -> bool {
+        let with = |data| {
+            let (port, replica, data) = (0, 0, Path::new(data));
+            self.arguments(&Values {
+                port,
+                replica,
+                data,
+            })
+            .ok()
+        };
+        with("a") != with("b")
     }
 
     /// The arguments for one replica.

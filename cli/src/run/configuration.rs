@@ -38,7 +38,7 @@ fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16)
     config["app"]["instanceFile"] = json!(directory.instance());
     config["app"]["secret"] = json!(run.secret());
     if spec.app.determinism() == Determinism::Provided {
-        let (library, page) = (run.library(), directory.page());
+        let (library, page) = (run.library(replica), directory.page());
         config["app"]["determinism"] =
             json!({"library": library, "page": page, "start": run.created()});
     }

@@ -64,6 +64,22 @@ impl Console {
         let _ = self.items.send(Item::Announcement(text)).await;
     }
 
+    /// Shows a warning on standard error. It is never left out, not even with `--quiet`.
+    pub(super) async fn warn(&self, text: impl Display) {
+        self.alert(AnsiColor::Yellow, "warning:", text).await;
+    }
+
+    /// Shows an error that does not end the run, like [`Console::warn`].
+    pub(super) async fn complain(&self, text: impl Display) {
+        self.alert(AnsiColor::Red, "error:", text).await;
+    }
+
+    async fn alert(&self, color: AnsiColor, word: &str, text: impl Display) {
+        let word = output::styled(color.on_default(), word);
+        let line = format!("{word} {}", output::printable(text));
+        let _ = self.items.send(Item::Log(line)).await;
+    }
+
     /// Shows a line of a process, or leaves it out when too many wait.
     pub(super) fn log(&self, label: &Label, line: &str) {
         if self.quiet {
@@ -87,6 +103,16 @@ impl Console {
         if self.items.send(Item::End(done)).await.is_ok() {
             let _ = written.await;
         }
+    }
+}
+
+/// The first items of a list on one line, and how many more there are.
+pub(super) fn summary(items: &[impl Display]) -> String {
+    const SHOWN: usize = 8;
+    let shown: Vec<String> = items.iter().take(SHOWN).map(ToString::to_string).collect();
+    match items.len().saturating_sub(SHOWN) {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
     }
 }
 

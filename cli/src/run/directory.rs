@@ -4,27 +4,36 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
+use byzantine_sidecar::behavior::Behavior;
 use byzantine_sidecar::keystore::Keystore;
 
+use super::creation;
 use super::plan::Plan;
+use super::view::{self, Base, View};
 use crate::data::{Identity, SERVICE_FILE, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
 
 /// Held while a run uses the directory.
-const LOCK_FILE: &str = "LOCK";
+pub(super) const LOCK_FILE: &str = "LOCK";
 
 /// The secret that the replicas share.
 const SECRET_FILE: &str = "secret";
+
+/// The library that apps are started with.
+const LIBRARY_FILE: &str = "libbyzantine.so";
 
 /// A directory that is ours and that no other run uses.
 pub(super) struct Claim {
     path: PathBuf,
     lock: File,
+    /// Whether it holds another service that never served, and which this run replaces.
+    replaces: bool,
 }
 
 /// An open data directory.
@@ -34,6 +43,8 @@ pub(super) struct RunDirectory {
     created: u64,
     /// Where the library is that apps are started with.
     library: Library,
+    /// What the apps start from; services of behavior version 1 have none.
+    base: Option<Arc<Base>>,
     /// The lock lasts as long as this.
     _lock: File,
 }
@@ -45,22 +56,41 @@ impl Claim {
         check_ours(&path)?;
         create(&path)?;
         let lock = lock(&path)?;
+        let mut replaces = false;
         if !plan.fresh && path.join(SERVICE_FILE).exists() {
             for replica in 0..plan.replicas() {
                 byzantine_sidecar::data::check(&ReplicaDirectory::of(&path, replica).ledger())?;
             }
-            let theirs = ServiceRecord::read(&path)?.identity;
-            check_same(&path, &theirs, &identity(plan))?;
+            let (mut theirs, ours) = (ServiceRecord::read(&path)?.identity, identity(plan));
+            if creation::behavior(&path)? != Some(Behavior::V1) {
+                theirs.raise_body_limit_to(&ours);
+            }
+            let same = check_same(&path, &theirs, &ours);
+            replaces = same.is_err() && creation::never_served(&path);
+            if !replaces {
+                same?;
+            }
         }
-        Ok(Self { path, lock })
+        Ok(Self {
+            path,
+            lock,
+            replaces,
+        })
     }
 
     /// Writes what is missing: the record, keys, membership and policy.
     pub(super) fn establish(self, plan: &Plan) -> Result<RunDirectory, CliError> {
-        let Self { path, lock } = self;
+        let Self {
+            path,
+            lock,
+            replaces,
+        } = self;
         if plan.fresh {
             clear(&path)?;
+        } else if replaces {
+            creation::retire(&path)?;
         }
+        let base = creation::record(plan, &path)?;
         let known = ServiceRecord::read(&path).ok();
         let record = ServiceRecord {
             identity: identity(plan),
@@ -83,6 +113,7 @@ impl Claim {
         files::write_atomically(&path.join("policy"), policy.as_bytes())?;
         Ok(RunDirectory {
             library: Library::beside(&path)?,
+            base,
             path,
             membership,
             created: record.created,
@@ -110,8 +141,18 @@ impl RunDirectory {
     }
 
     /// What apps are started with, so that they see the agreed time and randomness.
-    pub(super) fn library(&self) -> PathBuf {
-        self.library.path.clone()
+    pub(super) fn library(&self, replica: usize) -> PathBuf {
+        // A mounted view can hide all of the data directory except the replica's own part.
+        match self.base.as_ref().and_then(|base| base.mount_point()) {
+            Some(_) => self.replica(replica).0.join(LIBRARY_FILE),
+            None => self.library.path.clone(),
+        }
+    }
+
+    /// A replica's view of the project; services of behavior version 1 have none.
+    pub(super) fn view(&self, replica: usize) -> Option<View> {
+        let base = self.base.as_ref()?;
+        Some(View::new(base, &self.replica(replica).0))
     }
 
     /// When the service was made, in milliseconds since 1970.
@@ -145,7 +186,7 @@ impl ReplicaDirectory {
         self.0.join("ledger")
     }
 
-    /// The app's working directory.
+    /// The app's own directory.
     pub(super) fn app(&self) -> PathBuf {
         self.0.join("app")
     }
@@ -223,12 +264,7 @@ fn clear(path: &Path) -> Result<(), CliError> {
         if entry.ends_with(LOCK_FILE) {
             continue;
         }
-        let removed = if entry.is_dir() {
-            fs::remove_dir_all(&entry)
-        } else {
-            fs::remove_file(&entry)
-        };
-        removed.map_err(failed(&entry))?;
+        view::remove(&entry)?;
     }
     Ok(())
 }
@@ -247,7 +283,7 @@ impl Library {
         let elsewhere = elsewhere.map_err(|source| CliError::Runtime { source })?;
         let place = elsewhere.as_ref().map_or(directory, |place| place.path());
         Ok(Self {
-            path: place.join("libbyzantine.so"),
+            path: place.join(LIBRARY_FILE),
             _elsewhere: elsewhere,
         })
     }

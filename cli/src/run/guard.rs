@@ -17,6 +17,7 @@ use clap::Args;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgrp};
 
+use super::view::Mounts;
 use crate::error::CliError;
 use crate::files;
 use crate::output;
@@ -33,6 +34,12 @@ pub(crate) struct GuardArguments {
     /// NAME=VALUE for the app alone: what is loaded into it must not be loaded into its guard
     #[arg(long = "variable")]
     variables: Vec<String>,
+    /// The parts of the app's mount namespace, as JSON
+    #[arg(long = "mount")]
+    mounts: Vec<String>,
+    /// Only try the mounts, and print why they fail
+    #[arg(long)]
+    probe: bool,
     /// The app's command
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
@@ -44,6 +51,16 @@ enum Event {
 }
 
 pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> {
+    let mounted = Mounts::parse(&arguments.mounts)
+        .and_then(|mounts| mounts.map_or(Ok(()), |mounts| mounts.enter()));
+    match mounted {
+        Ok(()) if arguments.probe => return Ok(ExitCode::SUCCESS),
+        Err(error) if arguments.probe => {
+            output::print(error);
+            return Ok(ExitCode::FAILURE);
+        }
+        mounted => mounted.map_err(|source| CliError::Mount { source })?,
+    }
     let app = start(arguments)?;
     let id = Pid::from_raw(i32::try_from(app.id()).expect("process ids are positive"));
     files::write_atomically(&arguments.pid_file, format!("{id}\n").as_bytes())?;

@@ -7,10 +7,11 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
-use super::app::guarded;
+use super::app::{guarded, guarded_in};
 use super::child::{Ending, Process, in_words, indented};
 use super::command::{Template, Values};
 use super::console::Console;
+use super::view::View;
 use crate::error::CliError;
 
 /// How long an app may take to listen.
@@ -51,6 +52,25 @@ impl Instance {
             data: &data,
         };
         let launch = guarded(template, &values, directory, provided)?;
+        let process = Process::start(&launch, &Console::start(true))?;
+        Self { port, process }.listening().await
+    }
+
+    /// [`Instance::start`] in a view, which must have been reset or updated.
+    #[allow(dead_code, reason = "for `byz doctor`")]
+    pub(crate) async fn start_in(
+        template: &Template,
+        number: usize,
+        view: &View,
+        provided: &[(String, String)],
+    ) -> Result<Self, CliError> {
+        let port = free_port().map_err(|source| CliError::Runtime { source })?;
+        let values = Values {
+            port,
+            replica: number,
+            data: &view.data_directory(),
+        };
+        let launch = guarded_in(view, template, &values, provided)?;
         let process = Process::start(&launch, &Console::start(true))?;
         Self { port, process }.listening().await
     }

@@ -6,10 +6,13 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_determinism::is_static;
 use byzantine_resource::{
-    Application, ByzantineService, Determinism, Problem, ResourceError, StateType, read, read_named,
+    Application, ByzantineService, Determinism, Problem, Replay, ResourceError, StateType, read,
+    read_named,
 };
 
-use super::{DeterminismOption, RunArguments, StateOption, Template};
+use super::{
+    DeterminismOption, ProjectArguments, ReplayOption, RunArguments, StateOption, Template,
+};
 use crate::error::CliError;
 use crate::files;
 
@@ -26,6 +29,7 @@ pub(super) struct Plan {
     pub(super) service: ByzantineService,
     pub(super) command: Template,
     pub(super) directory: PathBuf,
+    pub(super) project: ProjectArguments,
     pub(super) fresh: bool,
     pub(super) port: u16,
     pub(super) faults: BTreeMap<usize, Fault>,
@@ -49,9 +53,11 @@ impl Plan {
         if let Some(determinism) = arguments.determinism {
             service.spec.app.determinism = Some(determinism.into());
         }
+        override_requests(&mut service, arguments);
         check(&service)?;
+        arguments.project.check()?;
         let beside = own_program_directory();
-        let command = Template::new(&words, &beside)?;
+        let command = Template::in_project(&words, &beside, arguments.project.directory())?;
         let name = &service.metadata.name;
         let directory = arguments
             .data
@@ -60,6 +66,7 @@ impl Plan {
         let plan = Self {
             command,
             directory: std::path::absolute(&directory).unwrap_or(directory),
+            project: arguments.project.clone(),
             fresh: arguments.fresh,
             port: arguments.port,
             faults: faults(arguments, service.spec.replica_count())?,
@@ -239,6 +246,23 @@ fn override_sizes(service: &mut ByzantineService, arguments: &RunArguments) {
     }
 }
 
+fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
+    let spec = &mut service.spec;
+    if let Some(replay) = arguments.replay {
+        spec.app.state.replay = Some(match replay {
+            ReplayOption::Strict => Replay::Strict,
+            ReplayOption::Report => Replay::Report,
+        });
+    }
+    if !arguments.hosts.is_empty() {
+        let hosts = arguments.hosts.iter();
+        spec.http.hosts = hosts.map(|host| host.to_ascii_lowercase()).collect();
+    }
+    if let Some(bytes) = arguments.max_body_bytes {
+        spec.http.max_body_bytes = bytes;
+    }
+}
+
 /// Options can break a manifest's rules; the messages name the option then.
 fn check(service: &ByzantineService) -> Result<(), CliError> {
     let problems = service.problems();
@@ -251,6 +275,9 @@ fn check(service: &ByzantineService) -> Result<(), CliError> {
         "spec.replicas" => "--replicas",
         "spec.app.healthPath" => "--health-path",
         "spec.app.state.appliedPath" => "--applied-path",
+        "spec.app.state.replay" => "--replay",
+        "spec.http.maxBodyBytes" => "--max-body-bytes",
+        path if path.starts_with("spec.http.hosts") => "--host",
         _ => {
             let source = Box::new(ResourceError::Invalid { problems });
             return Err(CliError::Manifest {

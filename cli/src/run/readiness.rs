@@ -4,14 +4,16 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_sidecar::status::Status;
+use byzantine_sidecar::status::{AppStatus, Status};
 use http::Uri;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::console::Console;
+use super::creation;
 use super::directory::RunDirectory;
 use super::plan::Plan;
+use super::replay::{self, Replays};
 use super::supervisor::Phase;
 use crate::http_client::{HttpClient, document};
 use crate::status::{ask, faults_left};
@@ -47,7 +49,9 @@ pub(super) async fn wants_restart(status: &Uri) -> Wanted {
             continue;
         };
         let status: Option<Status> = document(&answer);
-        if let Some(app) = status.map(|status| status.app).filter(|app| app.diverged) {
+        // Another process of the same app would replay with the same result.
+        let curable = |app: &AppStatus| app.diverged && !app.replay_mismatch;
+        if let Some(app) = status.map(|status| status.app).filter(curable) {
             return Wanted {
                 why: app.detail,
                 without_data: app.data_differ,
@@ -64,6 +68,7 @@ pub(super) struct Watcher {
     name: String,
     policy: PathBuf,
     data: PathBuf,
+    directory: PathBuf,
     quorum: usize,
     tolerated: usize,
 }
@@ -82,6 +87,7 @@ impl Watcher {
             name: plan.service.metadata.name.clone(),
             policy: shortened(&run.policy_file()),
             data: shortened(run.path()),
+            directory: run.path().to_owned(),
             quorum: run.membership().order_quorum(),
             tolerated: run.membership().f(),
         }
@@ -100,17 +106,18 @@ impl Watcher {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
+        let mut replays = Replays::new();
         loop {
             ticks.tick().await;
             let statuses = ask(&client, &self.admins, STATUS_TIMEOUT).await;
-            let ready = statuses
-                .iter()
-                .flatten()
-                .filter(|status| status.ready)
-                .count();
-            if ready >= self.quorum && !said {
+            replays.report(&statuses, &self.console).await;
+            let ready = statuses.iter().flatten().filter(|status| serves(status));
+            if ready.count() >= self.quorum && !said {
+                creation::mark_ready(&self.directory);
                 self.console.announce(self.ready_text()).await;
                 said = true;
+            } else if replay::explains_wait(&statuses) {
+                slow_after = Instant::now() + SLOW_START;
             } else if !said && Instant::now() > slow_after {
                 self.console.announce(Self::reasons(&statuses)).await;
                 slow_after = Instant::now() + SLOW_START;
@@ -147,7 +154,7 @@ impl Watcher {
 
     fn status_line(&self, statuses: &[Option<Status>], per_second: u64) -> String {
         let present = || statuses.iter().flatten();
-        let ready = present().filter(|status| status.ready).count();
+        let ready = present().filter(|status| serves(status)).count();
         let newest = present().max_by_key(|status| status.view);
         let (view, primary) = newest.map_or((0, 0), |status| (status.view, status.primary));
         let executed = present()
@@ -156,10 +163,11 @@ impl Watcher {
             .unwrap_or(0);
         format!(
             "{}: {ready}/{} ready, view {view} (primary {primary}), sequence {executed}, \
-             {per_second} requests/s, {} more may fail",
+             {per_second} requests/s, {} more may fail{}",
             self.name,
             statuses.len(),
             faults_left(statuses, self.tolerated),
+            replay::progress(statuses).map_or_else(String::new, |text| format!(", {text}")),
         )
     }
 
@@ -175,12 +183,19 @@ impl Watcher {
             // Writing to a String cannot fail.
             let _ = write!(text, "\n  replica {replica}: {reason}");
         }
-        text.push_str(
-            "\n  next: does the app listen on {port} (or the variable PORT) of 127.0.0.1, and does \
-             it answer GET / or its --health-path?",
-        );
+        if statuses.iter().flatten().any(|status| !status.app.healthy) {
+            text.push_str(
+                "\n  next: does the app listen on {port} (or the variable PORT) of 127.0.0.1, and \
+                 does it answer GET / or its --health-path?",
+            );
+        }
         text
     }
+}
+
+/// Whether a replica is ready and has finished its replay.
+fn serves(status: &Status) -> bool {
+    status.ready && status.app.replay.is_none() && !status.app.replay_mismatch
 }
 
 /// Relative to the working directory where that is shorter.

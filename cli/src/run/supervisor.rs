@@ -6,19 +6,21 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use byzantine_adversary::Fault;
+use byzantine_resource::StateType;
 use http::Uri;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, block_in_place};
 
 use super::app;
 use super::backoff::Backoff;
 use super::child::{Ending, Launch, Process, in_words, indented};
-use super::console::Console;
+use super::console::{Console, summary};
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
 use super::readiness::{Wanted, wants_restart};
+use super::view::View;
 use crate::error::CliError;
 use crate::http_client::parse_url;
 
@@ -138,6 +140,8 @@ struct AppSide {
     instance: PathBuf,
     data: PathBuf,
     status: Uri,
+    view: Option<View>,
+    state: StateType,
 }
 
 enum End {
@@ -169,6 +173,8 @@ impl Keeper {
                 instance: run.replica(replica).instance(),
                 data: run.replica(replica).app(),
                 status,
+                view: run.view(replica),
+                state: plan.service.spec.app.state.kind,
             }),
         })
     }
@@ -189,8 +195,8 @@ impl Keeper {
     async fn keep(mut self) -> Result<(), CliError> {
         let mut phase = self.shared.phase.subscribe();
         loop {
-            if let Some(app) = &self.app {
-                app::renew_instance(&app.instance)?;
+            if let Err(error) = self.prepare().await {
+                return self.give_up(error).await;
             }
             let mut process = Process::start(&self.launch, &self.shared.console)?;
             let end = tokio::select! {
@@ -229,6 +235,28 @@ impl Keeper {
         }
     }
 
+    /// Makes an app's directories ready for its next process.
+    async fn prepare(&self) -> Result<(), CliError> {
+        let Some(app) = &self.app else {
+            return Ok(());
+        };
+        let conflicts = match &app.view {
+            None => Vec::new(),
+            Some(view) if app.state == StateType::Memory => {
+                block_in_place(|| view.reset())?;
+                Vec::new()
+            }
+            Some(view) => block_in_place(|| view.update())?,
+        };
+        if !conflicts.is_empty() {
+            let paths: Vec<_> = conflicts.iter().map(|path| path.display()).collect();
+            let (what, paths) = (&self.launch.what, summary(&paths));
+            let text = format!("{what} keeps its own version of these edited files: {paths}");
+            self.shared.console.warn(text).await;
+        }
+        app::renew_instance(&app.instance)
+    }
+
     async fn restart_wanted(&self) -> Wanted {
         match &self.app {
             Some(app) => wants_restart(&app.status).await,
@@ -259,6 +287,11 @@ impl Keeper {
             stderr: lines,
             next,
         };
+        self.give_up(error).await.map(|()| None)
+    }
+
+    /// Ends the run with `error` if too many replicas are gone, and otherwise only reports it.
+    async fn give_up(&self, error: CliError) -> Result<(), CliError> {
         let given_up = self.shared.given_up.fetch_add(1, Ordering::Relaxed) + 1;
         if given_up > self.shared.tolerated {
             raise(&self.shared.phase, Phase::StoppingSidecars);
@@ -266,7 +299,7 @@ impl Keeper {
         }
         let text = format!("{error}\n  the other replicas go on without it");
         self.shared.console.announce(text).await;
-        Ok(None)
+        Ok(())
     }
 }
 

@@ -1,0 +1,129 @@
+//! What is decided when a service is created: its behavior version and its base.
+//!
+//! Until a service has been ready or has ordered a request, these decisions are provisional, and
+//! a corrected command replaces the service.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use byzantine_proof::ReplicaId;
+use byzantine_sidecar::behavior::Behavior;
+use byzantine_sidecar::ledger::Ledger;
+
+use super::directory::{LOCK_FILE, ReplicaDirectory};
+use super::plan::Plan;
+use super::view::{self, Base};
+use crate::data::SERVICE_FILE;
+use crate::error::CliError;
+use crate::{files, output};
+
+/// Exists from the creation of a service until it is first ready.
+const STARTING_FILE: &str = "starting";
+
+/// Holds the files of the last service that was replaced without having served.
+const RETIRED_DIRECTORY: &str = "never-ready";
+
+const LEDGER_FILE: &str = "ledger.redb";
+
+/// The behavior version of the service in `directory`; `None` if it has yet to be created.
+pub(super) fn behavior(directory: &Path) -> Result<Option<Behavior>, CliError> {
+    if let Some(recorded) = Behavior::read(directory)? {
+        return Ok(Some(recorded));
+    }
+    let mut exists = directory.join("membership").exists();
+    for replica in replicas(directory) {
+        if let Some(pinned) = Behavior::read(&replica.keys())? {
+            return Ok(Some(pinned));
+        }
+        exists |= replica.ledger().join(LEDGER_FILE).exists();
+    }
+    Ok(exists.then_some(Behavior::V1))
+}
+
+/// Records the behavior version, before any replica has keys or data, and then the base. A
+/// service of version 1 has neither record.
+pub(super) fn record(plan: &Plan, directory: &Path) -> Result<Option<Arc<Base>>, CliError> {
+    match behavior(directory)? {
+        Some(Behavior::V1) => return leave_as_it_is(plan, directory).map(|()| None),
+        Some(known) if Behavior::read(directory)?.is_none() => known.write(directory)?,
+        Some(_) => {}
+        None => {
+            files::write_atomically(&directory.join(STARTING_FILE), b"")?;
+            Behavior::LATEST.write(directory)?;
+        }
+    }
+    if never_served(directory) {
+        Base::forget(directory)?;
+    }
+    Base::record(&plan.project, directory, &plan.command).map(Some)
+}
+
+/// Whether the service was never ready and has certified nothing. In doubt, it has served.
+pub(super) fn never_served(directory: &Path) -> bool {
+    let is_unused = |(number, replica): (u8, ReplicaDirectory)| {
+        let file = replica.ledger().join(LEDGER_FILE);
+        let open = |membership| Ledger::open(&file, Arc::new(membership), ReplicaId(number)).ok();
+        !file.exists()
+            || files::read_membership(directory)
+                .ok()
+                .and_then(open)
+                .is_some_and(|ledger| ledger.sequence().0 == 0)
+    };
+    directory.join(STARTING_FILE).exists() && (0..=u8::MAX).zip(replicas(directory)).all(is_unused)
+}
+
+/// Records that the service has been ready.
+pub(super) fn mark_ready(directory: &Path) {
+    // If the file stays, the ledgers still show whether the service has served.
+    let _ = fs::remove_file(directory.join(STARTING_FILE));
+}
+
+/// Moves a service that never served out of the way of its replacement.
+pub(super) fn retire(directory: &Path) -> Result<(), CliError> {
+    let retired = directory.join(RETIRED_DIRECTORY);
+    view::remove(&retired)?;
+    let move_all = || {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(directory)? {
+            names.push(entry?.file_name());
+        }
+        names.retain(|name| name != LOCK_FILE);
+        // These two go last, so that the next start finishes a move that was interrupted.
+        names.sort_by_key(|name| (name == STARTING_FILE, name == SERVICE_FILE));
+        fs::create_dir(&retired)?;
+        let mut names = names.iter();
+        names.try_for_each(|name| fs::rename(directory.join(name), retired.join(name)))
+    };
+    move_all().map_err(|source| CliError::Write {
+        path: retired.clone(),
+        source,
+    })?;
+    output::note(format_args!(
+        "the previous service never became ready and is replaced; its files are in {}",
+        retired.display()
+    ));
+    Ok(())
+}
+
+fn leave_as_it_is(plan: &Plan, directory: &Path) -> Result<(), CliError> {
+    if let Some((option, given)) = plan.project.first_given() {
+        return Err(CliError::Option {
+            option,
+            given: given.display().to_string(),
+            why: format!("{} was created by an earlier release", directory.display()),
+            next: "remove the option, or create a new service with --data DIR".to_owned(),
+        });
+    }
+    output::note(format_args!(
+        "{} was created by an earlier release and runs as before: each app starts in its own \
+         directory, which is never reset, without a view of the project",
+        directory.display()
+    ));
+    Ok(())
+}
+
+/// The directories of all replicas that a service can have, whether they exist or not.
+fn replicas(directory: &Path) -> impl Iterator<Item = ReplicaDirectory> {
+    (0..=u8::MAX).map(|replica| ReplicaDirectory::of(directory, replica.into()))
+}

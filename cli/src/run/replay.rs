@@ -1,0 +1,71 @@
+//! Reports replays on the console: their progress, and each kind of difference once.
+
+use std::time::{Duration, Instant};
+
+use byzantine_sidecar::status::Status;
+
+use super::console::Console;
+
+/// The time between two progress lines.
+const PROGRESS_PERIOD: Duration = Duration::from_secs(5);
+
+/// What has been reported so far.
+pub(super) struct Replays {
+    progress_shown: Option<Instant>,
+    mismatch_shown: bool,
+    differences_shown: bool,
+}
+
+impl Replays {
+    pub(super) fn new() -> Self {
+        Self {
+            progress_shown: None,
+            mismatch_shown: false,
+            differences_shown: false,
+        }
+    }
+
+    pub(super) async fn report(&mut self, statuses: &[Option<Status>], console: &Console) {
+        let present = || statuses.iter().flatten();
+        // A sidecar that does not answer may still have what was reported.
+        let complete = statuses.iter().all(Option::is_some);
+        let mismatch = present().find(|status| status.app.replay_mismatch);
+        if let Some(status) = mismatch.filter(|_| !self.mismatch_shown) {
+            let (replica, detail) = (status.replica, &status.app.detail);
+            let text = format!("replica {replica} stays unready: {detail}");
+            console.complain(text).await;
+        }
+        self.mismatch_shown = mismatch.is_some() || (self.mismatch_shown && !complete);
+        let differences = present()
+            .find_map(|status| Some((status.replica, status.app.replay_differences.as_ref()?)));
+        if let Some((replica, differences)) = differences.filter(|_| !self.differences_shown) {
+            let first = &differences.first;
+            let text = format!("the replay of replica {replica} differs from the log: {first}");
+            console.warn(text).await;
+        }
+        self.differences_shown = differences.is_some() || (self.differences_shown && !complete);
+        let is_recent = |shown: Instant| shown.elapsed() < PROGRESS_PERIOD;
+        if let Some(text) = progress(statuses)
+            && !self.progress_shown.is_some_and(is_recent)
+        {
+            console.announce(text).await;
+            self.progress_shown = Some(Instant::now());
+        }
+    }
+}
+
+/// The progress of the replay that has the most left to do.
+pub(super) fn progress(statuses: &[Option<Status>]) -> Option<String> {
+    let apps = statuses.iter().flatten().map(|status| &status.app);
+    let running = apps.filter(|app| !app.replay_mismatch);
+    let replays = running.filter_map(|app| app.replay);
+    let slowest = replays.max_by_key(|replay| replay.total.saturating_sub(replay.done))?;
+    let (done, total) = (slowest.done, slowest.total);
+    Some(format!("replaying: {done} of {total} requests"))
+}
+
+/// Whether a replay, running or failed, is a known reason why there is no quorum yet.
+pub(super) fn explains_wait(statuses: &[Option<Status>]) -> bool {
+    let mut apps = statuses.iter().flatten().map(|status| &status.app);
+    apps.any(|app| app.replay.is_some() || app.replay_mismatch)
+}

@@ -1,0 +1,91 @@
+//! Finds files that the apps of several replicas write to.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::block_in_place;
+
+use super::console::{Console, summary};
+use super::processes;
+use super::supervisor::Phase;
+
+/// The time between two checks during a run.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The most files with a single writer that are remembered.
+const MAX_REMEMBERED: usize = 4096;
+
+/// The most files that are reported.
+const MAX_REPORTED: usize = 64;
+
+/// Paths that hold no state: kernel interfaces, and the caches and logs of language runtimes.
+const IGNORED: [&str; 2] = ["/proc", "/sys"];
+const IGNORED_PARTS: [&str; 2] = ["/__pycache__/", "/.npm/"];
+
+/// Watches the apps of one service.
+pub(crate) struct SharedFiles {
+    apps: Vec<PathBuf>,
+    /// The first app that was seen writing to each file.
+    writers: BTreeMap<PathBuf, usize>,
+    reported: BTreeSet<PathBuf>,
+}
+
+impl SharedFiles {
+    /// Watches the apps whose `app.pid` files are in the directories `apps`.
+    pub(crate) fn new(apps: Vec<PathBuf>) -> Self {
+        Self {
+            apps,
+            writers: BTreeMap::new(),
+            reported: BTreeSet::new(),
+        }
+    }
+
+    /// The files newly found to have several writers. Call it while apps are running; they need
+    /// not run at the same time.
+    pub(crate) fn check(&mut self) -> Vec<PathBuf> {
+        if self.writers.len() > MAX_REMEMBERED {
+            self.writers.clear();
+        }
+        let mut shared = Vec::new();
+        for (app, directory) in self.apps.iter().enumerate() {
+            let open = processes::descriptors(directory).into_iter();
+            for file in open.filter(processes::Descriptor::writes_visible_file) {
+                if *self.writers.entry(file.target.clone()).or_insert(app) != app {
+                    shared.push(file.target);
+                }
+            }
+        }
+        shared.retain(|path| {
+            !is_ignored(path)
+                && self.reported.len() < MAX_REPORTED
+                && self.reported.insert(path.clone())
+        });
+        shared
+    }
+
+    /// Warns of each shared file once, until the run ends.
+    pub(super) async fn report(mut self, console: Console, phase: watch::Receiver<Phase>) {
+        while *phase.borrow() == Phase::Running {
+            tokio::time::sleep(PERIOD).await;
+            let shared = block_in_place(|| self.check());
+            if !shared.is_empty() {
+                let paths: Vec<_> = shared.iter().map(|path| path.display()).collect();
+                let text = format!(
+                    "several replicas write to the same file: {}\n  Each write happens there once \
+                     for every replica, so responses can be wrong.\n  next: keep it in the \
+                     project or in {{data}}, of which each replica has its own",
+                    summary(&paths)
+                );
+                console.warn(text).await;
+            }
+        }
+    }
+}
+
+fn is_ignored(path: &Path) -> bool {
+    let text = path.to_string_lossy();
+    IGNORED.iter().any(|prefix| path.starts_with(prefix))
+        || IGNORED_PARTS.iter().any(|part| text.contains(part))
+}

@@ -1,0 +1,212 @@
+//! One replica's private, writable view of the project, and the directory for its data.
+//!
+//! A view is a copy of the recorded [`Base`]. Where the kernel allows it, the copy is mounted over
+//! the project in a mount namespace of the app, so that every replica sees the same paths.
+//! Otherwise the app runs in the copy, and project paths in its command and environment are
+//! rewritten.
+
+mod base;
+mod disk;
+mod mounts;
+mod progress;
+mod project;
+mod relocation;
+mod scan;
+mod store;
+mod tree;
+mod update;
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::error::CliError;
+use crate::files;
+use disk::{is_empty, write_error};
+use mounts::Layer;
+use relocation::Relocation;
+use store::Placement;
+use tree::{Content, Tree};
+
+pub(crate) use base::Base;
+pub(super) use disk::remove;
+pub(super) use mounts::Mounts;
+pub(crate) use project::ProjectArguments;
+
+/// What `{data}` names, and the working directory of a command without `{data}`.
+const DATA: &str = "app";
+
+/// The working directory of a command with `{data}`.
+const PROJECT: &str = "project";
+
+/// Holds what the app wrote to linked directories.
+const LAYERS: &str = "layers";
+
+/// The files that [`View::update`] last put in the working directory.
+const APPLIED: &str = "applied.json";
+
+/// The directories of one replica's app.
+#[derive(Clone)]
+pub(crate) struct View {
+    base: Arc<Base>,
+    directory: PathBuf,
+}
+
+impl View {
+    /// The view kept in `directory`. Nothing is written before [`View::reset`] or [`View::update`].
+    pub(crate) fn new(base: &Arc<Base>, directory: &Path) -> Self {
+        Self {
+            base: Arc::clone(base),
+            directory: directory.to_owned(),
+        }
+    }
+
+    /// Puts the app's directories back to the base. The first and the latest displaced copies are
+    /// kept as `NAME.first` and `NAME.latest`.
+    ///
+    /// # Errors
+    /// [`CliError::Write`], or [`CliError::DamagedData`] if a copy does not match its digest.
+    pub(crate) fn reset(&self) -> Result<(), CliError> {
+        remove(&self.directory.join(LAYERS))?;
+        self.displace(DATA)?;
+        self.displace(PROJECT)?;
+        self.fill_empty_directories()
+    }
+
+    /// Brings edited project files into the view and keeps all that the app wrote. Returns the
+    /// files that were not updated because the app has changed its own copy.
+    ///
+    /// # Errors
+    /// As [`View::reset`].
+    pub(crate) fn update(&self) -> Result<Vec<PathBuf>, CliError> {
+        let (working, record) = (self.working_directory(), self.directory.join(APPLIED));
+        let (wanted, mut conflicts) = (self.base.working_tree(), Vec::new());
+        if !is_empty(&working) {
+            let applied: Tree = disk::read_record(&record)?.unwrap_or_default();
+            let placement = self.placement(&working);
+            conflicts = update::apply(self.base.store(), &applied, wanted, &placement)?;
+        }
+        self.fill_empty_directories()?;
+        let text = serde_json::to_vec(wanted).expect("a tree is always valid JSON");
+        files::write_atomically(&record, &text)?;
+        Ok(conflicts)
+    }
+
+    /// The directory that holds the view, the app's log and its process id.
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Where the app's working directory is stored.
+    pub(crate) fn working_directory(&self) -> PathBuf {
+        let separate = self.base.data_tree().is_some();
+        self.directory.join(if separate { PROJECT } else { DATA })
+    }
+
+    /// Where `{data}` is stored.
+    pub(crate) fn data_directory(&self) -> PathBuf {
+        self.directory.join(DATA)
+    }
+
+    /// What the app's guard mounts, if the view is mounted.
+    pub(super) fn mounts(&self) -> Option<Mounts> {
+        let (project, point) = (self.base.project()?, self.base.mount_point()?);
+        let entries = self.base.working_tree().entries();
+        let linked = entries.filter(|(_, entry)| entry.content == Content::Linked);
+        let layers = linked.map(|(path, _)| Layer {
+            path: path.to_owned(),
+            storage: self.directory.join(LAYERS).join(path),
+        });
+        Some(Mounts {
+            project: project.to_owned(),
+            view: self.working_directory(),
+            replica: self.directory.clone(),
+            point: point.to_owned(),
+            layers: layers.collect(),
+        })
+    }
+
+    /// Rewrites the paths in an argument or variable to those by which the app reaches them.
+    pub(super) fn translate(&self, text: &str) -> String {
+        self.relocation().apply(text)
+    }
+
+    /// [`View::translate`] for a path.
+    pub(super) fn translate_path(&self, path: &Path) -> OsString {
+        let translated = path.to_str().map(|text| self.translate(text).into());
+        translated.unwrap_or_else(|| path.into())
+    }
+
+    /// The variables that the app must not inherit as they are.
+    pub(super) fn environment(&self) -> Vec<(String, String)> {
+        let relocation = self.relocation();
+        let inherited = std::env::vars_os().filter_map(|(name, value)| {
+            let (name, value) = (name.into_string().ok()?, value.into_string().ok()?);
+            let moved = relocation.apply(&value);
+            (moved != value).then_some((name, moved))
+        });
+        let mut variables: Vec<_> = inherited.collect();
+        let mounted = self.base.mount_point().and(self.base.project());
+        let working = mounted.map_or_else(|| self.working_directory(), Path::to_owned);
+        variables.push(("PWD".to_owned(), working.display().to_string()));
+        if mounted.is_none() && !self.base.linked().is_empty() {
+            // Python would write its caches into the project's own virtual environment.
+            variables.push(("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned()));
+        }
+        variables
+    }
+
+    fn relocation(&self) -> Relocation {
+        let mut relocation = Relocation::default();
+        if let Some(point) = self.base.mount_point() {
+            relocation.add(&self.directory, point);
+        } else if let Some(project) = self.base.project() {
+            for spelling in project::spellings(project) {
+                relocation.add(&spelling, &self.working_directory());
+                for linked in self.base.linked() {
+                    relocation.keep(&spelling.join(linked));
+                }
+            }
+            relocation.keep(self.base.directory());
+            relocation.keep(&self.directory);
+        }
+        relocation
+    }
+
+    fn placement<'a>(&'a self, root: &'a Path) -> Placement<'a> {
+        let unmounted = self.base.mount_point().is_none();
+        Placement {
+            root,
+            unmounted_project: self.base.project().filter(|_| unmounted),
+        }
+    }
+
+    fn fill_empty_directories(&self) -> Result<(), CliError> {
+        let working = (self.working_directory(), self.base.working_tree());
+        let data = self.base.data_tree();
+        let data = data.map(|tree| (self.data_directory(), tree));
+        for (root, tree) in std::iter::once(working).chain(data) {
+            if is_empty(&root) {
+                self.base.store().check_out(tree, &self.placement(&root))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn displace(&self, name: &str) -> Result<(), CliError> {
+        let current = self.directory.join(name);
+        if is_empty(&current) {
+            return Ok(());
+        }
+        let mut aside = current.with_extension("first");
+        if aside.exists() {
+            aside = current.with_extension("latest");
+            remove(&aside)?;
+        }
+        fs::rename(&current, &aside).map_err(write_error(&aside))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,249 @@
+//! What every replica's app starts from: the project's files and the seed.
+//!
+//! The project is recorded at each start of `byz run`, and the seed at the first one. Views are
+//! made from the record alone, so an edit during a run reaches no replica.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::disk::{read_error, read_record};
+use super::mounts::MountPoint;
+use super::project::{Earlier, ProjectArguments, ViewOption, existing};
+use super::scan::{self, Source};
+use super::store::Store;
+use super::tree::{Content, Entry, StoredPath, Tree};
+use crate::error::CliError;
+use crate::run::Template;
+use crate::run::console::summary;
+use crate::{files, output};
+
+const RECORD_FILE: &str = "base.json";
+
+const STORE_DIRECTORY: &str = "base";
+
+/// The recorded files of a service.
+pub(crate) struct Base {
+    directory: PathBuf,
+    store: Store,
+    project: Option<PathBuf>,
+    mount_point: Option<MountPoint>,
+    working: Tree,
+    /// The contents of `{data}`, where that is not the working directory.
+    data: Option<Tree>,
+    linked: Vec<PathBuf>,
+}
+
+/// `DIR/base.json`.
+#[derive(Serialize, Deserialize)]
+struct Record {
+    /// Where the data directory was. If it has moved, the project probably has too.
+    directory: StoredPath,
+    project: Option<StoredPath>,
+    version: Tree,
+    seed: Tree,
+}
+
+impl Base {
+    /// Records the project in the existing `directory`, and reports edits since the last record.
+    /// The seed is recorded only if there is no record yet.
+    ///
+    /// # Errors
+    /// [`CliError::Option`], [`CliError::TooLargeToCopy`], [`CliError::DamagedData`], or an error
+    /// in reading or writing.
+    pub(crate) fn record(
+        arguments: &ProjectArguments,
+        directory: &Path,
+        command: &Template,
+    ) -> Result<Arc<Self>, CliError> {
+        let real = fs::canonicalize(directory).map_err(read_error(directory))?;
+        let earlier: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
+        let known = earlier.as_ref().map(|record| record.project_for(&real));
+        let project = arguments.root(&real, known.unwrap_or(Earlier::Unknown))?;
+        let store = Store::open(directory.join(STORE_DIRECTORY))?;
+        let recorder = Recorder {
+            arguments,
+            store: &store,
+            directory: &real,
+        };
+        let record = recorder.record(project.as_deref(), earlier)?;
+        let text = serde_json::to_vec(&record).expect("a record is always valid JSON");
+        files::write_atomically(&directory.join(RECORD_FILE), &text)?;
+        store.retain([&record.version, &record.seed])?;
+        let (working, data) = if project.is_some() && command.names_data() {
+            (record.version, Some(record.seed))
+        } else {
+            (record.version.overlaid(&record.seed), None)
+        };
+        let is_linked = |(_, entry): &(&Path, &Entry)| entry.content == Content::Linked;
+        let linked = working.entries().filter(is_linked);
+        Ok(Arc::new(Self {
+            directory: directory.to_owned(),
+            mount_point: mount_point(arguments, project.as_deref(), directory)?,
+            linked: linked.map(|(path, _)| path.to_owned()).collect(),
+            store,
+            project,
+            working,
+            data,
+        }))
+    }
+
+    /// Drops the record, so that the next one is a first record.
+    pub(in crate::run) fn forget(directory: &Path) -> Result<(), CliError> {
+        super::remove(&directory.join(RECORD_FILE))
+    }
+
+    /// The project's canonical path, if there is a project.
+    pub(crate) fn project(&self) -> Option<&Path> {
+        self.project.as_deref()
+    }
+
+    /// Where each app finds its replica's directory, if views are mounted.
+    pub(crate) fn mount_point(&self) -> Option<&Path> {
+        self.mount_point.as_ref().map(|point| point.path.as_path())
+    }
+
+    /// The directories that are used in place, relative to the project.
+    pub(in crate::run) fn linked(&self) -> &[PathBuf] {
+        &self.linked
+    }
+
+    pub(in crate::run) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub(super) fn store(&self) -> &Store {
+        &self.store
+    }
+
+    pub(super) fn working_tree(&self) -> &Tree {
+        &self.working
+    }
+
+    pub(super) fn data_tree(&self) -> Option<&Tree> {
+        self.data.as_ref()
+    }
+}
+
+impl Record {
+    fn project_for(&self, directory: &Path) -> Earlier {
+        match &self.project {
+            None => Earlier::NoProject,
+            Some(root) if self.directory.to_path() == directory => Earlier::Project(root.to_path()),
+            Some(_) => Earlier::Unknown,
+        }
+    }
+}
+
+struct Recorder<'a> {
+    arguments: &'a ProjectArguments,
+    store: &'a Store,
+    directory: &'a Path,
+}
+
+impl Recorder<'_> {
+    fn record(&self, project: Option<&Path>, earlier: Option<Record>) -> Result<Record, CliError> {
+        let mut version = Tree::default();
+        if let Some(root) = project {
+            let linked = self.arguments.linked(root)?;
+            version = self.tree(root, &Source::Project { linked: &linked })?;
+        }
+        let seed = if let Some(earlier) = earlier {
+            version.keep_times_of(&earlier.version);
+            report_edits(&version.edits_since(&earlier.version));
+            self.compare_seed(&earlier.seed);
+            earlier.seed
+        } else {
+            let seed = self.seed()?;
+            self.store.sync(&seed)?;
+            seed
+        };
+        Ok(Record {
+            directory: self.directory.to_owned().into(),
+            project: project.map(|root| root.to_owned().into()),
+            version,
+            seed,
+        })
+    }
+
+    fn seed(&self) -> Result<Tree, CliError> {
+        if let Some(given) = &self.arguments.seed_dir {
+            return self.tree(&existing("--seed-dir", given)?, &Source::Seed);
+        }
+        let empty = Entry {
+            content: Content::Directory,
+            mode: 0o755,
+            // 1 January 2000: ZIP archives cannot hold a time before 1980.
+            modified: (946_684_800, 0),
+        };
+        let mut tree = Tree::default();
+        tree.insert(PathBuf::new(), empty);
+        Ok(tree)
+    }
+
+    /// Reading the seed again also repairs its stored files.
+    fn compare_seed(&self, recorded: &Tree) {
+        if self.arguments.seed_dir.is_none() {
+            return;
+        }
+        let difference = match self.seed().map(|seed| seed.edits_since(recorded)) {
+            Ok(edits) if edits.is_empty() => return,
+            Ok(edits) => summary(&edits),
+            Err(_) => "it cannot be read".to_owned(),
+        };
+        output::warn(format_args!(
+            "--seed-dir differs from the base recorded at the first start: {difference}\n  The \
+             recorded base is used; --fresh deletes the service's data and records a new one."
+        ));
+    }
+
+    fn tree(&self, root: &Path, source: &Source<'_>) -> Result<Tree, CliError> {
+        let listing = scan::list(root, self.directory, source)?;
+        if !listing.skipped.is_empty() {
+            let paths: Vec<_> = listing.skipped.iter().map(|path| path.display()).collect();
+            output::warn(format_args!(
+                "replicas do not see these unreadable or special files of {}: {}",
+                root.display(),
+                summary(&paths)
+            ));
+        }
+        self.store.record(root, &listing.found)
+    }
+}
+
+fn report_edits(edits: &[String]) {
+    if !edits.is_empty() {
+        let edits = summary(edits);
+        output::warn(format_args!(
+            "the project was edited since the last start: {edits}"
+        ));
+    }
+}
+
+fn mount_point(
+    arguments: &ProjectArguments,
+    project: Option<&Path>,
+    directory: &Path,
+) -> Result<Option<MountPoint>, CliError> {
+    let Some(project) = project.filter(|_| arguments.view != Some(ViewOption::Copy)) else {
+        return Ok(None);
+    };
+    match MountPoint::probe(project, directory) {
+        Ok(point) => Ok(Some(point)),
+        Err(error) if arguments.view.is_some() => Err(CliError::Option {
+            option: "--view",
+            given: "mount".to_owned(),
+            why: format!("the project cannot be mounted: {error}"),
+            next: "allow unprivileged user namespaces, or use --view copy".to_owned(),
+        }),
+        Err(error) => {
+            output::note(format_args!(
+                "each replica runs in a copy of the project at a path of its own, since the \
+                 project cannot be mounted: {error}"
+            ));
+            Ok(None)
+        }
+    }
+}

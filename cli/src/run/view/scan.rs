@@ -1,0 +1,162 @@
+//! Lists a directory within limits, and decides which parts of a project are copied.
+
+use std::collections::BTreeMap;
+use std::fs::{self, Metadata};
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{AccessFlags, access};
+
+use super::disk::read_error;
+use crate::data::{DEFAULT_PLACE, SERVICE_FILE};
+use crate::error::CliError;
+use crate::run::directory::LOCK_FILE;
+
+/// The most files and directories that are copied for each replica.
+const MAX_ENTRIES: usize = 100_000;
+
+/// The most bytes that are copied for each replica.
+const MAX_BYTES: u64 = 1 << 30;
+
+/// Directories that tools manage.
+const LINKED_NAMES: [&str; 4] = ["node_modules", ".git", ".hg", ".svn"];
+
+/// Files that mark a Python or conda environment, or a cache such as Cargo's `target`.
+const LINKED_MARKERS: [&str; 3] = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG"];
+
+/// What is being listed.
+pub(super) enum Source<'a> {
+    Project {
+        /// Directories that the user wants linked.
+        linked: &'a [PathBuf],
+    },
+    /// Everything in it is copied.
+    Seed,
+}
+
+/// A path relative to the listed directory.
+pub(super) struct Found {
+    pub(super) path: PathBuf,
+    pub(super) metadata: Metadata,
+    pub(super) linked: bool,
+}
+
+/// The contents of a directory, including the directory itself.
+#[derive(Default)]
+pub(super) struct Listing {
+    pub(super) found: Vec<Found>,
+    /// Sockets, pipes, devices and unreadable files.
+    pub(super) skipped: Vec<PathBuf>,
+    bytes: u64,
+}
+
+/// Lists `root` without the data directory `own`. Both paths are canonical.
+///
+/// # Errors
+/// [`CliError::Read`] or [`CliError::TooLargeToCopy`].
+pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listing, CliError> {
+    let mut listing = Listing::default();
+    let mut pending = vec![root.to_owned()];
+    while let Some(absolute) = pending.pop() {
+        let path = absolute.strip_prefix(root).unwrap_or(&absolute).to_owned();
+        let is_root = absolute == root;
+        // An editor's temporary file may be gone already.
+        let Ok(metadata) = fs::symlink_metadata(&absolute) else {
+            continue;
+        };
+        let is_subdirectory = metadata.is_dir() && !is_root;
+        if is_subdirectory && (absolute == own || source.omits(&absolute)) {
+            continue;
+        }
+        if !is_root && !can_copy(&absolute, &metadata) {
+            listing.skipped.push(path);
+            continue;
+        }
+        let linked = is_subdirectory && source.links(&absolute);
+        if metadata.is_dir() && !linked {
+            let entries = fs::read_dir(&absolute).map_err(read_error(&absolute))?;
+            let entries = entries.flatten().take(MAX_ENTRIES);
+            pending.extend(entries.map(|entry| entry.path()));
+        }
+        listing.bytes += size(&metadata);
+        listing.found.push(Found {
+            path,
+            metadata,
+            linked,
+        });
+        listing.check_limits(root, source)?;
+    }
+    Ok(listing)
+}
+
+impl Source<'_> {
+    /// Data directories of `byz run` hold keys, and Python's caches change with every run.
+    fn omits(&self, directory: &Path) -> bool {
+        let is_data =
+            || directory.join(SERVICE_FILE).exists() && directory.join(LOCK_FILE).exists();
+        matches!(self, Self::Project { .. })
+            && (directory.ends_with(DEFAULT_PLACE)
+                || directory.ends_with("__pycache__")
+                || is_data())
+    }
+
+    fn links(&self, directory: &Path) -> bool {
+        let Self::Project { linked } = self else {
+            return false;
+        };
+        linked.iter().any(|wanted| wanted == directory)
+            || LINKED_NAMES.iter().any(|name| directory.ends_with(name))
+            || LINKED_MARKERS
+                .iter()
+                .any(|name| directory.join(name).exists())
+    }
+}
+
+impl Listing {
+    fn check_limits(&self, root: &Path, source: &Source<'_>) -> Result<(), CliError> {
+        let (limit, largest) = if self.found.len() > MAX_ENTRIES {
+            (format!("{MAX_ENTRIES} files"), self.largest(|_| 1))
+        } else if self.bytes > MAX_BYTES {
+            (format!("{} GiB", MAX_BYTES >> 30), self.largest(size))
+        } else {
+            return Ok(());
+        };
+        Err(CliError::TooLargeToCopy {
+            directory: root.to_owned(),
+            limit,
+            largest,
+            next: match source {
+                Source::Project { .. } => {
+                    "use a large directory in place with --link DIR, choose a smaller project \
+                     with --project DIR, or run without one with --no-project"
+                }
+                Source::Seed => "move read-only data into the project and use --link DIR for it",
+            },
+        })
+    }
+
+    /// The top-level name with the greatest weight.
+    fn largest(&self, weight: impl Fn(&Metadata) -> u64) -> PathBuf {
+        let mut totals = BTreeMap::<PathBuf, u64>::new();
+        for found in &self.found {
+            let top = found.path.components().take(1).collect();
+            *totals.entry(top).or_default() += weight(&found.metadata);
+        }
+        let largest = totals.into_iter().max_by_key(|(_, total)| *total);
+        largest.map(|(path, _)| path).unwrap_or_default()
+    }
+}
+
+fn size(metadata: &Metadata) -> u64 {
+    if metadata.is_file() {
+        metadata.len()
+    } else {
+        0
+    }
+}
+
+fn can_copy(path: &Path, metadata: &Metadata) -> bool {
+    let permits = |flags| access(path, flags).is_ok();
+    metadata.is_symlink()
+        || (metadata.is_file() && permits(AccessFlags::R_OK))
+        || (metadata.is_dir() && permits(AccessFlags::R_OK | AccessFlags::X_OK))
+}
