@@ -49,6 +49,8 @@ pub struct Launch {
     alone: bool,
     /// Where its directory is made; absent means the usual place.
     place: Option<PathBuf>,
+    /// An archive that is extracted into its directory before the first start.
+    archive: Option<PathBuf>,
 }
 
 /// A running service. Dropping it kills every process of it.
@@ -80,6 +82,16 @@ impl Launch {
             manifest: None,
             alone: true,
             place: None,
+            archive: None,
+        }
+    }
+
+    /// An archived service: `project/byzantineservice.yaml` and the data directory `data`.
+    pub fn archived(archive: &Path) -> Self {
+        Self {
+            options: vec!["-f".to_owned(), "byzantineservice.yaml".to_owned()],
+            archive: Some(archive.to_owned()),
+            ..Self::wallet()
         }
     }
 
@@ -139,7 +151,14 @@ impl Launch {
     }
 
     /// Starts it on free ports in a new directory, and waits until every gateway is ready.
-    pub async fn start(mut self) -> Service {
+    pub async fn start(self) -> Service {
+        let mut service = self.prepare().await;
+        service.start().await;
+        service
+    }
+
+    /// Makes its directory and chooses its ports, but does not start it.
+    pub async fn prepare(mut self) -> Service {
         let alone = self.alone;
         let stage = tokio::task::spawn_blocking(move || alone.then(stage)).await;
         let place = self.place.clone().unwrap_or_else(std::env::temp_dir);
@@ -149,7 +168,10 @@ impl Launch {
             std::fs::write(&path, text).expect("a temporary file can be written");
             self = self.with_options(&["-f", &path.display().to_string()]);
         }
-        let mut service = Service {
+        if let Some(archive) = &self.archive {
+            extract(archive, home.path());
+        }
+        Service {
             port: free_block(u16::from(REPLICAS) * PORT_STEP),
             launch: self,
             group: None,
@@ -157,9 +179,7 @@ impl Launch {
             home: Some(home),
             http: Http::default(),
             _stage: stage.expect("the lock is taken"),
-        };
-        service.start().await;
-        service
+        }
     }
 }
 
@@ -178,6 +198,9 @@ impl Service {
         command.args(&self.launch.options).env("NO_COLOR", "1");
         if !self.launch.command.is_empty() {
             command.arg("--").args(&self.launch.command);
+        }
+        if self.launch.archive.is_some() {
+            command.current_dir(self.data().with_file_name("project"));
         }
         self.console.attach(&mut command);
         self.group = Some(Group::start(&mut command));
@@ -427,6 +450,15 @@ fn stage() -> File {
     let lock = File::create(&path).expect("a lock file can be made in the temporary directory");
     lock.lock().expect("the lock file can be locked");
     lock
+}
+
+/// Python reads xz on every system; tar needs another package for it.
+fn extract(archive: &Path, directory: &Path) {
+    let mut command = Command::new("python3");
+    command.args(["-m", "tarfile", "--extract"]);
+    let status = command.args([archive, directory]).status();
+    let extracted = status.expect("python3 is installed").success();
+    assert!(extracted, "cannot extract {}", archive.display());
 }
 
 fn wallet_manifest() -> PathBuf {

@@ -18,12 +18,13 @@ const STEPS: &str = "
     directions and documents: cargo xtask check
     lints: cargo clippy --locked --workspace --all-targets -- --deny warnings
     lints of the long tests: cargo clippy --locked --workspace --test acceptance --test abuse \
-     --test stories -- --deny warnings
+     --test stories --test fixtures -- --deny warnings
     licences, bans and sources: cargo deny --locked check --hide-inclusion-graph \
      licenses bans sources
     advisories: cargo deny --locked check advisories
     programs: cargo build --locked --workspace --bins --examples
     tests: cargo test --locked --workspace --no-fail-fast
+    release fixtures: cargo test --locked --workspace --test fixtures
     demo: {programs}demo
     JavaScript client and page: sh clients/js/check
     Python client and others' software: bash clients/python/check
