@@ -294,6 +294,12 @@ spec:
                         x-kubernetes-validations:
                         - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                      replay:
+                        description: What happens when a replayed write gives another response than the certified one.
+                        enum:
+                        - Strict
+                        - Report
+                        type: string
                       snapshotPath:
                         description: '`GET` takes a snapshot, `PUT` restores one.'
                         maxLength: 1024
@@ -321,6 +327,8 @@ spec:
                       rule: self.type == 'Durable' || (!has(self.appliedPath) && !has(self.mountPath))
                     - message: 'app.state.snapshotPath: a stateless app has nothing to make a snapshot of; remove it, or choose Memory'
                       rule: self.type != 'None' || !has(self.snapshotPath)
+                    - message: 'app.state.replay: a stateless app is never replayed; remove it, or choose Memory'
+                      rule: self.type != 'None' || !has(self.replay)
                   timeout:
                     default: 30s
                     description: How long one request may take before its result counts as lost here.
@@ -427,6 +435,20 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  hosts:
+                    description: |-
+                      The hosts by which clients reach the service, such as `https://shop.example`. The app sees
+                      its client's host and scheme if they are listed, and otherwise the first entry. An entry
+                      without a scheme or port matches any. If empty: loopback and the service's cluster names.
+                    items:
+                      maxLength: 300
+                      type: string
+                      x-kubernetes-validations:
+                      - message: it is not a lower-case host with an optional scheme and port; write one such as `shop.example` or `https://shop.example:8443`, without a path or wildcard
+                        rule: self.matches('^(https?://)?([a-z0-9]([-a-z0-9._]*[a-z0-9])?|\\[[0-9a-f:]+\\])(:[0-9]{1,5})?$') && !self.matches(':(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})$')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   keyRetention:
                     default: 1h
                     description: How long a client's `Idempotency-Key` is remembered, and how far ahead it may name its end.
@@ -1389,6 +1411,10 @@ spec:
                     minimum: 0.0
                     type: integer
                 type: object
+              behavior:
+                description: The behavior version of the service, as f+1 members report it.
+                minimum: 0.0
+                type: integer
               conditions:
                 description: |-
                   Standard conditions: Ready, `QuorumAvailable`, Progressing, Degraded, `KeysPinned`,

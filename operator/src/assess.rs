@@ -12,6 +12,7 @@ mod notes;
 mod progress;
 mod readiness;
 mod reason;
+mod replay;
 mod stalled;
 mod verdict;
 
@@ -149,6 +150,7 @@ fn figures(picture: &Picture<'_>, old: &Status) -> Status {
         view: view.map(|(view, _)| view).or(old.view),
         primary: view.map(|(_, primary)| primary),
         membership: situation.pinned.membership.clone(),
+        behavior: observed.facts().behavior().or(old.behavior),
         app: app_version(picture, old),
         sidecar_image: sidecar_image(observed),
         members: Vec::new(),

@@ -34,6 +34,12 @@ impl<'a> Facts<'a> {
         enough.map(|(view, _)| view).max()
     }
 
+    /// The behavior version of the service. Sidecars that report none run version 1.
+    pub fn behavior(&self) -> Option<u32> {
+        let reported = self.named(|report| BTreeSet::from([report.behavior.max(1)]));
+        reported.first().copied()
+    }
+
     /// Whether f+1 others have a link to the replica.
     pub fn participates(&self, ordinal: u32) -> bool {
         self.others_say(ordinal, |_, peer| peer.connected)

@@ -10,7 +10,7 @@ use crate::facts::Facts;
 use crate::names;
 use crate::object::{Existing, Kind};
 use crate::pod::{PodView, Trouble};
-use crate::report::Report;
+use crate::report::{Report, quoted};
 use crate::settings::Settings;
 
 /// Objects by kind and name.
@@ -67,9 +67,7 @@ impl Observed {
     fn view(&self, ordinal: u32, pod: &Existing) -> PodView {
         let mut view = PodView::of(pod);
         let report = self.reports.get(&ordinal).filter(|_| !view.ready);
-        if report.is_some_and(Report::misses_app) {
-            view.trouble.get_or_insert(Trouble::AppUnhealthy);
-        }
+        view.trouble = view.trouble.or_else(|| report.and_then(app_trouble));
         view
     }
 
@@ -111,4 +109,17 @@ impl Observed {
         }
         names
     }
+}
+
+/// Why a sidecar's own app keeps it from being ready.
+fn app_trouble(report: &Report) -> Option<Trouble> {
+    if report.app.replay_mismatch {
+        let detail = quoted(&report.app.detail);
+        return Some(Trouble::ReplayMismatch { detail });
+    }
+    if report.misses_app() {
+        return Some(Trouble::AppUnhealthy);
+    }
+    let percent = report.app.replay?.percent();
+    Some(Trouble::Replaying { percent })
 }

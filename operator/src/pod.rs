@@ -58,6 +58,16 @@ pub enum Trouble {
     },
     /// The app runs and does not answer its health path.
     AppUnhealthy,
+    /// The app is being rebuilt from the ledger.
+    Replaying {
+        /// How much of the replay is done, in steps of ten.
+        percent: u64,
+    },
+    /// A replayed write gave another response than the certified one.
+    ReplayMismatch {
+        /// The request and the difference, as the sidecar reports them.
+        detail: String,
+    },
 }
 
 impl fmt::Display for Trouble {
@@ -81,6 +91,16 @@ impl fmt::Display for Trouble {
             Self::AppUnhealthy => {
                 formatter.write_str("the app runs, but is not healthy at spec.app.healthPath")
             }
+            Self::Replaying { percent } => {
+                write!(
+                    formatter,
+                    "the app is replaying the ledger, {percent}% done"
+                )
+            }
+            Self::ReplayMismatch { detail } => write!(
+                formatter,
+                "the app did not reproduce a certified response during replay ({detail})"
+            ),
         }
     }
 }
@@ -100,6 +120,11 @@ impl Trouble {
             Self::Crashing { .. } => "read its log with kubectl logs --previous",
             Self::AppUnhealthy => {
                 "read the app's log, and check spec.app.port and spec.app.healthPath"
+            }
+            Self::Replaying { .. } => "wait; with spec.app.state.snapshotPath, replays are shorter",
+            Self::ReplayMismatch { .. } => {
+                "restore the app version that gave the response and delete the pod, or accept the \
+                 difference with spec.app.state.replay: Report"
             }
         }
     }

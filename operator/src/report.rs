@@ -7,12 +7,19 @@ use serde::Deserialize;
 /// The longest answer that is read, in bytes.
 pub const MAX_REPORT_BYTES: usize = 1 << 20;
 
+/// The longest text of a sidecar that a message quotes.
+const MAX_QUOTED_CHARS: usize = 1000;
+
 /// What one sidecar says.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Report {
     /// Who it says it is.
     pub replica: u32,
+    /// The behavior version that it runs; 0 if it reports none.
+    pub behavior: u32,
+    /// Its app.
+    pub app: AppReport,
     /// Its view.
     pub view: u64,
     /// The primary of that view.
@@ -37,6 +44,61 @@ impl Report {
         let silent = |reason: &String| reason.starts_with("the app does not answer");
         self.reasons.iter().any(silent)
     }
+}
+
+/// What a sidecar reports about its own app.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct AppReport {
+    /// What it is doing, or what is wrong with it.
+    pub detail: String,
+    /// The progress of a running replay.
+    pub replay: Option<ReplayProgress>,
+    /// Whether a replayed write gave another response than the certified one, and the replay stopped.
+    pub replay_mismatch: bool,
+    /// Differences in the latest replay that did not stop it.
+    pub replay_differences: Option<ReplayDifferences>,
+}
+
+/// The progress of a replay, in calls.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct ReplayProgress {
+    /// Calls replayed so far.
+    pub done: u64,
+    /// Calls to replay in all.
+    pub total: u64,
+}
+
+impl ReplayProgress {
+    /// Rounded down to a multiple of ten, so that a replay changes the status ten times at most.
+    pub fn percent(self) -> u64 {
+        let tenths = self.done.saturating_mul(10).checked_div(self.total);
+        10 * tenths.unwrap_or_default().min(9)
+    }
+}
+
+/// Replayed calls whose responses were not the certified ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct ReplayDifferences {
+    /// How many.
+    pub count: u64,
+    /// The first one: the request, the difference and the likely causes.
+    pub first: String,
+}
+
+/// A sidecar's text for use in a message: one line of limited length, without control characters.
+pub(crate) fn quoted(text: &str) -> String {
+    let printable = |character: char| {
+        if character.is_control() {
+            ' '
+        } else {
+            character
+        }
+    };
+    let text = text.trim_end().trim_end_matches('.');
+    text.chars().take(MAX_QUOTED_CHARS).map(printable).collect()
 }
 
 /// Another replica as a sidecar sees it.

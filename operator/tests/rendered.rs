@@ -8,9 +8,10 @@ use std::fs;
 use std::path::PathBuf;
 
 use byzantine_operator::action::Action;
-use byzantine_operator::crd::{ByzantineService, ByzantineServiceSpec};
+use byzantine_operator::crd::{ByzantineService, ByzantineServiceSpec, Status};
+use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::observed::Observed;
-use byzantine_operator::plan::plan;
+use byzantine_operator::plan::{HeldBack, Situation, plan};
 use byzantine_operator::settings::Settings;
 
 /// A service that the API server has just been given.
@@ -107,4 +108,28 @@ fn what_outlives_the_service_has_no_instance_label() {
 fn a_plan_follows_from_what_is_observed_alone() {
     let manifest = "examples/wallet/byzantineservice.yaml";
     assert_eq!(plan(&observed(manifest)), plan(&observed(manifest)));
+}
+
+#[test]
+fn a_revision_of_release_c1146d4_is_neither_held_back_nor_replaced() {
+    let mut observed = observed("examples/wallet/byzantineservice.yaml");
+    let body = serde_yaml::from_str(include_str!("golden/revision-c1146d4.yaml")).unwrap();
+    let mut existing = Existing { body };
+    existing.body["metadata"]["uid"] = "kept".into();
+    let name = existing.name().to_owned();
+    let key = (Kind::ControllerRevision, name.clone());
+    observed.objects.insert(key, existing);
+    let mut served = Status::default();
+    served.app.revision = "served".to_owned();
+    observed.service.status = Some(served);
+
+    let situation = Situation::new(&observed);
+    let kept = situation.revisions.assigned(0).expect("it can be read");
+    assert_eq!(situation.desired.held_back, HeldBack::default());
+    let desired = situation.desired.revision(0);
+    assert_eq!(desired, Some((kept.digest.as_str(), &kept.revision)));
+    assert!(plan(&observed).actions.iter().all(|it| it.name() != name));
+
+    observed.service.spec.0.http.hosts = vec!["wallet.example".to_owned()];
+    assert!(Situation::new(&observed).desired.held_back.http);
 }

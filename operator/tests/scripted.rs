@@ -14,6 +14,8 @@ mod kubelet;
 mod random;
 #[path = "scripted/refusal.rs"]
 mod refusal;
+#[path = "scripted/replay.rs"]
+mod replay;
 #[path = "scripted/story.rs"]
 mod story;
 

@@ -51,7 +51,10 @@ static FORMATS: [Format; 9] = [
         name: "host",
         longest: 300,
         pattern: r"^(https?://)?([a-z0-9]([-a-z0-9._]*[a-z0-9])?|\[[0-9a-f:]+\])(:[0-9]{1,5})?$",
-        except: None,
+        // Ports outside 1 to 65535.
+        except: Some(
+            ":(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})$",
+        ),
         why: "it is not a lower-case host with an optional scheme and port",
         next_step: "write one such as `shop.example` or `https://shop.example:8443`, without a \
                     path or wildcard",

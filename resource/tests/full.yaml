@@ -26,13 +26,19 @@ spec:
     timeout: 30s
     concurrentReads: true
     determinism: Own
-    state: {type: Durable, appliedPath: /applied, snapshotPath: /snapshot, mountPath: /data}
+    state:
+      type: Durable
+      appliedPath: /applied
+      snapshotPath: /snapshot
+      mountPath: /data
+      replay: Report
   http:
     maxBodyBytes: 65536
     keyRetention: 24h
     unorderedPaths: [/events]
     dropRequestHeaders: [user-agent]
     dropResponseHeaders: [x-trace]
+    hosts: ["https://wallet.example", "localhost", "[::1]:65535"]
     cors: {allowOrigins: ["https://example.org", "http://localhost:8000"]}
   consensus:
     replyQuorum: 5

@@ -1,6 +1,6 @@
 //! Conditions Degraded and `RepliesAgree`.
 
-use super::{Picture, Reason, Verdict};
+use super::{Picture, Reason, Verdict, replay};
 use crate::crd::status::{Member, MemberState};
 
 /// Whether a replica is not as it should be.
@@ -26,6 +26,7 @@ pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
             .filter(|member| member.state == state)
             .collect();
         if !of.is_empty() {
+            let reason = replay::reason(picture, &of).unwrap_or(reason);
             return Verdict::yes(reason, listed(&of));
         }
     }
@@ -70,12 +71,14 @@ pub(super) fn replies_agree(picture: &Picture<'_>) -> Verdict {
         );
         return Verdict::no(Reason::NoQuorumAnswer, message);
     }
+    if let Some(mismatch) = replay::mismatch(picture) {
+        return mismatch;
+    }
     let diverged = facts.diverged();
     if diverged.is_empty() {
-        return Verdict::yes(
-            Reason::NoDivergence,
-            "no answer differed from what was settled",
-        );
+        let agree = "no answer differed from what was settled";
+        let differences = replay::differences(picture);
+        return differences.unwrap_or_else(|| Verdict::yes(Reason::NoDivergence, agree));
     }
     let listed: Vec<String> = diverged.iter().map(ToString::to_string).collect();
     let message = format!(

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::crd::status::{Member, MemberState};
 use crate::names;
 use crate::plan::{ClaimTrouble, Claims, Situation};
-use crate::pod::PodView;
+use crate::pod::{PodView, Trouble};
 
 /// All replicas, by ordinal.
 pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member> {
@@ -48,6 +48,10 @@ fn judged(
     if convicted.contains(&ordinal) {
         return (MemberState::Convicted, CONVICTED.to_owned());
     }
+    let own = pod.and_then(|pod| pod.trouble.as_ref());
+    if let Some(mismatch @ Trouble::ReplayMismatch { .. }) = own {
+        return (MemberState::Diverged, described(mismatch));
+    }
     if diverged.contains(&ordinal) {
         return (MemberState::Diverged, DIVERGED.to_owned());
     }
@@ -71,6 +75,9 @@ fn running(
     };
     if pod.ready && facts.is_caught_up(ordinal) {
         return (MemberState::Active, String::new());
+    }
+    if let Some(replaying @ Trouble::Replaying { .. }) = &pod.trouble {
+        return (MemberState::Rebuilding, described(replaying));
     }
     let own = facts.own(ordinal);
     match own {
@@ -115,7 +122,7 @@ fn trouble(situation: &Situation<'_>, pod: Option<&PodView>) -> String {
     }
 }
 
-pub(super) fn described(trouble: &crate::pod::Trouble) -> String {
+pub(super) fn described(trouble: &Trouble) -> String {
     format!("{trouble}. Next: {}", trouble.next_step())
 }
 

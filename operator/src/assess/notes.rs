@@ -10,7 +10,8 @@ use crate::crd::Status;
 const MAX_MESSAGE: usize = 1000;
 
 /// Nobody needs to look at these.
-const CALM: [Reason; 5] = [
+const CALM: [Reason; 6] = [
+    Reason::Replaying,
     Reason::UpToDate,
     Reason::Paused,
     Reason::Enrolling,

@@ -50,7 +50,9 @@ fn obstacle(picture: &Picture<'_>, ready: u32) -> Option<Verdict> {
     for reason in [
         Reason::ImagePullFailed,
         Reason::Unschedulable,
+        Reason::ReplayMismatch,
         Reason::AppUnhealthy,
+        Reason::Replaying,
     ] {
         let of = troubles
             .iter()
@@ -74,6 +76,8 @@ fn reason_of(trouble: &Trouble) -> Option<Reason> {
         Trouble::Unschedulable { .. } => Some(Reason::Unschedulable),
         Trouble::Crashing { container, .. } if container == "sidecar" => None,
         Trouble::Crashing { .. } | Trouble::AppUnhealthy => Some(Reason::AppUnhealthy),
+        Trouble::Replaying { .. } => Some(Reason::Replaying),
+        Trouble::ReplayMismatch { .. } => Some(Reason::ReplayMismatch),
     }
 }
 

@@ -87,4 +87,10 @@ reasons! {
     ImageNotPinned,
     /// Replicas run different images under one name.
     ImageMismatch,
+    /// An app is being rebuilt from the ledger.
+    Replaying,
+    /// A replayed write gave another response than the certified one, so the replica is not ready.
+    ReplayMismatch,
+    /// A replay gave other responses than the certified ones, and continued.
+    ReplayDiffers,
 }

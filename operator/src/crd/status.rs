@@ -37,6 +37,9 @@ pub struct Status {
     /// Whose keys count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub membership: Option<MembershipStatus>,
+    /// The behavior version of the service, as f+1 members report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<u32>,
     /// The app's version.
     pub app: AppVersionStatus,
     /// The sidecar's image.

@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-8f37996ba1.yaml: |
+  sidecar-58552c5caa.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: true
@@ -32,6 +32,10 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      hosts:
+      - https://wallet.example
+      - localhost
+      - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
       unorderedPaths:
@@ -57,6 +61,7 @@ data:
     - wallet-8.bank.svc:15081
     proofs:
       transport: Link
+    replay: Report
     storage:
       keepBodies: 24h
   sidecar.yaml: |
@@ -88,6 +93,10 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      hosts:
+      - https://wallet.example
+      - localhost
+      - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
       unorderedPaths:
@@ -113,12 +122,13 @@ data:
     - wallet-8.bank.svc:15081
     proofs:
       transport: Link
+    replay: Report
     storage:
       keepBodies: 24h
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: 627f27f5b1
+    byzantine.dev/applied: 80afd505b2
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -137,7 +147,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: c1bd073127
+    byzantine.dev/applied: 3e341186c3
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -149,6 +159,9 @@ metadata:
     kind: ByzantineService
     name: wallet
     uid: 11111111-2222-3333-4444-555555555555
+stringData:
+  behavior: |
+    2
 type: Opaque
 ---
 apiVersion: apps/v1
@@ -202,6 +215,10 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      hosts:
+      - https://wallet.example
+      - localhost
+      - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
       unorderedPaths:
@@ -227,6 +244,7 @@ data:
     - wallet-8.bank.svc:15081
     proofs:
       transport: Link
+    replay: Report
     storage:
       keepBodies: 24h
   http:
@@ -236,6 +254,10 @@ data:
     - user-agent
     dropResponseHeaders:
     - x-trace
+    hosts:
+    - https://wallet.example
+    - localhost
+    - '[::1]:65535'
     keyRetention: 24h
     maxBodyBytes: 65536
     unorderedPaths:
@@ -403,7 +425,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8f37996ba1.yaml
+          - key: sidecar-58552c5caa.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -437,14 +459,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: f74a73734a
+    byzantine.dev/applied: 28531c3007
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-30b27c76e5
+  name: wallet-0-7224df1f02
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -507,6 +529,10 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      hosts:
+      - https://wallet.example
+      - localhost
+      - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
       unorderedPaths:
@@ -532,6 +558,7 @@ data:
     - wallet-8.bank.svc:15081
     proofs:
       transport: Link
+    replay: Report
     storage:
       keepBodies: 24h
   http:
@@ -541,6 +568,10 @@ data:
     - user-agent
     dropResponseHeaders:
     - x-trace
+    hosts:
+    - https://wallet.example
+    - localhost
+    - '[::1]:65535'
     keyRetention: 24h
     maxBodyBytes: 65536
     unorderedPaths:
@@ -710,7 +741,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8f37996ba1.yaml
+          - key: sidecar-58552c5caa.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -744,14 +775,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 4c32a25a21
+    byzantine.dev/applied: f1344512a6
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-4a534ee46a
+  name: wallet-3-90e2128a43
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -962,7 +993,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 2062ff2b67
+    byzantine.dev/applied: f3aee88490
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -988,7 +1019,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 30b27c76e5
+        byzantine.dev/revision: 7224df1f02
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1149,7 +1180,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8f37996ba1.yaml
+          - key: sidecar-58552c5caa.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1187,7 +1218,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: c5fed713f8
+    byzantine.dev/applied: 7ce7107c8f
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1213,7 +1244,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 4a534ee46a
+        byzantine.dev/revision: 90e2128a43
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1376,7 +1407,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-8f37996ba1.yaml
+          - key: sidecar-58552c5caa.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

@@ -117,13 +117,16 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: bae2cb3802
+    byzantine.dev/applied: '5740581753'
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/service: wallet
   name: wallet-randomness
   ownerReferences: []
+stringData:
+  behavior: |
+    2
 type: Opaque
 ---
 apiVersion: apps/v1

@@ -171,7 +171,7 @@ impl Story {
             .expect("the scripted server never waits");
     }
 
-    fn observe(&mut self, stale: bool) -> Observed {
+    pub(crate) fn observe(&mut self, stale: bool) -> Observed {
         let mut age = || {
             if stale && self.random.one_in(3) {
                 self.random.below(5)

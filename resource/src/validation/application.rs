@@ -88,6 +88,13 @@ fn state(findings: &mut Findings, state: &State) {
         );
     }
     let stateless = state.kind == StateType::None;
+    if let Some(replay) = state.replay.filter(|_| stateless) {
+        let (why, next) = (
+            "a stateless app is never replayed",
+            "remove it, or choose Memory",
+        );
+        findings.add(path("replay"), format!("{replay:?}"), why, next);
+    }
     for (field, given, useless, other) in [
         ("appliedPath", &state.applied_path, !durable, "Durable"),
         ("snapshotPath", &state.snapshot_path, stateless, "Memory"),

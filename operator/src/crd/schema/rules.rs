@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::path::at;
 
 /// Where each holds, the rule, and what is said to whoever breaks it.
-const RULES: [(&str, &str, &str); 25] = [
+const RULES: [(&str, &str, &str); 26] = [
     (
         "",
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$') \
@@ -114,6 +114,11 @@ const RULES: [(&str, &str, &str); 25] = [
          choose Memory",
     ),
     (
+        "spec.app.state",
+        "self.type != 'None' || !has(self.replay)",
+        "app.state.replay: a stateless app is never replayed; remove it, or choose Memory",
+    ),
+    (
         "spec.app.port",
         "!(self in [15080, 15081, 15082])",
         "app.port: the sidecar listens on 15080, 15081 and 15082 in the same pod; let the app \
@@ -202,12 +207,14 @@ pub(super) fn of_format(name: &str) -> Option<Value> {
         (32, SIZE.to_owned(), SIZE_MESSAGE.to_owned())
     } else {
         let format = Format::named(name)?;
+        // In a CEL string, a backslash starts an escape sequence.
+        let escaped = |pattern: &str| pattern.replace('\\', "\\\\");
         let except = format
             .except
-            .map(|except| format!(" && !self.matches('{except}')"));
+            .map(|except| format!(" && !self.matches('{}')", escaped(except)));
         let rule = format!(
             "self.matches('{}'){}",
-            format.pattern,
+            escaped(format.pattern),
             except.unwrap_or_default()
         );
         (

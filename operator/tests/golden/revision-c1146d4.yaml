@@ -1,0 +1,249 @@
+# What release c1146d4 kept for replica 0 of the wallet. Never rewritten.
+apiVersion: apps/v1
+data:
+  app:
+    args: []
+    command: []
+    env: []
+    files: []
+    image: byzantine/wallet:dev
+  config: |
+    app:
+      address: 127.0.0.1:8080
+      concurrentReads: false
+      healthPath: /healthz
+      secret: /var/run/secrets/byzantine-randomness/secret
+      state:
+        appliedPath: /byzantine/applied
+        snapshotPath: /byzantine/snapshot
+        type: Durable
+      timeout: 30s
+    consensus:
+      checkpointInterval: 128
+      clockBound: 1s
+      requestTimeout: 2s
+    data: /var/lib/byzantine/data
+    enrolment:
+      caFile: /etc/byzantine/ca.crt
+      service: wallet.bank.cluster.local
+      tokenFile: /var/run/secrets/byzantine/token
+      url: https://byzantine-operator.byzantine-system.svc:8443
+    http:
+      corsAllowOrigins: []
+      dropRequestHeaders: []
+      dropResponseHeaders: []
+      keyRetention: 1h
+      maxBodyBytes: 1048576
+      unorderedPaths: []
+    keys: /var/lib/byzantine/keys
+    listen:
+      admin: 0.0.0.0:15082
+      http: 0.0.0.0:15080
+      peer: 0.0.0.0:15081
+    log:
+      format: json
+      level: info
+    membership: /var/lib/byzantine/membership
+    peers:
+    - wallet-0.bank.svc:15081
+    - wallet-1.bank.svc:15081
+    - wallet-2.bank.svc:15081
+    - wallet-3.bank.svc:15081
+    proofs:
+      transport: Auto
+    storage:
+      keepBodies: 24h
+  http:
+    cors:
+      allowOrigins: []
+    dropRequestHeaders: []
+    dropResponseHeaders: []
+    keyRetention: 1h
+    maxBodyBytes: 1048576
+    unorderedPaths: []
+  template:
+    metadata:
+      annotations:
+        prometheus.io/path: /metrics
+        prometheus.io/port: '15082'
+        prometheus.io/scrape: 'true'
+      labels:
+        app.kubernetes.io/instance: wallet
+        app.kubernetes.io/managed-by: byzantine-operator
+        app.kubernetes.io/name: byzantine
+        byzantine.dev/replica: '0'
+        byzantine.dev/service: wallet
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - env:
+        - name: PORT
+          value: '8080'
+        - name: BYZANTINE_REPLICA
+          value: '0'
+        image: byzantine/wallet:dev
+        lifecycle:
+          preStop:
+            httpGet:
+              path: /wait-for-drain
+              port: 15082
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez/app
+            port: 15082
+          initialDelaySeconds: 300
+          periodSeconds: 5
+          timeoutSeconds: 5
+        name: app
+        ports:
+        - containerPort: 8080
+          name: app
+          protocol: TCP
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /tmp
+          name: tmp
+        - mountPath: /data
+          name: app
+      enableServiceLinks: false
+      initContainers:
+      - args:
+        - --config
+        - /etc/byzantine/sidecar.yaml
+        - --replica
+        - '0'
+        image: byzantine/sidecar:dev
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /livez
+            port: 15082
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: sidecar
+        ports:
+        - containerPort: 15080
+          name: http
+          protocol: TCP
+        - containerPort: 15081
+          name: peer
+          protocol: TCP
+        - containerPort: 15082
+          name: admin
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /readyz
+            port: 15082
+          periodSeconds: 2
+          timeoutSeconds: 5
+        resources:
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        restartPolicy: Always
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 120
+          httpGet:
+            path: /livez
+            port: 15082
+          periodSeconds: 1
+          timeoutSeconds: 5
+        volumeMounts:
+        - mountPath: /etc/byzantine
+          name: config
+          readOnly: true
+        - mountPath: /var/lib/byzantine
+          name: ledger
+        - mountPath: /var/run/secrets/byzantine
+          name: token
+          readOnly: true
+        - mountPath: /var/run/secrets/byzantine-randomness
+          name: randomness
+          readOnly: true
+        - mountPath: /byzantine
+          name: inputs
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 60
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            byzantine.dev/service: wallet
+        maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            byzantine.dev/service: wallet
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          items:
+          - key: sidecar-05477e0dc9.yaml
+            path: sidecar.yaml
+          - key: ca.crt
+            path: ca.crt
+          name: wallet-byzantine
+        name: config
+      - name: ledger
+        persistentVolumeClaim:
+          claimName: wallet-0-ledger
+      - name: token
+        projected:
+          sources:
+          - serviceAccountToken:
+              audience: byzantine-operator
+              expirationSeconds: 600
+              path: token
+      - name: randomness
+        secret:
+          secretName: wallet-randomness
+      - emptyDir:
+          medium: Memory
+          sizeLimit: 1Mi
+        name: inputs
+      - emptyDir: {}
+        name: tmp
+      - name: app
+        persistentVolumeClaim:
+          claimName: wallet-0-app
+kind: ControllerRevision
+metadata:
+  annotations:
+    byzantine.dev/applied: 78d4c4b5bf
+  labels:
+    app.kubernetes.io/instance: wallet
+    app.kubernetes.io/managed-by: byzantine-operator
+    app.kubernetes.io/name: byzantine
+    byzantine.dev/replica: '0'
+    byzantine.dev/service: wallet
+  name: wallet-0-b301d24498
+  ownerReferences:
+  - apiVersion: byzantine.dev/v1alpha1
+    controller: true
+    kind: ByzantineService
+    name: wallet
+    uid: 11111111-2222-3333-4444-555555555555
+revision: 1

@@ -1,0 +1,7 @@
+# a stateless app is never replayed
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, state: {type: None, replay: Strict}}

@@ -1,0 +1,7 @@
+# Unsupported value: "Ignore"
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, state: {replay: Ignore}}
