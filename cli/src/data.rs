@@ -150,3 +150,41 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
         )),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As release c1146d4 wrote it.
+    const RELEASED: &str = r#"{"name": "sleep", "namespace": "default", "domain": "cluster.local", "replicas": 4,
+        "faultTolerance": 1, "replyQuorum": 3, "state": "Memory", "determinism": "Provided",
+        "http": "{\"maxBodyBytes\":1048576,\"keyRetention\":\"1h\",\"unorderedPaths\":[],\"dropRequestHeaders\":[],\"dropResponseHeaders\":[],\"cors\":{\"allowOrigins\":[]}}",
+        "command": ["sleep", "9"]}"#;
+
+    fn with_http(change: impl FnOnce(&mut Http)) -> Identity {
+        let mut http = Http::default();
+        change(&mut http);
+        Identity {
+            http: serde_json::to_string(&http).unwrap(),
+            ..serde_json::from_str(RELEASED).unwrap()
+        }
+    }
+
+    #[test]
+    fn a_released_identity_matches_the_defaults_with_any_hosts() {
+        let released: Identity = serde_json::from_str(RELEASED).unwrap();
+        let ours = with_http(|http| http.hosts.push("shop.example".to_owned()));
+        assert_eq!(released.first_difference(&ours), None);
+    }
+
+    #[test]
+    fn the_body_limit_can_be_raised_but_not_lowered() {
+        let limited = |bytes| with_http(|http| http.max_body_bytes = bytes);
+        let mut recorded = limited(1000);
+        recorded.raise_body_limit_to(&limited(2000));
+        assert_eq!(recorded.first_difference(&limited(2000)), None);
+        recorded.raise_body_limit_to(&limited(1000));
+        let expected = ["http.maxBodyBytes", "2000", "1000"].map(str::to_owned);
+        assert_eq!(recorded.first_difference(&limited(1000)), Some(expected));
+    }
+}

@@ -12,6 +12,7 @@ mod configuration;
 mod console;
 mod creation;
 mod directory;
+mod exposure;
 mod guard;
 mod instance;
 mod log_file;
@@ -207,6 +208,8 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let apps = (0..plan.replicas()).map(|replica| directory.replica(replica).0);
     let shared = SharedFiles::new(apps.collect());
     tokio::spawn(shared.report(console.clone(), phase.subscribe()));
+    let apps = ports.apps.clone();
+    tokio::spawn(exposure::report(apps, console.clone()));
     let ended = supervisor::run(&plan, &directory, &ports, &console, &phase).await;
     // The watcher ends with the phase; a panic of its own changes nothing here.
     let _ = watching.await;

@@ -74,8 +74,7 @@ pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listi
         let linked = is_subdirectory && source.links(&absolute);
         if metadata.is_dir() && !linked {
             let entries = fs::read_dir(&absolute).map_err(read_error(&absolute))?;
-            let entries = entries.flatten().take(MAX_ENTRIES);
-            pending.extend(entries.map(|entry| entry.path()));
+            pending.extend(entries.flatten().map(|entry| entry.path()));
         }
         listing.bytes += size(&metadata);
         listing.found.push(Found {

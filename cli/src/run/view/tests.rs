@@ -1,1 +1,239 @@
-//! Views of real directories.
+//! Views of real directories. They are copies: mounts are covered by the acceptance tests.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs::{File, Permissions};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+
+use tempfile::TempDir;
+
+use super::project::ViewOption;
+use super::*;
+use crate::run::Template;
+
+/// A project with its data directory inside.
+struct Fixture {
+    root: PathBuf,
+    arguments: ProjectArguments,
+    command: Vec<String>,
+    _place: TempDir,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let place = tempfile::tempdir().unwrap();
+        let root = place.path().canonicalize().unwrap().join("project");
+        fs::create_dir_all(root.join("data")).unwrap();
+        let arguments = ProjectArguments {
+            project: Some(root.clone()),
+            view: Some(ViewOption::Copy),
+            ..ProjectArguments::default()
+        };
+        Self {
+            root,
+            arguments,
+            command: vec!["sh".to_owned()],
+            _place: place,
+        }
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        let path = self.root.join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.root.join(path)).unwrap()
+    }
+
+    fn record(&self) -> Result<Arc<Base>, CliError> {
+        let command = Template::new(&self.command, Path::new("/bin")).unwrap();
+        Base::record(&self.arguments, &self.root.join("data"), &command)
+    }
+
+    /// The view of replica 0 in a new run.
+    fn view(&self) -> View {
+        View::new(&self.record().unwrap(), &self.root.join("data/0"))
+    }
+}
+
+/// Mode, modification time and content or link target of everything in a directory.
+fn describe(root: &Path) -> BTreeMap<PathBuf, (u32, i64, i64, Vec<u8>)> {
+    let (mut all, mut pending) = (BTreeMap::new(), vec![root.to_owned()]);
+    while let Some(path) = pending.pop() {
+        let about = fs::symlink_metadata(&path).unwrap();
+        if about.is_dir() {
+            let entries = fs::read_dir(&path).unwrap();
+            pending.extend(entries.map(|entry| entry.unwrap().path()));
+        }
+        let target = fs::read_link(&path).map(|target| target.as_os_str().as_bytes().to_vec());
+        let content = target.or_else(|_| fs::read(&path)).unwrap_or_default();
+        let facts = (about.mode(), about.mtime(), about.mtime_nsec(), content);
+        all.insert(path.strip_prefix(root).unwrap().to_owned(), facts);
+    }
+    all
+}
+
+fn names(directory: &Path) -> Vec<String> {
+    let all = describe(directory).into_keys().skip(1);
+    all.map(|path| path.display().to_string()).collect()
+}
+
+#[test]
+fn every_reset_gives_the_modes_links_and_times_of_the_project() {
+    let fixture = Fixture::new();
+    fixture.write("bin/start", "#!/bin/sh");
+    fixture.write("read only", "text");
+    fs::write(fixture.root.join(OsStr::from_bytes(b"caf\xe9")), "").unwrap();
+    symlink("bin/start", fixture.root.join("link")).unwrap();
+    for (path, mode) in [("bin/start", 0o750), ("read only", 0o444)] {
+        fs::set_permissions(fixture.root.join(path), Permissions::from_mode(mode)).unwrap();
+    }
+    let mut expected = describe(&fixture.root);
+    expected.remove(Path::new("data"));
+    for run in 0..3 {
+        let view = fixture.view();
+        view.reset().unwrap();
+        assert_eq!(describe(&view.working_directory()), expected, "run {run}");
+        fixture.write("data/0/app/bin/start", &format!("changed in run {run}"));
+        fixture.write("data/0/app/new", "");
+        // The same content with a new time is not an edit.
+        fixture.write("bin/start", "#!/bin/sh");
+    }
+    let displaced = |name| fixture.read(&format!("data/0/app.{name}/bin/start"));
+    assert_eq!(displaced("first"), "changed in run 0");
+    assert_eq!(displaced("latest"), "changed in run 1");
+}
+
+#[test]
+fn an_edit_reaches_the_next_run_but_not_a_restart_within_this_one() {
+    let fixture = Fixture::new();
+    fixture.write("app.py", "old");
+    let view = fixture.view();
+    fixture.write("app.py", "new");
+    view.reset().unwrap();
+    assert_eq!(fixture.read("data/0/app/app.py"), "old");
+    fixture.view().reset().unwrap();
+    assert_eq!(fixture.read("data/0/app/app.py"), "new");
+    assert_eq!(names(&fixture.root.join("data/base")).len(), 1);
+}
+
+#[test]
+fn an_update_applies_edits_and_keeps_what_the_app_wrote() {
+    let fixture = Fixture::new();
+    for path in [
+        "code",
+        "database",
+        "deleted",
+        "old/code",
+        "becomes-directory",
+    ] {
+        fixture.write(path, "1");
+    }
+    fixture.write("node_modules/x.js", "1");
+    assert!(fixture.view().update().unwrap().is_empty());
+    for path in ["database", "old/upload", "taken"] {
+        fixture.write(&format!("data/0/app/{path}"), "app");
+    }
+    for path in ["deleted", "old", "becomes-directory"] {
+        remove(&fixture.root.join(path)).unwrap();
+    }
+    for path in ["code", "database", "taken", "becomes-directory/code"] {
+        fixture.write(path, "2");
+    }
+    let view = fixture.view();
+    let conflicts = view.update().unwrap();
+    assert_eq!(conflicts, ["database", "taken"].map(PathBuf::from));
+    let expected = [
+        ("becomes-directory/code", "2"),
+        ("code", "2"),
+        ("database", "app"),
+        ("node_modules/x.js", "1"),
+        ("old/upload", "app"),
+        ("taken", "app"),
+    ];
+    for (path, text) in expected {
+        assert_eq!(fixture.read(&format!("data/0/app/{path}")), text, "{path}");
+    }
+    assert_eq!(names(&view.working_directory()).len(), expected.len() + 2);
+    assert!(view.update().unwrap().is_empty());
+}
+
+#[test]
+fn the_seed_is_recorded_once_and_goes_where_the_app_keeps_its_data() {
+    let mut fixture = Fixture::new();
+    fixture.write("code", "");
+    fixture.write("../seed/rows", "first");
+    fixture.arguments.seed_dir = Some(fixture.root.join("../seed"));
+    fixture.view().reset().unwrap();
+    assert_eq!(names(&fixture.root.join("data/0/app")), ["code", "rows"]);
+    fixture.write("../seed/rows", "second");
+    fixture.command.push("--db={data}/rows".to_owned());
+    let view = fixture.view();
+    view.reset().unwrap();
+    assert_eq!(names(&view.working_directory()), ["code"]);
+    assert_eq!(names(&view.data_directory()), ["rows"]);
+    assert_eq!(fixture.read("data/0/app/rows"), "first");
+}
+
+#[test]
+fn a_copy_that_does_not_match_its_digest_is_refused_and_the_next_run_repairs_it() {
+    let fixture = Fixture::new();
+    fixture.write("code", "right");
+    let view = fixture.view();
+    let stored = names(&fixture.root.join("data/base")).remove(0);
+    fixture.write(&format!("data/base/{stored}"), "wrong");
+    assert!(matches!(view.reset(), Err(CliError::DamagedData { .. })));
+    assert!(!view.working_directory().exists());
+    fixture.view().reset().unwrap();
+    assert_eq!(fixture.read("data/0/app/code"), "right");
+}
+
+#[test]
+fn dependencies_are_linked_and_data_directories_are_left_out() {
+    let fixture = Fixture::new();
+    let linked = [".git/HEAD", "env/pyvenv.cfg", "target/CACHEDIR.TAG"];
+    let omitted = [".byzantine/x/secret", "d/service.json", "d/LOCK"];
+    for path in linked.iter().chain(&omitted) {
+        fixture.write(path, "text");
+    }
+    fixture.write("../outside", "beside");
+    symlink("../outside", fixture.root.join("out")).unwrap();
+    let view = fixture.view();
+    view.reset().unwrap();
+    let expected = [".git", "env", "out", "target"];
+    assert_eq!(names(&view.working_directory()), expected);
+    assert_eq!(fixture.read("data/0/app/env/pyvenv.cfg"), "text");
+    assert_eq!(fixture.read("data/0/app/out"), "beside");
+}
+
+#[test]
+fn a_project_over_the_limit_is_refused_until_its_large_part_is_linked() {
+    let mut fixture = Fixture::new();
+    fixture.write("models/weights", "");
+    let weights = File::create(fixture.root.join("models/weights")).unwrap();
+    weights.set_len(2 << 30).unwrap();
+    let message = fixture.record().err().unwrap().to_string();
+    assert!(message.contains("more than 1 GiB"), "{message}");
+    assert!(message.contains("largest part is models"), "{message}");
+    fixture.arguments.link.push("models".into());
+    assert_eq!(fixture.record().unwrap().linked(), [Path::new("models")]);
+}
+
+#[test]
+fn a_record_with_a_path_that_leaves_the_directory_is_corrupt() {
+    let fixture = Fixture::new();
+    fixture.write("code", "");
+    fixture.record().unwrap();
+    let record = fixture.read("data/base.json");
+    for path in ["\"../code\"", "\"/code\"", "\"missing/code\""] {
+        fixture.write("data/base.json", &record.replace("\"code\"", path));
+        let refused = fixture.record();
+        assert!(
+            matches!(refused, Err(CliError::DamagedData { .. })),
+            "{path}"
+        );
+    }
+}

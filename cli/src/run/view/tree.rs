@@ -57,7 +57,7 @@ impl Tree {
         self.0.iter().map(|(path, entry)| (path.as_path(), entry))
     }
 
-    /// This tree with the entries of `upper` in place of its own.
+    /// This tree with the entries of `upper` in place of its own, except for the root.
     pub(super) fn overlaid(&self, upper: &Self) -> Self {
         let replaced = |path: &Path| {
             let mut above = path.ancestors().filter_map(|parent| upper.entry(parent));
@@ -66,6 +66,11 @@ impl Tree {
         let mut merged = self.0.clone();
         merged.retain(|path, _| !replaced(path));
         merged.extend(upper.0.clone());
+        merged.extend(
+            self.0
+                .first_key_value()
+                .map(|(root, entry)| (root.clone(), entry.clone())),
+        );
         Self(merged)
     }
 
