@@ -1,6 +1,6 @@
 #!/bin/sh
-# PostgreSQL and the app of one replica, in the directory that is given. Both begin empty each time:
-# what happened before is replayed.
+# PostgreSQL and the app of one replica, in the directory that is given. `byz run` empties that
+# directory before each start and replays all earlier requests.
 set -eu
 here=$(dirname "$(realpath "$0")")
 database=$1/database
@@ -8,7 +8,6 @@ database=$1/database
 PATH=$PATH:$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | tail -n 1)
 export PGHOST="$database" PGUSER=app PGDATABASE=postgres
 
-rm -rf "$database"
 initdb --pgdata="$database" --username=app --auth=trust --encoding=UTF8 --locale=C --no-sync
 # No port: the app finds the socket in the directory. What runs at times of its own is off, since it
 # changes the order in which rows come that no ORDER BY sorts.

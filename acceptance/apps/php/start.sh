@@ -1,2 +1,1 @@
-rm -f notes.db
 exec php -S "127.0.0.1:$PORT" "$(dirname "$0")/index.php"
