@@ -51,6 +51,8 @@ pub struct Launch {
     place: Option<PathBuf>,
     /// An archive that is extracted into its directory before the first start.
     archive: Option<PathBuf>,
+    /// The working directory of `byz run`; absent means the test's own.
+    project: Option<PathBuf>,
 }
 
 /// A running service. Dropping it kills every process of it.
@@ -83,6 +85,7 @@ impl Launch {
             alone: true,
             place: None,
             archive: None,
+            project: None,
         }
     }
 
@@ -119,6 +122,13 @@ impl Launch {
     pub fn in_directory(self, place: &Path) -> Self {
         let place = Some(place.to_owned());
         Self { place, ..self }
+    }
+
+    /// Runs `byz run` in the directory `project`.
+    #[must_use]
+    pub fn in_project(self, project: &Path) -> Self {
+        let project = Some(project.to_owned());
+        Self { project, ..self }
     }
 
     /// With another `byz` than the one beside the tests.
@@ -191,6 +201,19 @@ impl Service {
 
     /// The same where one replica will not come up.
     pub async fn start_without(&mut self, missing: Option<u8>) {
+        self.spawn();
+        for replica in self.replicas().filter(|replica| Some(*replica) != missing) {
+            self.ready(replica).await;
+        }
+    }
+
+    /// Uses the command and options of `launch` from the next start on.
+    pub fn reconfigure(&mut self, launch: Launch) {
+        self.launch = launch;
+    }
+
+    /// Starts `byz run` without waiting for any replica.
+    pub fn spawn(&mut self) {
         let mut command = self.guarded();
         command
             .args(["run", "--port", &self.port.to_string(), "--data"])
@@ -202,11 +225,11 @@ impl Service {
         if self.launch.archive.is_some() {
             command.current_dir(self.data().with_file_name("project"));
         }
+        if let Some(project) = &self.launch.project {
+            command.current_dir(project);
+        }
         self.console.attach(&mut command);
         self.group = Some(Group::start(&mut command));
-        for replica in self.replicas().filter(|replica| Some(*replica) != missing) {
-            self.ready(replica).await;
-        }
     }
 
     /// `byz` under a guard that ends it when this test is killed, by whatever signal.
