@@ -3,22 +3,32 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 4] = ["clock.c", "random.c", "reading.c", "start.c"];
+const SOURCES: [&str; 14] = [
+    "clock.c",
+    "directories.c",
+    "numbered.c",
+    "opening.c",
+    "owner.c",
+    "polling.c",
+    "random.c",
+    "reading.c",
+    "sleeping.c",
+    "stamps.c",
+    "start.c",
+    "status.c",
+    "symbols.c",
+    "writing.c",
+];
 
 fn main() {
     println!("cargo::rerun-if-changed=library");
     let output = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo sets it"));
-    let loader = output.join("libdl.so");
     let library = output.join("libbyzantine.so");
-    // Where `dlsym` is found: glibc before 2.34 has it in a library of its own, later ones keep an
-    // empty one of that name, and for musl the name means itself.
-    run(compiler(&loader).args(["-Wl,-soname,libdl.so.2", "-xc", "/dev/null"]));
     run(compiler(&library)
-        .args(["-Wl,-z,relro,-z,now", "-Wl,--no-as-needed"])
+        .arg("-Wl,-z,relro,-z,now")
         // Its functions call each other, also in a program that has others of the same name.
         .arg("-Wl,-Bsymbolic")
-        .args(SOURCES.map(|name| Path::new("library").join(name)))
-        .arg(&loader));
+        .args(SOURCES.map(|name| Path::new("library").join(name))));
 }
 
 /// The C compiler for the target, set to make a shared library that links no C library: it finds

@@ -1,93 +1,81 @@
 // The wall clock shows the agreed time. Monotonic clocks are real, and with them timers and timeouts.
-#include <pthread.h>
-#include <semaphore.h>
-#include <time.h>
+#include "clock.h"
 
-#include "page.h"
+#include <sys/time.h>
+
 #include "system.h"
 
-enum { LOOKS = 1000000, LOOKS_PER_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
+enum { LOOKS = 1000000, LOOKS_PER_MS = 1000 };
 
-static int64_t monotonic(void) {
-    struct timespec now;
-    ORIGINAL(clock_gettime)(CLOCK_MONOTONIC_COARSE, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS;
+/// For how many ms the request has run beyond the time that it may take.
+static int64_t overtime(struct moment *now) {
+    int64_t at = real_ns(CLOCK_MONOTONIC_COARSE) / NS_PER_MS, first = now->first;
+    if (!first) now->first = first = at;
+    int64_t over = at - first - now->stands;
+    return over > 0 ? over : 0;
 }
 
 /// The clock stands still while a request runs, and moves only for a program that waits for that:
-/// after the time that a request may take, or after a million looks, as many as only a loop takes.
-static int64_t shown(struct moment *now) {
-    int64_t at = monotonic(), first = now->first;
-    if (!first) now->first = first = at;
+/// after the time that a request may take, or when it polls. Behavior V1 takes a million looks for
+/// polling; V2 asks polling.c, and counts only the program's own readings.
+static int64_t shown(struct moment *now, int is_reading) {
+    struct page *page = shared_v2();
+    int64_t over = overtime(now);
+    if (page) {
+        int64_t ahead = is_reading ? note_reading(page) : advance(page);
+        return now->time + (over > ahead ? over : ahead);
+    }
     uint64_t looks = __atomic_add_fetch(&now->looks, 1, __ATOMIC_RELAXED);
-    int64_t over = at - first - now->stands;
     int64_t waited = looks > LOOKS ? (looks - LOOKS) / LOOKS_PER_MS : 0;
-    return now->time + (over > 0 ? over : 0) + waited;
+    return now->time + over + waited;
 }
 
-/// What is in force, where that has a time.
-static struct moment *agreed(void) {
+struct moment *agreed(void) {
     struct page *page = shared();
     struct moment *now = page ? present(page) : NULL;
     return now && now->time ? now : NULL;
 }
 
-PUBLIC int clock_gettime(clockid_t clock, struct timespec *out) {
+WRAP(int, clock_gettime, clockid_t clock, struct timespec *out) {
     int is_wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
+    if (!is_wall) note_other_clock();
     struct moment *now = is_wall ? agreed() : NULL;
     if (!now) return ORIGINAL(clock_gettime)(clock, out);
-    int64_t ms = shown(now);
+    int64_t ms = shown(now, 1);
     *out = (struct timespec){ms / 1000, ms % 1000 * NS_PER_MS};
     return 0;
 }
 
-PUBLIC int gettimeofday(struct timeval *out, void *zone) {
+int64_t real_ns(clockid_t clock) {
+    struct timespec now = {0};
+    ORIGINAL(clock_gettime)(clock, &now);
+    return now.tv_sec * NS_PER_S + now.tv_nsec;
+}
+
+WRAP(int, gettimeofday, struct timeval *out, void *zone) {
     struct timespec now;
     (void)zone;
-    clock_gettime(CLOCK_REALTIME, &now);
+    wrap_clock_gettime(CLOCK_REALTIME, &now);
     if (out) *out = (struct timeval){now.tv_sec, now.tv_nsec / 1000};
     return 0;
 }
 
 PUBLIC time_t time(time_t *out) {
     struct timespec now;
-    clock_gettime(CLOCK_REALTIME_COARSE, &now);
+    wrap_clock_gettime(CLOCK_REALTIME_COARSE, &now);
     if (out) *out = now.tv_sec;
     return now.tv_sec;
 }
 
 PUBLIC int timespec_get(struct timespec *out, int base) {
-    return base == TIME_UTC && !clock_gettime(CLOCK_REALTIME, out) ? base : 0;
+    return base == TIME_UTC && !wrap_clock_gettime(CLOCK_REALTIME, out) ? base : 0;
 }
 
-// ---- Waiting until a time ----
-
-/// The kernel waits by its own wall clock, so a deadline that was computed from the agreed one is
-/// moved there. One within 30 years of 1970 belongs to a monotonic clock, and stays.
-static struct timespec real(const struct timespec *deadline) {
+struct timespec real_deadline(const struct timespec *deadline) {
     struct moment *now = agreed();
     if (!now || deadline->tv_sec < NS_PER_S) return *deadline;
-    struct timespec at;
-    ORIGINAL(clock_gettime)(CLOCK_REALTIME, &at);
-    int64_t ms = shown(now);
-    int64_t ahead = (deadline->tv_sec - ms / 1000) * NS_PER_S;
-    ahead += deadline->tv_nsec - ms % 1000 * NS_PER_MS;
-    int64_t ns = at.tv_nsec + (ahead > 0 ? ahead : 0);
-    return (struct timespec){at.tv_sec + ns / NS_PER_S, ns % NS_PER_S};
-}
-
-PUBLIC int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex,
-                                  const struct timespec *deadline) {
-    struct timespec at = real(deadline);
-    return ORIGINAL(pthread_cond_timedwait)(condition, mutex, &at);
-}
-
-PUBLIC int pthread_mutex_timedlock(pthread_mutex_t *mutex, const struct timespec *deadline) {
-    struct timespec at = real(deadline);
-    return ORIGINAL(pthread_mutex_timedlock)(mutex, &at);
-}
-
-PUBLIC int sem_timedwait(sem_t *semaphore, const struct timespec *deadline) {
-    struct timespec at = real(deadline);
-    return ORIGINAL(sem_timedwait)(semaphore, &at);
+    int64_t ms = shown(now, 0);
+    int64_t ahead = to_ns(deadline->tv_sec - ms / 1000, deadline->tv_nsec) - ms % 1000 * NS_PER_MS;
+    int64_t ns = real_ns(CLOCK_REALTIME) + (ahead > 0 ? ahead : 0);
+    return (struct timespec){ns / NS_PER_S, ns % NS_PER_S};
 }

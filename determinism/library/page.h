@@ -24,10 +24,13 @@ struct page {
     _Atomic uint64_t running;  // the number of the request that the program read last
     _Atomic uint64_t starting; // 1 from the program's start until it reads a request
     struct moment start;       // in force while it is starting
+
+    // Written by the sidecar. A page of behavior V1 ends before this field, which then reads as 0.
+    _Atomic uint64_t behavior;
 };
 
-enum { PAGE_VERSION = 1 };
-_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 320, "src/page.rs differs");
+enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2 };
+_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 328, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 
 /// The page, or NULL for a program that has none. Takes it into use at the first call.
@@ -38,3 +41,13 @@ struct moment *present(struct page *page);
 
 /// Fills a buffer from the stream that is in force.
 void draw(struct page *page, void *buffer, size_t length);
+
+/// The page if the service has behavior V2, else NULL.
+static inline struct page *shared_v2(void) {
+    struct page *page = shared();
+    return page && page->behavior >= BEHAVIOR_V2 ? page : NULL;
+}
+
+/// Whether this process, which has BYZANTINE_START=1, starts the app of the page at `path`. If not,
+/// it was started beside a running app, as by `kubectl exec`.
+int starts_app(const char *path);

@@ -45,14 +45,11 @@ void draw(struct page *page, void *buffer, size_t length) {
 
 PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
     struct page *page = shared();
-    if (page) {
+    if (page && buffer) {
         draw(page, buffer, length);
         return length;
     }
-    long result = kernel(SYS_getrandom, (long)buffer, length, flags, 0, 0, 0);
-    if (result >= 0) return result;
-    errno = -result;
-    return -1;
+    return with_errno(kernel(SYS_getrandom, (long)buffer, length, flags, 0, 0, 0));
 }
 
 PUBLIC int getentropy(void *buffer, size_t length) {
@@ -70,12 +67,6 @@ PUBLIC uint32_t arc4random(void) {
 }
 
 PUBLIC uint32_t arc4random_uniform(uint32_t bound) { return (uint64_t)arc4random() * bound >> 32; }
-
-/// By number, as libuv asks. Its last line must be a tail call: `vfork` by number returns twice.
-PUBLIC long syscall(long number, long a, long b, long c, long d, long e, long f) {
-    if (number == SYS_getrandom) return getrandom((void *)a, b, c);
-    return ORIGINAL(syscall)(number, a, b, c, d, e, f);
-}
 
 // ---- OpenSSL's ----
 

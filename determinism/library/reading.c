@@ -1,121 +1,116 @@
 // What a program reads: random devices, and the requests by which time goes on.
-#include <stdio.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/uio.h>
 
+#include "files.h"
 #include "page.h"
 #include "system.h"
-
-// ---- Random devices ----
-
-enum { DESCRIPTORS = 1024, RANDOM = 0x108, URANDOM = 0x109 };
-
-/// Whether a descriptor was a random device when it was opened.
-static _Atomic uint8_t devices[DESCRIPTORS];
-
-static int is_random(int file) {
-    struct stat about;
-    if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0)) return 0;
-    return S_ISCHR(about.st_mode) && (about.st_rdev == RANDOM || about.st_rdev == URANDOM);
-}
-
-/// Only what is under /dev is worth a look.
-static int opened(int file, const char *path) {
-    if (file < 0 || file >= DESCRIPTORS) return file;
-    int is_device = path[0] == '/' && path[1] == 'd' && path[2] == 'e' && path[3] == 'v';
-    devices[file] = is_device && is_random(file);
-    return file;
-}
-
-// Without <fcntl.h>, where they take any number of arguments.
-PUBLIC int open(const char *path, int flags, int mode) {
-    return opened(ORIGINAL(open)(path, flags, mode), path);
-}
-PUBLIC int open64(const char *path, int flags, int mode) { return open(path, flags, mode); }
-PUBLIC int openat(int at, const char *path, int flags, int mode) {
-    return opened(ORIGINAL(openat)(at, path, flags, mode), path);
-}
-PUBLIC int openat64(int at, const char *path, int flags, int mode) {
-    return openat(at, path, flags, mode);
-}
-
-/// The C library reads its streams by functions that nobody can replace.
-static ssize_t fill(void *page, char *buffer, size_t length) {
-    draw(page, buffer, length);
-    return length;
-}
-PUBLIC FILE *fopen(const char *path, const char *mode) {
-    FILE *file = ORIGINAL(fopen)(path, mode);
-    struct page *page = file ? shared() : NULL;
-    if (!page || !is_random(fileno(file))) return file;
-    fclose(file);
-    return fopencookie(page, mode, (cookie_io_functions_t){.read = fill});
-}
-PUBLIC FILE *fopen64(const char *path, const char *mode) { return fopen(path, mode); }
 
 // ---- Requests ----
 
 /// What a program does after an answer, such as writing an audit record, still belongs to that
 /// request. So the next one's moment is in force when the program reads its head, not when the
 /// sidecar sends it: the sidecar puts `byzantine-time` first.
-static void look(struct page *page, const char *data, ssize_t length) {
-    static const char wanted[] = "\r\nbyzantine-time:";
-    enum { WANTED = sizeof wanted - 1 };
-    for (const char *end = data + length - WANTED; data <= end; data++) {
-        int same = 0;
-        while (same < WANTED && (data[same] | 0x20) == (wanted[same] | 0x20)) same++;
-        if (same < WANTED) continue;
-        page->running = page->sent;
-        page->starting = 0;
-        return;
+static const char marker[] = "\r\nbyzantine-time:";
+enum { MARKER = sizeof marker - 1 };
+
+/// How many bytes of the marker the last read from each descriptor ended with.
+static _Atomic uint8_t partial[MAX_DESCRIPTORS];
+
+/// Continues a search that has `matched` bytes of the marker, and returns how many it has then.
+static int search(int matched, const char *data, size_t length) {
+    for (size_t i = 0; i < length && matched < MARKER; i++) {
+        char folded = data[i] | 0x20;
+        matched = folded == (marker[matched] | 0x20) ? matched + 1 : folded == (marker[0] | 0x20);
     }
+    return matched;
 }
 
-static ssize_t arrived(const void *data, ssize_t length) {
-    struct page *page = length > 0 ? shared() : NULL;
-    if (page && (page->running != page->sent || page->starting)) look(page, data, length);
+/// Looks for the marker in what a call has received. Behavior V1 finds it only within one call and
+/// one stretch of memory.
+static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_t length, int flags) {
+    // With MSG_TRUNC the result is not the number of bytes stored, and TCP stores none.
+    struct page *page = length > 0 && !(flags & MSG_TRUNC) ? shared() : NULL;
+    if (!page || (page->running == page->sent && !page->starting)) return length;
+    int is_v2 = shared_v2() != NULL, resumes = is_v2 && file < MAX_DESCRIPTORS;
+    int matched = resumes ? partial[file] : 0;
+    const char *end = NULL;
+    for (size_t i = 0, left = length; i < count && left; i++) {
+        size_t stored = parts[i].iov_len < left ? parts[i].iov_len : left;
+        if (!stored) continue;
+        if (!parts[i].iov_base || (!is_v2 && end && parts[i].iov_base != end)) break;
+        matched = search(matched, parts[i].iov_base, stored);
+        end = (char *)parts[i].iov_base + stored;
+        left -= stored;
+    }
+    if (resumes && (matched == MARKER || !(flags & MSG_PEEK))) partial[file] = matched % MARKER;
+    if (matched < MARKER) return length;
+    settle_all();
+    page->running = page->sent;
+    page->starting = 0;
     return length;
 }
 
-PUBLIC ssize_t read(int file, void *buffer, size_t length) {
-    struct page *page = file >= 0 && file < DESCRIPTORS && devices[file] ? shared() : NULL;
-    if (!page || !is_random(file)) return arrived(buffer, ORIGINAL(read)(file, buffer, length));
+static ssize_t arrived_in(int file, void *buffer, size_t size, ssize_t length, int flags) {
+    return arrived(file, &(struct iovec){buffer, size}, 1, length, flags);
+}
+
+// ---- The C library's functions ----
+
+WRAP(ssize_t, read, int file, void *buffer, size_t length) {
+    struct page *page = buffer && is_random_device(file) ? shared() : NULL;
+    if (!page) return arrived_in(file, buffer, length, ORIGINAL(read)(file, buffer, length), 0);
     draw(page, buffer, length);
     return length;
 }
 
-PUBLIC ssize_t readv(int file, const struct iovec *parts, int count) {
-    return arrived(parts->iov_base, ORIGINAL(readv)(file, parts, count));
+WRAP(ssize_t, readv, int file, const struct iovec *parts, int count) {
+    ssize_t length = ORIGINAL(readv)(file, parts, count);
+    struct page *page = length > 0 && is_random_device(file) ? shared_v2() : NULL;
+    if (!page) return arrived(file, parts, count, length, 0);
+    for (size_t i = 0, left = length; left; i++) {
+        size_t stored = parts[i].iov_len < left ? parts[i].iov_len : left;
+        draw(page, parts[i].iov_base, stored);
+        left -= stored;
+    }
+    return length;
 }
 
-PUBLIC ssize_t recv(int file, void *buffer, size_t length, int flags) {
-    return arrived(buffer, ORIGINAL(recv)(file, buffer, length, flags));
+WRAP(ssize_t, recv, int file, void *buffer, size_t length, int flags) {
+    return arrived_in(file, buffer, length, ORIGINAL(recv)(file, buffer, length, flags), flags);
 }
 
-PUBLIC ssize_t recvfrom(int file, void *buffer, size_t length, int flags, struct sockaddr *from,
-                        socklen_t *size) {
-    return arrived(buffer, ORIGINAL(recvfrom)(file, buffer, length, flags, from, size));
+WRAP(ssize_t, recvfrom, int file, void *buffer, size_t length, int flags, void *from, void *size) {
+    ssize_t received = ORIGINAL(recvfrom)(file, buffer, length, flags, from, size);
+    return arrived_in(file, buffer, length, received, flags);
 }
 
-PUBLIC ssize_t recvmsg(int file, struct msghdr *message, int flags) {
+WRAP(ssize_t, recvmsg, int file, struct msghdr *message, int flags) {
     ssize_t length = ORIGINAL(recvmsg)(file, message, flags);
-    return message->msg_iovlen ? arrived(message->msg_iov->iov_base, length) : length;
+    return length > 0 ? arrived(file, message->msg_iov, message->msg_iovlen, length, flags) : length;
+}
+
+WRAP(int, recvmmsg, int file, struct mmsghdr *messages, unsigned most, int flags, void *timeout) {
+    int count = ORIGINAL(recvmmsg)(file, messages, most, flags, timeout);
+    for (int i = 0; i < count && shared_v2(); i++) {
+        const struct msghdr *message = &messages[i].msg_hdr;
+        arrived(file, message->msg_iov, message->msg_iovlen, messages[i].msg_len, flags);
+    }
+    return count;
 }
 
 // What compilers make of the above with _FORTIFY_SOURCE.
-PUBLIC ssize_t __read_chk(int file, void *buffer, size_t length, size_t size) {
-    return length > size ? (__builtin_trap(), -1) : read(file, buffer, length);
-}
-PUBLIC ssize_t __recv_chk(int file, void *buffer, size_t length, size_t size, int flags) {
-    return length > size ? (__builtin_trap(), -1) : recv(file, buffer, length, flags);
+WRAP(ssize_t, __read_chk, int file, void *buffer, size_t length, size_t size) {
+    return length > size ? (__builtin_trap(), -1) : wrap_read(file, buffer, length);
 }
 
-// ---- Loading ----
+WRAP(ssize_t, __recv_chk, int file, void *buffer, size_t length, size_t size, int flags) {
+    return length > size ? (__builtin_trap(), -1) : wrap_recv(file, buffer, length, flags);
+}
 
-/// PHP loads extensions so that they see the C library before this one. It must stay a tail call:
-/// the C library looks at who called.
-PUBLIC void *dlopen(const char *path, int flags) {
-    enum { DEEPBIND = 8 };
-    return ORIGINAL(dlopen)(path, flags & ~DEEPBIND);
+WRAP(ssize_t, __recvfrom_chk, int file, void *buffer, size_t length, size_t size, int flags,
+     void *from, void *from_size) {
+    if (length > size) __builtin_trap();
+    __auto_type receive = shared_v2() ? wrap_recvfrom : ORIGINAL(recvfrom);
+    return receive(file, buffer, length, flags, from, from_size);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "files.h"
 #include "page.h"
 #include "system.h"
 
@@ -38,16 +39,20 @@ static void begin(struct page *new) {
 }
 
 /// The first process of a program changes BYZANTINE_START in place, and so for all that it starts:
-/// they join it, and go on where it is.
+/// they join it, and go on where it is. A process beside the app marks itself and its descendants in
+/// the same way, and they keep the real clock and real randomness.
 struct page *shared(void) {
     if (looked) return page;
     looked = 1;
     const char *path = getenv("BYZANTINE_PAGE");
     if (!path) return NULL;
+    enum { MEMBER = '0', FIRST = '1', OUTSIDER = '2' };
+    char *role = getenv("BYZANTINE_START");
+    if (role && *role == OUTSIDER) return NULL;
     struct page *found = map(path);
-    char *first = getenv("BYZANTINE_START");
-    if (first && *first == '1') {
-        *first = '0';
+    if (role && *role == FIRST) {
+        *role = starts_app(path) ? MEMBER : OUTSIDER;
+        if (*role == OUTSIDER) return NULL;
         begin(found);
     }
     return page = found;
@@ -71,7 +76,9 @@ static int is_seeded(void) { return 1; }
 /// is asked to call it.
 __attribute__((constructor)) static void start(void) {
     static const struct rand_method ours = {NULL, RAND_bytes, NULL, NULL, RAND_bytes, is_seeded};
+    resolve_all();
     if (!shared()) return;
-    int (*use)(const struct rand_method *) = dlsym(NULL, "RAND_set_rand_method");
+    watch_inherited();
+    int (*use)(const struct rand_method *) = find_anywhere("RAND_set_rand_method");
     if (use) use(&ours);
 }

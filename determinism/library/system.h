@@ -7,17 +7,33 @@
 
 #define PUBLIC __attribute__((visibility("default")))
 
-void *dlsym(void *, const char *);
+/// Defines a function that replaces the C library's. The C name differs from the symbol, so that the
+/// declarations and macros of the headers, which vary between C libraries, do not apply to it.
+#define WRAP(type, name, ...)                              \
+    PUBLIC type wrap_##name(__VA_ARGS__) __asm__(#name); \
+    type wrap_##name(__VA_ARGS__)
 
-/// The function of that name that a program would get without this library.
-#define NEXT(name) ((__typeof__(&name))dlsym((void *)-1L, #name))
+/// A function that a program would get without this library.
+struct original {
+    const char *name;
+    void *address;
+};
 
-/// The same, looked up once.
-#define ORIGINAL(name)                      \
-    ({                                      \
-        static __typeof__(&name) original;  \
-        if (!original) original = NEXT(name); \
-        original;                           \
+/// Fills in the address and returns it; NULL if no library loaded after this one has the function.
+void *resolve(struct original *original);
+
+/// Resolves every use of ORIGINAL, so that no signal handler or forked child needs the loader's lock.
+void resolve_all(void);
+
+/// The first definition of a function in the process, or NULL.
+void *find_anywhere(const char *name);
+
+/// The function that WRAP replaced.
+#define ORIGINAL(name) LOOK_UP(#name, wrap_##name)
+#define LOOK_UP(symbol, like)                                                                   \
+    ({                                                                                          \
+        static struct original entry __attribute__((section("originals"), used)) = {symbol, 0}; \
+        (__typeof__(&like))(entry.address ? entry.address : resolve(&entry));                   \
     })
 
 /// A system call as the kernel sees it: an error is a small negative number.
@@ -48,4 +64,11 @@ static inline long kernel(long number, long a, long b, long c, long d, long e, l
 #else
 #error "Byzantine runs on x86-64 and arm64."
 #endif
+}
+
+/// Converts the result of `kernel` to the C library's convention.
+static inline long with_errno(long result) {
+    if (result >= 0 || result <= -4096) return result;
+    errno = -result;
+    return -1;
 }

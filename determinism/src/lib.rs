@@ -11,5 +11,5 @@ mod page;
 mod secret;
 
 pub use library::{environment, install, is_static};
-pub use page::{Page, Start};
+pub use page::{Behavior, Page, Start, expect_start};
 pub use secret::{Key, Secret, SecretError};

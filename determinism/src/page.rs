@@ -4,7 +4,7 @@
 use std::fs::{File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::Key;
@@ -17,6 +17,14 @@ const SENT: u64 = 8;
 const INITIAL: u64 = 16;
 const REQUESTS: [u64; 2] = [INITIAL + MOMENT as u64, INITIAL + 2 * MOMENT as u64];
 const LENGTH: usize = 320;
+
+/// A page of behavior V2 has one more number, the version. That of V1 keeps its length, the only
+/// one that a sidecar without versions accepts.
+const BEHAVIOR: u64 = LENGTH as u64;
+const LENGTH_V2: u64 = BEHAVIOR + 8;
+
+/// The app may run as another user than the sidecar. The directory limits who has access.
+const SHARED_MODE: u32 = 0o666;
 
 /// The length of a moment, and of what the sidecar says in it; the rest is 0.
 const MOMENT: usize = 72;
@@ -37,6 +45,17 @@ pub enum Start {
     Fresh,
 }
 
+/// What the library does for a program. A replay must find what the first run found, so a service
+/// keeps its version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Behavior {
+    /// The agreed wall clock and randomness.
+    V1,
+    /// In addition, a wait on the wall clock ends, and written files get the agreed time.
+    V2,
+}
+
 /// Tells one program what each request finds.
 #[derive(Debug)]
 pub struct Page {
@@ -52,11 +71,31 @@ impl Page {
     /// # Errors
     /// What the system says.
     pub fn open(path: &Path, start: &Start, stands: Duration) -> io::Result<Self> {
+        Self::open_with(path, start, stands, Behavior::V1)
+    }
+
+    /// The same for a service of that behavior version.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn open_with(
+        path: &Path,
+        start: &Start,
+        stands: Duration,
+        behavior: Behavior,
+    ) -> io::Result<Self> {
         // A program that runs has mapped the page that is there, and goes on with it.
         let file = match existing(path)? {
             Some(file) => file,
             None => create(path)?,
         };
+        match behavior {
+            Behavior::V1 => file.set_len(LENGTH as u64)?,
+            Behavior::V2 => file.write_all_at(&2_u64.to_ne_bytes(), BEHAVIOR)?,
+        }
+        if !owner_record(path).try_exists()? {
+            expect_start(path)?;
+        }
         let sent = number(&file, SENT)?;
         let page = Self { file, sent, stands };
         let said = match start {
@@ -90,13 +129,30 @@ impl Page {
     }
 }
 
+/// Declares that the next process with the page at `page` starts the app, even if the previous app
+/// is still shutting down. Otherwise it would count as a second process beside that one.
+///
+/// # Errors
+/// What the system says.
+pub fn expect_start(page: &Path) -> io::Result<()> {
+    let permissions = Permissions::from_mode(SHARED_MODE);
+    replace(&owner_record(page), &[], permissions)
+}
+
+/// Where `library/owner.c` records which process is the app.
+fn owner_record(page: &Path) -> PathBuf {
+    let mut name = page.as_os_str().to_owned();
+    name.push(".owner");
+    name.into()
+}
+
 /// The page that is there, if it is one of this version.
 fn existing(path: &Path) -> io::Result<Option<File>> {
     let file = match OpenOptions::new().read(true).write(true).open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file?,
     };
-    let is_whole = file.metadata()?.len() == LENGTH as u64;
+    let is_whole = [LENGTH as u64, LENGTH_V2].contains(&file.metadata()?.len());
     let is_page = is_whole && number(&file, 0)? == VERSION;
     Ok(is_page.then_some(file))
 }
@@ -104,8 +160,7 @@ fn existing(path: &Path) -> io::Result<Option<File>> {
 fn create(path: &Path) -> io::Result<File> {
     let mut empty = [0; LENGTH];
     empty[..8].copy_from_slice(&VERSION.to_ne_bytes());
-    // The app may run as another user than the sidecar. Who else may come here, the directory says.
-    replace(path, &empty, Permissions::from_mode(0o666))?;
+    replace(path, &empty, Permissions::from_mode(SHARED_MODE))?;
     OpenOptions::new().read(true).write(true).open(path)
 }
 

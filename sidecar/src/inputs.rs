@@ -34,9 +34,10 @@ impl Inputs {
     ///
     /// # Errors
     /// [`SidecarError::Secret`] or [`SidecarError::Page`].
-    pub fn open_with(app: &App, _behavior: Behavior) -> Result<Self, SidecarError> {
+    pub fn open_with(app: &App, behavior: Behavior) -> Result<Self, SidecarError> {
         let secret = Secret::read(&app.secret)?;
-        let page = prepare(app, &secret).map_err(|source| SidecarError::Page { source })?;
+        let page = prepare(app, &secret, behavior);
+        let page = page.map_err(|source| SidecarError::Page { source })?;
         Ok(Self { secret, page })
     }
 
@@ -71,7 +72,7 @@ impl Inputs {
 
 /// An app that is rebuilt by replay must start alike each time. One that keeps its data would make
 /// the same identifiers again, so each of its starts is another.
-fn prepare(app: &App, secret: &Secret) -> io::Result<Option<Page>> {
+fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<Page>> {
     let Some(provided) = &app.determinism else {
         return Ok(None);
     };
@@ -83,5 +84,9 @@ fn prepare(app: &App, secret: &Secret) -> io::Result<Option<Page>> {
         StateKind::None | StateKind::Durable => Start::Fresh,
     };
     byzantine_determinism::install(&provided.library)?;
-    Page::open(&provided.page, &start, app.timeout).map(Some)
+    let behavior = match behavior {
+        Behavior::V1 => byzantine_determinism::Behavior::V1,
+        Behavior::V2 => byzantine_determinism::Behavior::V2,
+    };
+    Page::open_with(&provided.page, &start, app.timeout, behavior).map(Some)
 }

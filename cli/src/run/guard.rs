@@ -86,6 +86,12 @@ fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
     command.args(&arguments.command[1..]).stdin(Stdio::null());
     let variables = arguments.variables.iter();
     command.envs(variables.filter_map(|variable| variable.split_once('=')));
+    // The app of a `byz run` that was killed may still be shutting down.
+    let mut variables = arguments.variables.iter();
+    if let Some(page) = variables.find_map(|variable| variable.strip_prefix("BYZANTINE_PAGE=")) {
+        byzantine_determinism::expect_start(page.as_ref())
+            .map_err(|source| CliError::Runtime { source })?;
+    }
     let what = arguments.command[0].to_string_lossy().into_owned();
     command
         .spawn()

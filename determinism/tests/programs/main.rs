@@ -122,7 +122,8 @@ fn a_fresh_start_is_like_no_other() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");
     let mut page = Page::open(&path, &Start::Fresh, STANDS).unwrap();
-    let [(mut program, one), (_, other)] = [(); 2].map(|()| Program::start(&path));
+    let other = Program::start(&path).1;
+    let (mut program, one) = Program::start(&path);
     assert_ne!(one[13..], other[13..]);
     let shown = Duration::from_millis(one[..13].parse().unwrap());
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();

@@ -1,0 +1,41 @@
+// Behavior V2: what the app writes gets the agreed time as its modification time, on disk.
+//
+// Under V1 none of these functions has an effect. None changes `errno`.
+#pragma once
+#include <stdio.h>
+#include <sys/stat.h>
+
+/// Descriptors from here on are not followed.
+enum { MAX_DESCRIPTORS = 65536 };
+
+/// Whether a descriptor is /dev/random or /dev/urandom, and was opened by such a name.
+int is_random_device(int file);
+
+/// The agreed time as a time for files. Returns 0 where files keep the real time.
+int file_time(struct timespec *out);
+
+/// Gives the agreed time to an open file, to a path, or to the directory that contains a path.
+void stamp_file(int file);
+void stamp_path(int directory, const char *path, int flags);
+void stamp_parent(int directory, const char *path);
+
+/// Follows a new descriptor if it is a regular file open for writing. `stream` may be NULL.
+void watch(int file, FILE *stream);
+void watch_inherited(void);
+
+/// Stops following a descriptor.
+void unwatch(int file);
+
+/// Flushes and settles a stream that is about to be closed. Returns 0, or the error of the flush.
+int release_stream(FILE *stream);
+
+/// Stamps followed files that were written since the last look, by whatever means.
+void settle(int file);
+void settle_all(void);
+
+/// The same for the file with that inode. Returns whether it is followed and has the agreed time now.
+int settle_inode(dev_t device, ino_t inode);
+
+/// Replaces the times that cannot be set on disk in the result of a `stat` or `statx`.
+void adjust_stat(struct stat *about);
+void adjust_statx(void *about);

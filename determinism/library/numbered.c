@@ -1,0 +1,58 @@
+// System calls that runtimes make by number through `syscall`, as libuv and Rust do.
+#include <fcntl.h>
+#include <sys/random.h>
+
+#include "clock.h"
+#include "files.h"
+#include "system.h"
+
+PUBLIC long wrap_syscall(long, long, long, long, long, long, long) __asm__("syscall");
+
+static long futex(long word, long operation, long value, long timeout, long other, long mask) {
+    enum { WAIT = 0, WAIT_BITSET = 9, COMMAND = 127, ON_WALL_CLOCK = 256 };
+    long command = operation & COMMAND;
+    const struct timespec *time = (void *)timeout;
+    struct timespec at;
+    int64_t ns = -1;
+    int waits = command == WAIT || command == WAIT_BITSET;
+    if (waits && time) ns = to_ns(time->tv_sec, time->tv_nsec);
+    if (command == WAIT_BITSET && time) {
+        at = operation & ON_WALL_CLOCK ? real_deadline(time) : *time;
+        timeout = (long)&at;
+        clockid_t clock = operation & ON_WALL_CLOCK ? CLOCK_REALTIME : CLOCK_MONOTONIC;
+        ns = to_ns(at.tv_sec, at.tv_nsec) - real_ns(clock);
+    }
+    long result = ORIGINAL(syscall)(SYS_futex, word, operation, value, timeout, other, mask);
+    if (waits) note_wait(WAIT_SEMAPHORE, ns, result < 0 && errno == ETIMEDOUT);
+    return result;
+}
+
+static __attribute__((noinline)) long observed(long number, long a, long b, long c, long d, long e,
+                                               long f) {
+    if (number == SYS_futex) return futex(a, b, c, d, e, f);
+    if (number == SYS_close) settle(a);
+    long result = ORIGINAL(syscall)(number, a, b, c, d, e, f);
+    if (number == SYS_epoll_pwait) note_wait(WAIT_EVENTS, (int64_t)(int)d * NS_PER_MS, result == 0);
+    if (number == SYS_statx && result == 0) adjust_statx((void *)e);
+    if (number == SYS_newfstatat && result == 0) adjust_stat((void *)c);
+    if (number == SYS_fstat && result == 0) adjust_stat((void *)b);
+    if (number == SYS_renameat2 && result == 0) stamp_parent(a, (char *)b), stamp_parent(c, (char *)d);
+    return result;
+}
+
+/// Its last line must be a tail call: `vfork` by number returns twice.
+long wrap_syscall(long number, long a, long b, long c, long d, long e, long f) {
+    switch (number) {
+    case SYS_getrandom:
+        return getrandom((void *)a, b, c);
+    case SYS_close:
+    case SYS_epoll_pwait:
+    case SYS_fstat:
+    case SYS_futex:
+    case SYS_newfstatat:
+    case SYS_renameat2:
+    case SYS_statx:
+        if (shared_v2()) return observed(number, a, b, c, d, e, f);
+    }
+    return ORIGINAL(syscall)(number, a, b, c, d, e, f);
+}

@@ -1,0 +1,185 @@
+// Opens, duplicates and closes descriptors and streams: notes random devices and writable files.
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "files.h"
+#include "page.h"
+#include "system.h"
+
+// ---- Random devices ----
+
+enum { DEVICE_DESCRIPTORS = 1024, RANDOM = 0x108, URANDOM = 0x109 };
+
+/// Whether a descriptor was a random device when it was opened.
+static _Atomic uint8_t devices[DEVICE_DESCRIPTORS];
+
+static int is_random(int file) {
+    struct stat about;
+    if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0)) return 0;
+    return S_ISCHR(about.st_mode) && (about.st_rdev == RANDOM || about.st_rdev == URANDOM);
+}
+
+int is_random_device(int file) {
+    return file >= 0 && file < DEVICE_DESCRIPTORS && devices[file] && is_random(file);
+}
+
+/// Only what is under /dev is worth a look.
+static int note_device(int file, const char *path) {
+    if (file >= 0 && file < DEVICE_DESCRIPTORS)
+        devices[file] = !strncmp(path, "/dev", 4) && is_random(file);
+    return file;
+}
+
+// ---- Descriptors ----
+
+/// What an `open` is about to do.
+struct opening {
+    int directory;
+    const char *path;
+    int flags, creates;
+};
+
+static struct opening before(int directory, const char *path, int flags) {
+    struct stat about;
+    int creates = flags & O_CREAT && shared_v2() &&
+                  kernel(SYS_newfstatat, directory, (long)path, (long)&about, 0, 0, 0) == -ENOENT;
+    return (struct opening){directory, path, flags, creates};
+}
+
+static int after(struct opening opening, int file, FILE *stream) {
+    if (file < 0 || !shared_v2()) return file;
+    struct stat about;
+    int is_empty = opening.flags & O_TRUNC || (opening.flags & O_TMPFILE) == O_TMPFILE;
+    if (opening.creates) stamp_parent(opening.directory, opening.path);
+    if (opening.creates ||
+        (is_empty && !kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) && S_ISREG(about.st_mode)))
+        stamp_file(file);
+    if (opening.flags & (O_WRONLY | O_RDWR)) watch(file, stream);
+    else unwatch(file);
+    return file;
+}
+
+WRAP(int, open, const char *path, int flags, int mode) {
+    struct opening opening = before(AT_FDCWD, path, flags);
+    return note_device(after(opening, ORIGINAL(open)(path, flags, mode), NULL), path);
+}
+WRAP(int, open64, const char *path, int flags, int mode) { return wrap_open(path, flags, mode); }
+
+WRAP(int, openat, int at, const char *path, int flags, int mode) {
+    struct opening opening = before(at, path, flags);
+    return note_device(after(opening, ORIGINAL(openat)(at, path, flags, mode), NULL), path);
+}
+WRAP(int, openat64, int at, const char *path, int flags, int mode) {
+    return wrap_openat(at, path, flags, mode);
+}
+
+WRAP(int, creat, const char *path, int mode) {
+    struct opening opening = before(AT_FDCWD, path, O_CREAT | O_WRONLY | O_TRUNC);
+    return after(opening, ORIGINAL(creat)(path, mode), NULL);
+}
+WRAP(int, creat64, const char *path, int mode) { return wrap_creat(path, mode); }
+
+// What compilers make of `open` without a mode, with _FORTIFY_SOURCE. V1 does not see these.
+WRAP(int, __openat_2, int at, const char *path, int flags) {
+    __auto_type original = ORIGINAL(__openat_2);
+    return original && !shared_v2() ? original(at, path, flags) : wrap_openat(at, path, flags, 0);
+}
+WRAP(int, __openat64_2, int at, const char *path, int flags) { return wrap___openat_2(at, path, flags); }
+WRAP(int, __open_2, const char *path, int flags) {
+    __auto_type original = ORIGINAL(__open_2);
+    return original && !shared_v2() ? original(path, flags) : wrap_open(path, flags, 0);
+}
+WRAP(int, __open64_2, const char *path, int flags) { return wrap___open_2(path, flags); }
+
+static int made_temporary(int file, const char *path) {
+    return after((struct opening){AT_FDCWD, path, O_RDWR, 1}, file, NULL);
+}
+
+#define TEMPORARY(name, arguments, ...)                                                    \
+    WRAP(int, name, __VA_ARGS__) { return made_temporary(ORIGINAL(name) arguments, path); } \
+    WRAP(int, name##64, __VA_ARGS__) { return wrap_##name arguments; }
+TEMPORARY(mkstemp, (path), char *path)
+TEMPORARY(mkostemp, (path, flags), char *path, int flags)
+TEMPORARY(mkstemps, (path, suffix), char *path, int suffix)
+TEMPORARY(mkostemps, (path, suffix, flags), char *path, int suffix, int flags)
+
+WRAP(int, close, int file) {
+    settle(file);
+    return ORIGINAL(close)(file);
+}
+
+static int duplicated(int file) {
+    watch(file, NULL);
+    return file;
+}
+
+WRAP(int, dup, int file) { return duplicated(ORIGINAL(dup)(file)); }
+
+WRAP(int, dup2, int file, int to) {
+    settle(to);
+    return duplicated(ORIGINAL(dup2)(file, to));
+}
+
+WRAP(int, dup3, int file, int to, int flags) {
+    settle(to);
+    return duplicated(ORIGINAL(dup3)(file, to, flags));
+}
+
+WRAP(int, fcntl, int file, int command, long argument) {
+    int result = ORIGINAL(fcntl)(file, command, argument);
+    return command == F_DUPFD || command == F_DUPFD_CLOEXEC ? duplicated(result) : result;
+}
+WRAP(int, fcntl64, int file, int command, long argument) { return wrap_fcntl(file, command, argument); }
+
+// ---- Streams ----
+
+static int flags_of(const char *mode) {
+    if (*mode == 'r') return strchr(mode, '+') ? O_RDWR : O_RDONLY;
+    return O_WRONLY | O_CREAT | (*mode == 'w' ? O_TRUNC : 0);
+}
+
+/// The C library reads its streams by functions that nobody can replace.
+static ssize_t fill(void *page, char *buffer, size_t length) {
+    draw(page, buffer, length);
+    return length;
+}
+
+WRAP(FILE *, fopen, const char *path, const char *mode) {
+    struct opening opening = before(AT_FDCWD, path, flags_of(mode));
+    FILE *stream = ORIGINAL(fopen)(path, mode);
+    struct page *page = stream ? shared() : NULL;
+    if (!page || !is_random(after(opening, fileno(stream), stream))) return stream;
+    fclose(stream);
+    return fopencookie(page, mode, (cookie_io_functions_t){.read = fill});
+}
+WRAP(FILE *, fopen64, const char *path, const char *mode) { return wrap_fopen(path, mode); }
+
+WRAP(FILE *, freopen, const char *path, const char *mode, FILE *old) {
+    struct opening opening = before(AT_FDCWD, path, flags_of(mode));
+    release_stream(old);
+    FILE *stream = ORIGINAL(freopen)(path, mode, old);
+    if (stream) after(opening, fileno(stream), stream);
+    return stream;
+}
+WRAP(FILE *, freopen64, const char *path, const char *mode, FILE *old) {
+    return wrap_freopen(path, mode, old);
+}
+
+WRAP(FILE *, fdopen, int file, const char *mode) {
+    FILE *stream = ORIGINAL(fdopen)(file, mode);
+    if (stream) settle(file), watch(file, stream);
+    return stream;
+}
+
+WRAP(FILE *, tmpfile, void) {
+    FILE *stream = ORIGINAL(tmpfile)();
+    if (stream) after((struct opening){.flags = O_RDWR | O_TRUNC}, fileno(stream), stream);
+    return stream;
+}
+WRAP(FILE *, tmpfile64, void) { return wrap_tmpfile(); }
+
+WRAP(int, fclose, FILE *stream) {
+    int error = release_stream(stream), result = ORIGINAL(fclose)(stream);
+    return error ? with_errno(-error) : result;
+}

@@ -1,0 +1,141 @@
+// Behavior V2: advances the wall clock of a thread that polls it, so that the wait ends.
+//
+// Replicas run at different speeds, so the result must not depend on how long anything took:
+// - Each thread has its own advance, which starts at 0 with each request. Background threads cannot
+//   move a handler's clock.
+// - The clock moves only when it is read, in steps that the loop sees one by one. A loop therefore
+//   ends at the first step past its deadline, however many rounds each replica needed to get there.
+// - It never moves further than the time that really passed.
+#include "clock.h"
+#include "system.h"
+
+// A loop that sleeps: each round is a wait that expired, followed by a reading.
+static const int64_t STEP = NS_PER_S;
+/// The clock stands still until this much was slept, and is then this far ahead.
+static const int64_t FIRST_STEP = 2 * (int64_t)NS_PER_S;
+/// Keeps the thresholds away from round totals, where jitter would decide whether they are reached.
+static const int64_t MARGIN = 70 * NS_PER_MS;
+enum {
+    MIN_ROUNDS = 2,
+    /// An event loop that wakes more often than this per reading runs timers of its own.
+    MAX_WAKEUPS = 8,
+    /// A round in which the app may have been waiting for real work counts by this fraction.
+    DOUBT = 4,
+};
+
+// A loop that spins: readings with nothing in between.
+enum {
+    SPINS = 1000000,
+    SPINS_PER_MS = 5000,
+    /// A reading after a yield, such as a turn of an idle event loop, counts this many times.
+    YIELD_SPINS = 20,
+    /// Processor time is measured from here on, so that ordinary requests do not pay for it.
+    MEASURED_FROM = 1000,
+    /// With more processor time per reading, the thread is computing.
+    SPIN_NS = 1000,
+};
+/// After this much processor time a slower loop counts as spinning, too.
+static const int64_t SLOW_SPIN = 10 * (int64_t)NS_PER_S;
+
+/// What a thread did since it last read the wall clock.
+struct round {
+    int64_t expired[WAIT_KINDS];
+    int64_t last_wakeup;
+    unsigned wakeups;
+    uint8_t has_waited, had_events, has_yielded, read_other_clock;
+};
+
+static __thread __attribute__((tls_model("initial-exec"))) struct {
+    uint64_t request;
+    struct round round;
+    int64_t began;                   // at the first reading, by the monotonic clock
+    int64_t slept, rounds, stepped;  // in ns, but for the count
+    int64_t others_cpu;              // of the other threads, at the end of the last round
+    int64_t spins, spun;             // a count, and ms
+    int64_t first_cpu, window_cpu;   // of this thread, when its first and its latest count began
+} thread;
+
+void note_wait(enum wait_kind kind, int64_t ns, int expired) {
+    struct round *round = &thread.round;
+    if (ns == 0) {
+        round->has_yielded |= expired;
+    } else if (!expired) {
+        // A lock that was obtained after some timeouts, like Python's GIL, was not a sleep.
+        if (kind == WAIT_EVENTS) round->had_events = 1;
+        else round->expired[kind] = 0;
+    } else if (ns > 0) {
+        round->has_waited = 1;
+        if (__builtin_add_overflow(round->expired[kind], ns, &round->expired[kind]))
+            round->expired[kind] = 0;
+        if (kind == WAIT_EVENTS) round->last_wakeup = ns, round->wakeups++;
+    }
+}
+
+void note_other_clock(void) { thread.round.read_other_clock = 1; }
+
+/// The timers of an event loop share one thread, so its rounds may not be the handler's. They count
+/// for less, and never for more than one step.
+static int64_t slept_in_event_loop(const struct round *round) {
+    if (!round->wakeups) return 0;
+    int64_t slept = round->wakeups > MAX_WAKEUPS ? round->last_wakeup : round->expired[WAIT_EVENTS];
+    int64_t others = real_ns(CLOCK_PROCESS_CPUTIME_ID) - real_ns(CLOCK_THREAD_CPUTIME_ID);
+    int others_work = thread.rounds && others - thread.others_cpu > slept / 20;
+    thread.others_cpu = others;
+    int64_t most = thread.stepped ? STEP : STEP / 2;
+    if (slept > most) slept = most;
+    return round->had_events || others_work ? slept / DOUBT : slept;
+}
+
+static void count_sleep(const struct round *round) {
+    int64_t slept = slept_in_event_loop(round);
+    for (int kind = 0; kind < WAIT_EVENTS; kind++) slept += round->expired[kind];
+    if (!slept) return;
+    thread.slept += slept;
+    int64_t steps = (thread.slept - MARGIN) / STEP * STEP;
+    if (++thread.rounds >= MIN_ROUNDS && steps >= FIRST_STEP) thread.stepped = steps;
+}
+
+/// Delays a thread whose clock would otherwise run ahead of the real one.
+static void keep_pace(void) {
+    int64_t due = thread.began + thread.stepped + thread.spun * NS_PER_MS;
+    struct timespec at = {due / NS_PER_S, due % NS_PER_S};
+    kernel(SYS_clock_nanosleep, CLOCK_MONOTONIC, TIMER_ABSTIME, (long)&at, 0, 0, 0);
+}
+
+static void count_spins(int count) {
+    int64_t before = thread.spins;
+    thread.spins += count;
+    if (before < MEASURED_FROM && thread.spins >= MEASURED_FROM)
+        thread.first_cpu = thread.window_cpu = real_ns(CLOCK_THREAD_CPUTIME_ID);
+    if (before < SPINS && thread.spins >= SPINS) {
+        int64_t cpu = real_ns(CLOCK_THREAD_CPUTIME_ID);
+        int is_computing = cpu - thread.window_cpu > (int64_t)SPINS * SPIN_NS;
+        if (is_computing && cpu - thread.first_cpu < SLOW_SPIN) thread.spins = MEASURED_FROM;
+        thread.window_cpu = cpu;
+    }
+    if (thread.spins < SPINS + (thread.spun + 1) * SPINS_PER_MS) return;
+    thread.spun++;
+    keep_pace();
+}
+
+/// Never 0, which a new thread has.
+static uint64_t request_of(struct page *page) { return page->starting ? 1 : page->running + 2; }
+
+int64_t advance(struct page *page) {
+    return thread.request == request_of(page) ? thread.stepped / NS_PER_MS + thread.spun : 0;
+}
+
+int64_t note_reading(struct page *page) {
+    uint64_t request = request_of(page);
+    if (thread.request != request) {
+        thread = (__typeof__(thread)){.request = request, .began = real_ns(CLOCK_MONOTONIC)};
+        return 0;
+    }
+    const struct round *round = &thread.round;
+    if (round->has_waited) count_sleep(round);
+    else if (round->has_yielded) count_spins(YIELD_SPINS);
+    // A loop that also reads a monotonic clock ends by that one.
+    else if (!round->read_other_clock && !round->had_events) count_spins(1);
+    thread.round = (struct round){0};
+    return thread.stepped / NS_PER_MS + thread.spun;
+}

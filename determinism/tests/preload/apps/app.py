@@ -1,0 +1,85 @@
+"""Runs one command for each line of its input, as the C app does."""
+
+import asyncio
+import importlib
+import os
+import shutil
+import sqlite3
+import sys
+import threading
+import time
+from pathlib import Path
+
+
+def wait() -> None:
+    end = time.time() + 0.2
+    while time.time() < end:
+        time.sleep(0.02)
+
+
+async def tick() -> None:
+    """Does what uvicorn's main loop does."""
+    while True:
+        for _ in range(10):
+            await asyncio.sleep(0.1)
+        time.time()
+
+
+async def wait_async() -> None:
+    ticks = asyncio.create_task(tick())
+    end = time.time() + 0.2
+    while time.time() < end:
+        await asyncio.sleep(0.02)
+    ticks.cancel()
+
+
+async def sleep_async() -> None:
+    ticks = asyncio.create_task(tick())
+    await asyncio.sleep(4)
+    ticks.cancel()
+
+
+def compute() -> None:
+    """Two threads compete for the interpreter's lock, which they wait for with timeouts."""
+
+    def loop() -> None:
+        end = time.monotonic() + 5
+        while time.monotonic() < end:
+            time.time()
+
+    threading.Thread(target=loop).start()
+    loop()
+
+
+def files() -> list[int]:
+    os.mkdir("made")
+    Path("made/written").write_text("x")
+    shutil.copy("made/written", "made/copied")
+    shutil.copy2("made/written", "made/preserved")
+    database = sqlite3.connect("made/database")
+    database.executescript("pragma synchronous = off; create table notes (text)")
+    found = [os.stat("made"), *(entry.stat() for entry in os.scandir("made"))]
+    return [ns // 10**6 for one in found for ns in (one.st_mtime_ns, one.st_ctime_ns)]
+
+
+def module() -> list[int]:
+    """The time of a source file as a reloader sees it, around an import, and its value."""
+    sys.path.insert(0, os.getcwd())
+    before = os.stat("source.py").st_mtime_ns
+    value = importlib.import_module("source").VALUE
+    return [before, os.stat("source.py").st_mtime_ns, value]
+
+
+COMMANDS = {
+    "wait": wait,
+    "wait-async": lambda: asyncio.run(wait_async()),
+    "sleep": lambda: asyncio.run(sleep_async()),
+    "compute": compute,
+    "files": files,
+    "module": module,
+}
+
+print("started", flush=True)
+for line in sys.stdin:
+    if command := COMMANDS.get(line.strip()):
+        print(*(command() or [time.time_ns() // 10**6]), flush=True)

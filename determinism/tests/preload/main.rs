@@ -1,0 +1,40 @@
+//! The preloaded library in real processes, on three C libraries and in three runtimes.
+//!
+//! Tests that need more than a C compiler are ignored by default. `cargo xtask ci` runs them, and
+//! `.ci/run` installs what they need.
+
+mod files;
+mod libc;
+mod loading;
+mod processes;
+mod receiving;
+mod replica;
+mod runtimes;
+mod waiting;
+
+/// Makes a test for each C library from each of the given functions.
+macro_rules! on_each_libc {
+    ($($test:ident),+ $(,)?) => {
+        mod host {
+            $(#[test]
+            fn $test() {
+                super::$test(crate::libc::Libc::Host);
+            })+
+        }
+        mod old_glibc {
+            $(#[test]
+            #[ignore = "needs glibc 2.28; `cargo xtask ci` runs it"]
+            fn $test() {
+                super::$test(crate::libc::Libc::OldGlibc);
+            })+
+        }
+        mod musl {
+            $(#[test]
+            #[ignore = "needs musl-gcc; `cargo xtask ci` runs it"]
+            fn $test() {
+                super::$test(crate::libc::Libc::Musl);
+            })+
+        }
+    };
+}
+pub(crate) use on_each_libc;

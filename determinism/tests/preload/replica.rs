@@ -1,0 +1,162 @@
+//! One page with its directory, and the processes that run on it.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
+
+use byzantine_determinism::{Behavior, Page, Secret, Start};
+use tempfile::TempDir;
+
+/// The agreed time at the app's start, in 2020.
+pub(crate) const START: u64 = 1_600_000_000_000;
+
+/// How long a test waits for a line. The clock stands still for longer, so a timeout cannot be what
+/// ends a wait.
+const PATIENCE: Duration = Duration::from_secs(90);
+const STANDS: Duration = Duration::from_secs(1000);
+
+/// The agreed time of a request.
+pub(crate) fn time_of(request: u64) -> u64 {
+    START + request * 100_001
+}
+
+pub(crate) fn numbers(line: &str) -> Vec<u64> {
+    let number = |word: &str| {
+        word.parse()
+            .unwrap_or_else(|_| panic!("the app said: {line}"))
+    };
+    line.split_whitespace().map(number).collect()
+}
+
+pub(crate) struct Replica {
+    directory: TempDir,
+    page: Page,
+    requests: u64,
+}
+
+impl Replica {
+    pub(crate) fn new(behavior: Behavior) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        byzantine_determinism::install(&directory.path().join("library.so")).expect("a library");
+        let page = open(&directory.path().join("page"), behavior);
+        Self {
+            directory,
+            page,
+            requests: 0,
+        }
+    }
+
+    /// As a restarted sidecar does.
+    pub(crate) fn reopen(&mut self, behavior: Behavior) {
+        self.page = open(&self.path("page"), behavior);
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    /// A program with the environment of the app's container.
+    pub(crate) fn command(&self, program: impl AsRef<Path>) -> Command {
+        let (library, page) = (self.path("library.so"), self.path("page"));
+        let mut command = Command::new(program.as_ref());
+        command.envs(byzantine_determinism::environment(&library, &page, None));
+        command.current_dir(self.directory.path());
+        command
+    }
+
+    pub(crate) fn start(&self, program: &Path) -> Process {
+        Process::start(&mut self.command(program))
+    }
+
+    /// Announces the next request without sending it, and returns its time.
+    pub(crate) fn announce(&mut self) -> u64 {
+        self.requests += 1;
+        let key = secret().key(&[self.requests.to_le_bytes()[0]; 32]);
+        let time = time_of(self.requests);
+        self.page.begin(time, &key).expect("a writable page");
+        time
+    }
+
+    /// Sends a command as an ordered request.
+    pub(crate) fn request(&mut self, app: &mut Process, command: &str) -> String {
+        self.announce();
+        app.ask(&format!("GET / HTTP/1.1\r\nbyzantine-time: 1\r\n{command}"))
+    }
+
+    /// The time of the latest request.
+    pub(crate) fn time(&self) -> u64 {
+        time_of(self.requests)
+    }
+}
+
+fn secret() -> Secret {
+    Secret::new([1; 32])
+}
+
+fn open(path: &Path, behavior: Behavior) -> Page {
+    let (time, key) = (START, secret().start_key());
+    Page::open_with(path, &Start::Agreed { time, key }, STANDS, behavior).expect("a page")
+}
+
+/// A process that answers each command with a line, and is killed when dropped.
+pub(crate) struct Process {
+    child: Child,
+    input: ChildStdin,
+    lines: Receiver<String>,
+    /// What it printed at its start.
+    pub(crate) greeting: String,
+}
+
+impl Process {
+    pub(crate) fn start(command: &mut Command) -> Self {
+        let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
+        let output = BufReader::new(child.stdout.take().expect("piped"));
+        let (sender, lines) = mpsc::channel();
+        let mut output = output.lines().map_while(Result::ok);
+        std::thread::spawn(move || output.try_for_each(|line| sender.send(line)));
+        let mut process = Self {
+            input: child.stdin.take().expect("piped"),
+            child,
+            lines,
+            greeting: String::new(),
+        };
+        process.greeting = process.line();
+        process
+    }
+
+    /// Sends a command that is not an ordered request.
+    pub(crate) fn ask(&mut self, command: &str) -> String {
+        let sent = self.input.write_all(format!("{command}\n").as_bytes());
+        sent.expect("the process reads its input");
+        self.line()
+    }
+
+    pub(crate) fn line(&mut self) -> String {
+        let line = self.lines.recv_timeout(PATIENCE);
+        line.unwrap_or_else(|error| panic!("no answer: {error}; {:?}", self.child.try_wait()))
+    }
+
+    /// Kills it, and leaves it unreaped.
+    pub(crate) fn kill(&mut self) {
+        self.child.kill().expect("it is our child");
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ended = self.child.kill().and_then(|()| self.child.wait());
+    }
+}
+
+/// Runs `check` on all cases at once, since most of their time is spent asleep.
+pub(crate) fn in_parallel<Case: Sync>(cases: &[Case], check: impl Fn(&Case) + Sync) {
+    std::thread::scope(|scope| {
+        for case in cases {
+            scope.spawn(|| check(case));
+        }
+    });
+}

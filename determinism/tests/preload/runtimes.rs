@@ -1,0 +1,89 @@
+//! Waits and files in Node.js, Python and Java.
+
+use std::fs::{self, File};
+use std::time::{Duration, UNIX_EPOCH};
+
+use byzantine_determinism::Behavior;
+
+use crate::libc::source;
+use crate::replica::{Process, Replica, in_parallel, numbers};
+
+fn start(replica: &Replica, program: &str, app: &str) -> Process {
+    let mut command = replica.command(program);
+    Process::start(
+        command
+            .arg(source(app))
+            .env_remove("PYTHONDONTWRITEBYTECODE"),
+    )
+}
+
+/// Each command must report only times that are this many milliseconds after its request's.
+fn check(program: &str, app: &str, cases: &[(&str, u64)]) {
+    in_parallel(cases, |&(command, later)| {
+        let mut replica = Replica::new(Behavior::V2);
+        let mut app = start(&replica, program, app);
+        let mut times = numbers(&replica.request(&mut app, command));
+        times.dedup();
+        assert_eq!(times, [replica.time() + later], "{program}: {command}");
+    });
+}
+
+#[test]
+#[ignore = "needs Node.js; `cargo xtask ci` runs it"]
+fn node() {
+    let cases = [
+        ("wait", 2000),
+        ("spin", 200),
+        ("yield", 200),
+        ("compute", 0),
+        ("sleep", 0),
+        ("files", 0),
+    ];
+    check("node", "app.mjs", &cases);
+}
+
+#[test]
+#[ignore = "needs Python; `cargo xtask ci` runs it"]
+fn python() {
+    let cases = [
+        ("wait", 2000),
+        ("wait-async", 2000),
+        ("compute", 0),
+        ("sleep", 0),
+        ("files", 0),
+    ];
+    check("python3", "app.py", &cases);
+}
+
+#[test]
+#[ignore = "needs a JDK; `cargo xtask ci` runs it"]
+fn java() {
+    check(
+        "java",
+        "App.java",
+        &[("wait", 2000), ("sleep", 0), ("files", 0)],
+    );
+}
+
+/// Django's reloader and the validation of `.pyc` files both depend on a source file's time.
+#[test]
+#[ignore = "needs Python; `cargo xtask ci` runs it"]
+fn python_sees_the_real_time_of_an_edited_source() {
+    let mut replica = Replica::new(Behavior::V2);
+    for value in [1, 2] {
+        let (path, edited) = (
+            replica.path("source.py"),
+            Duration::new(1_700_000_000 + value, 7),
+        );
+        fs::write(&path, format!("VALUE = {value}")).unwrap();
+        File::open(path)
+            .unwrap()
+            .set_modified(UNIX_EPOCH + edited)
+            .unwrap();
+        let mut app = start(&replica, "python3", "app.py");
+        let edited = u64::try_from(edited.as_nanos()).unwrap();
+        let seen = numbers(&replica.request(&mut app, "module"));
+        assert_eq!(seen, [edited, edited, value]);
+        assert!(replica.path("__pycache__").is_dir());
+    }
+}

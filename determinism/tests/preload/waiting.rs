@@ -1,0 +1,46 @@
+//! A wait on the wall clock ends, and other handlers see one time.
+
+use byzantine_determinism::Behavior;
+
+use crate::libc::Libc;
+use crate::replica::{Replica, in_parallel, numbers};
+
+crate::on_each_libc!(only_a_wait_moves_the_clock);
+
+/// A command, and by how many milliseconds it moves the clock.
+const CASES: [(Behavior, &str, u64); 20] = [
+    (Behavior::V2, "wait usleep 200", 2000),
+    (Behavior::V2, "wait usleep 2500", 3000),
+    (Behavior::V2, "wait nanosleep 200", 2000),
+    (Behavior::V2, "wait until 200", 2000),
+    (Behavior::V2, "wait select 200", 2000),
+    (Behavior::V2, "wait poll 200", 2000),
+    (Behavior::V2, "wait epoll 200", 2000),
+    (Behavior::V2, "wait epoll 2500", 3000),
+    (Behavior::V2, "wait condition 200", 2000),
+    (Behavior::V2, "wait semaphore 200", 2000),
+    (Behavior::V2, "wait spin 200", 200),
+    (Behavior::V2, "wait yield 20", 20),
+    (Behavior::V2, "work compute 5000", 0),
+    (Behavior::V2, "work count 0", 0),
+    (Behavior::V2, "work nanosleep 3000", 0),
+    (Behavior::V2, "work idle 5000", 0),
+    (Behavior::V2, "work retry 2000", 0),
+    (Behavior::V2, "work retry 3500", 3000),
+    (Behavior::V1, "work retry 3500", 0),
+    (Behavior::V1, "wait spin 200", 200),
+];
+
+fn only_a_wait_moves_the_clock(libc: Libc) {
+    in_parallel(&CASES, |&(behavior, command, expected)| {
+        let mut replica = Replica::new(behavior);
+        let mut app = replica.start(libc.app());
+        let took = numbers(&replica.request(&mut app, command));
+        assert_eq!(took[0], expected, "{behavior:?} {command}");
+        if let (Behavior::V2, Some(&really)) = (behavior, took.get(1)) {
+            assert!(really >= expected, "{command} ran ahead: {really} ms");
+        }
+        let next = replica.request(&mut app, "moment");
+        assert!(next.starts_with(&replica.time().to_string()), "{command}");
+    });
+}
