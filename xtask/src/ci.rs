@@ -25,6 +25,10 @@ const STEPS: &str = "
     programs: cargo build --locked --workspace --bins --examples
     tests: cargo test --locked --workspace --no-fail-fast
     release fixtures: cargo test --locked --workspace --test fixtures
+    preload on musl: cargo test --locked --workspace --test preload -- --ignored musl::
+    preload on old glibc: cargo test --locked --workspace --test preload -- --ignored old_glibc::
+    preload in runtimes: cargo test --locked --workspace --test preload -- --ignored runtimes::
+    preload in a container: cargo test --locked --workspace --test preload -- --ignored container
     demo: {programs}demo
     JavaScript client and page: sh clients/js/check
     Python client and others' software: bash clients/python/check
