@@ -25,7 +25,7 @@ pub struct Execution {
 pub struct ExecutionItem {
     /// Where its answer stands.
     pub place: Place,
-    /// The request's name.
+    /// The request's identity.
     pub request_id: RequestId,
     /// The request.
     pub request: Request,

@@ -16,6 +16,16 @@ pub const BLOB_BYTES: usize = 8 << 20;
 pub const REQUEST_BYTES: usize = 36 << 10;
 /// The most header fields of a request.
 pub const REQUEST_FIELDS: usize = 100;
+/// The longest idempotency key.
+pub const KEY_BYTES: usize = 128;
+/// The longest extended request: a head of 64 KiB, its context, and what it holds of its body.
+pub const EXTENDED_REQUEST_BYTES: usize = 84 << 10;
+/// The most header fields of an extended request, not counting its context.
+pub const EXTENDED_REQUEST_FIELDS: usize = 1024;
+/// The longest context of a request.
+pub const CONTEXT_BYTES: usize = 512;
+/// The most bytes of response fields in an answer, where requests are extended.
+pub const EXTENDED_FIELD_BYTES: usize = 32 << 10;
 /// The most requests that a gateway has in flight.
 pub const GATEWAY_REQUESTS: usize = 256;
 /// The most bytes of requests that a gateway has in flight; one request always goes.
@@ -111,4 +121,10 @@ pub const fn operation_bytes(members: usize) -> usize {
 pub fn frame_bytes(members: usize, body: usize) -> usize {
     let entry = (4 << 20).max(operation_bytes(members) + (512 << 10));
     entry.max(body + (64 << 10))
+}
+
+/// The same where requests are extended, and each of the 256 answers may have long fields.
+pub fn extended_frame_bytes(members: usize, body: usize) -> usize {
+    let answers = BATCH_REQUESTS * (INLINE_BYTES + EXTENDED_FIELD_BYTES + (3 << 10));
+    frame_bytes(members, body).max(answers + (512 << 10))
 }

@@ -9,7 +9,7 @@ use byzantine_proof::{BatchLeaf, LeafKind};
 
 use crate::{
     Answer, BatchId, CheckpointCertificate, Digest, Entry, Execution, ExecutionItem, Judgement,
-    Place, Request, RequestId, Sequence, UnixMillis, parse_leaf, request_id,
+    Place, Request, RequestId, Sequence, UnixMillis, parse_leaf,
 };
 
 /// The end of a certified log.
@@ -80,7 +80,7 @@ pub struct Settled {
 /// An answer, and what its leaf says of the request.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct SettledAnswer {
-    /// The request.
+    /// The request's identity.
     pub request_id: RequestId,
     /// The hash of its key.
     pub key_hash: Digest,
@@ -128,8 +128,14 @@ impl Settled {
 
     /// Its app calls, with the settled answers as recorded; `None` where a body is missing.
     pub fn calls(&self) -> Option<Execution> {
-        let named = self.requests.iter().map(|it| (request_id(it), it));
-        let (bodies, mut items, mut recorded) = (named.collect::<BTreeMap<_, _>>(), vec![], vec![]);
+        // Of the requests with one identity the first has run, so that one is inserted last.
+        let requests = self
+            .requests
+            .iter()
+            .rev()
+            .filter_map(|it| Request::decode(it));
+        let mut bodies: BTreeMap<_, _> = requests.map(|it| (it.identity(), it)).collect();
+        let (mut items, mut recorded) = (vec![], vec![]);
         for (index, settled) in (0..).zip(&self.answers).filter(|(_, it)| it.call.is_some()) {
             recorded.push(Some(settled.answer.clone()));
             items.push(ExecutionItem {
@@ -140,7 +146,7 @@ impl Settled {
                     until: settled.until,
                 },
                 request_id: settled.request_id,
-                request: Request::decode(bodies.get(&settled.request_id)?)?,
+                request: bodies.remove(&settled.request_id)?,
                 judgement: Judgement::Call(settled.call?),
             });
         }

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::limits::{
-    BATCH_REQUESTS, BATCH_TIMEOUT, HELD_BYTES, HELD_REQUESTS, NAMES, PIPELINE, REQUEST_BYTES,
-    REQUEST_LIFETIME,
+    BATCH_REQUESTS, BATCH_TIMEOUT, EXTENDED_REQUEST_BYTES, HELD_BYTES, HELD_REQUESTS, NAMES,
+    PIPELINE, REQUEST_LIFETIME,
 };
 use crate::{
-    Batch, BatchLength, Blob, Context, Dropped, Frame, KnownRequest, Notice, Rejection, ReplicaId,
-    RequestId, Result, Sequence, Stopwatch, Submitted, UnixMillis, ensure,
+    Batch, BatchLength, Blob, Context, Digest, Dropped, Frame, KnownRequest, Notice, Rejection,
+    ReplicaId, RequestId, Result, Sequence, Stopwatch, Submitted, UnixMillis, ensure,
 };
 
 /// Whose share of memory and of batches a request uses.
@@ -23,6 +23,8 @@ pub(crate) enum Source {
 pub(crate) struct Requests {
     /// None of these is remembered by the log.
     held: BTreeMap<RequestId, Held>,
+    /// The identity and the id of each.
+    identities: BTreeSet<(RequestId, RequestId)>,
     /// The same by arrival.
     arrived: BTreeMap<u64, RequestId>,
     /// Those that are not proposed.
@@ -100,6 +102,8 @@ impl Requests {
             self.waiting.insert(held.arrival, held.request.id);
         }
         self.arrived.insert(held.arrival, held.request.id);
+        self.identities
+            .insert((held.request.identity, held.request.id));
         self.held.insert(held.request.id, held);
     }
 
@@ -108,13 +112,14 @@ impl Requests {
         let Some(held) = self.held.remove(&id) else {
             return;
         };
+        self.identities.remove(&(held.request.identity, id));
         self.arrived.remove(&held.arrival);
         self.waiting.remove(&held.arrival);
         let share = self.shares.entry(held.source).or_default();
         share.requests -= 1;
         share.bytes -= held.request.bytes.len();
         if let Some(why) = why.filter(|_| held.own) {
-            cx.tell(Notice::Dropped(id, why));
+            cx.tell(Notice::Dropped(held.request.identity, why));
         }
     }
 
@@ -168,15 +173,25 @@ impl Requests {
         }
     }
 
-    /// Drops the requests of a committed batch. A held request is not remembered, so if it made
-    /// no leaf, its key's end is out of range.
+    /// Rule 3: drops the requests of a committed batch, and all that have the identity of one
+    /// `with_leaf`. A held request is not remembered, so if it made no leaf, its key's end is out
+    /// of range.
     pub(crate) fn committed(&mut self, cx: &Context, batch: &Batch, with_leaf: Vec<RequestId>) {
-        let mut with_leaf = with_leaf.into_iter().peekable();
+        for identity in with_leaf {
+            while let Some(id) = self.first_with(identity) {
+                self.remove(cx, id, None);
+            }
+        }
         for id in batch.requests() {
-            let gone = with_leaf.next_if_eq(id).is_none();
-            self.remove(cx, *id, gone.then_some(Dropped::Gone));
+            self.remove(cx, *id, Some(Dropped::Gone));
         }
         self.release(batch.sequence);
+    }
+
+    fn first_with(&self, identity: RequestId) -> Option<RequestId> {
+        let lowest = (identity, RequestId(Digest::from_bytes([0; 32])));
+        let (found, id) = self.identities.range(lowest..).next()?;
+        (*found == identity).then_some(*id)
     }
 
     /// Lets requests wait again that were proposed up to `sequence` in vain.
@@ -256,8 +271,9 @@ impl Requests {
     }
 
     pub(crate) fn is_bounded(&self) -> bool {
-        let within =
-            |it: &Share| it.requests <= HELD_REQUESTS && it.bytes < HELD_BYTES + REQUEST_BYTES;
+        let within = |it: &Share| {
+            it.requests <= HELD_REQUESTS && it.bytes < HELD_BYTES + EXTENDED_REQUEST_BYTES
+        };
         self.shares.values().all(within)
     }
 }

@@ -50,7 +50,7 @@ impl State {
             if let Some(judgement) = self.judge(cx, request, self.find(request, world)?) {
                 items.push(ExecutionItem {
                     place: self.apply(cx, request, judgement, count(items.len())),
-                    request_id: request.id,
+                    request_id: request.identity,
                     request: request.decoded(),
                     judgement,
                 });
@@ -73,7 +73,7 @@ impl State {
         let horizon = time.after(cx.config.key_retention + KEY_GRACE);
         match (request.end, found.call) {
             (Some(end), _) if end.after(KEY_GRACE) < time || end > horizon => None,
-            _ if found.answer(request.id, time).is_some() => None,
+            _ if found.answer(request.identity, time).is_some() => None,
             (Some(end), _) if end < time => Some(Judgement::Late),
             (_, Some(it)) if it.until >= time => Some(Judgement::Reused(it.sequence, it.index)),
             _ => Some(Judgement::Call(ordinal)),
@@ -89,7 +89,12 @@ impl State {
             None => self.time.after(cx.config.key_retention + KEY_GRACE),
         };
         self.calls += u64::from(called);
-        self.remember(called.then_some(request.key_hash), request.id, index, until);
+        self.remember(
+            called.then_some(request.key_hash),
+            request.identity,
+            index,
+            until,
+        );
         Place {
             sequence: self.started,
             index,
@@ -121,10 +126,10 @@ impl State {
 
     /// Rule 12: what the log names of a request, or will name.
     pub(crate) fn find(&self, it: &KnownRequest, world: &mut dyn World) -> Result<Found, Stopped> {
-        let kept = world.find(&it.key_hash, &it.id)?;
+        let kept = world.find(&it.key_hash, &it.identity)?;
         Ok(Found {
             call: self.keys.get(&it.key_hash).copied().or(kept.call),
-            refusal: self.refusals.get(&it.id).copied().or(kept.refusal),
+            refusal: self.refusals.get(&it.identity).copied().or(kept.refusal),
         })
     }
 

@@ -69,7 +69,7 @@ impl Found {
 /// Where the leaf of a request is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Remembered {
-    /// The request.
+    /// The request's identity.
     pub id: RequestId,
     /// The leaf's sequence.
     pub sequence: Sequence,
@@ -94,6 +94,11 @@ pub trait World {
     /// Whether a long body is here, and durable with the next sync. If not, the world fetches it
     /// from `holder`, and the replica asks again for what named it.
     fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool;
+
+    /// Rule 1: whether the service orders extended requests. All members must agree on it.
+    fn takes_extended_requests(&self) -> bool {
+        false
+    }
 
     /// Appends to the journal. A crash may lose any end of what was written since the last sync.
     fn write(&mut self, record: &Record) -> Result<(), Stopped>;

@@ -283,7 +283,7 @@ fn sealed(
     let none = RequestFields::default();
     let block = FieldBlock::build(none, [("content-type", &b"text/plain"[..])]);
     let block = block.expect("one plain field makes a block");
-    let request_digest = request.id().0;
+    let request_digest = request.identity().0;
     let key = request.key_hash().unwrap_or(request_digest);
     let leaf = ResponseLeaf {
         service: membership.service().clone(),

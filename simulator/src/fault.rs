@@ -82,6 +82,8 @@ pub enum Fault {
     Ahead,
     /// So much time passes at once that keys are forgotten: those of reads, or all.
     DaysPass,
+    /// Each gateway gives requests a context of its own, so a retry elsewhere has another id.
+    Context,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -106,7 +108,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::DaysPass as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::Context as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

@@ -17,6 +17,7 @@ use crate::blobs::Blobs;
 use crate::client::Call;
 use crate::disk::SimulatedDisk;
 use crate::executor::Executor;
+use crate::fault::Fault;
 use crate::journal::{Opened, Promise, Witnessed};
 use crate::ledger::{Ledger, Proven};
 use crate::plan::{MILLISECOND, Plan};
@@ -62,6 +63,8 @@ pub struct Node {
     pub fuse: Option<Fuse>,
     /// The requests that its gateway submitted, with key and client.
     pub submitted: BTreeMap<RequestId, (Digest, usize)>,
+    /// Whether the service orders extended requests, and its gateway adds a context.
+    extended: bool,
     blobs: Blobs,
     random: Random,
     promise: Promise,
@@ -101,6 +104,7 @@ impl Node {
             skew: 0,
             fuse: None,
             submitted: BTreeMap::new(),
+            extended: plan.faults.has(Fault::Context),
             blobs: Blobs::new(plan.rates.loss > 0),
             random: Random::new(plan.options.seed, &format!("node {id}")),
             promise: Promise::default(),
@@ -228,11 +232,13 @@ impl Node {
             if let Some(blob) = call.request.body.blob() {
                 self.blobs.keep(blob);
             }
+            let mut request = call.request.clone();
+            if self.extended {
+                request = request.with_context(vec![self.id.0]);
+            }
             match self.inbox.last_mut() {
-                Some(Event::Submitted(requests)) => requests.push(call.request.clone()),
-                _ => self
-                    .inbox
-                    .push(Event::Submitted(vec![call.request.clone()])),
+                Some(Event::Submitted(requests)) => requests.push(request),
+                _ => self.inbox.push(Event::Submitted(vec![request])),
             }
         }
         proven

@@ -158,7 +158,10 @@ impl Plan {
         let tolerated = options.members.saturating_sub(1) / 3;
         let faults = present(options, &mut random);
         let liars = liars(faults, tolerated, options.members, &mut random);
-        let drawn = AttackKind::draw(&mut random);
+        let mut drawn = AttackKind::draw(&mut random);
+        if faults.has(Fault::Context) && Random::new(options.seed, "context attack").chance(100) {
+            drawn = AttackKind::VaryContext;
+        }
         let attack = match options.attack {
             Some(chosen) => Some(chosen),
             None if faults.has(Fault::Liar) => Some(drawn),
@@ -229,7 +232,11 @@ impl Plan {
 /// Each kind is there in about every second run; liars more often, broken disks less.
 fn present(options: &Options, random: &mut Random) -> Faults {
     let mut faults = Faults::NONE;
-    for fault in Faults::ALL.iter() {
+    // From a stream of its own, so that `--without context` repeats the recorded schedules.
+    if Random::new(options.seed, "context").chance(500) {
+        faults = faults.with(Fault::Context);
+    }
+    for fault in Faults::ALL.without(Fault::Context).iter() {
         let per_mille = match fault {
             Fault::Liar => 600,
             Fault::Blackout | Fault::Twin | Fault::Ahead | Fault::DaysPass => 150,
@@ -248,6 +255,9 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     let mut chosen = faults.and(options.allowed);
     if options.attack.is_some() {
         chosen = chosen.with(Fault::Liar);
+    }
+    if options.attack == Some(AttackKind::VaryContext) {
+        chosen = chosen.with(Fault::Context);
     }
     for fault in options.forced.iter() {
         chosen = chosen.with(fault);

@@ -116,7 +116,7 @@ impl Slot {
         let leaves = self.resolved.insert(Vec::new());
         for ((place, id), decision) in run.items.iter().zip(decisions) {
             leaves.push(decision.unwrap_or_else(|how| {
-                let request = run.whole.requests.iter().find(|it| it.id == *id);
+                let request = run.whole.requests.iter().find(|it| it.identity == *id);
                 let request = request.expect("a batch has what runs").decoded();
                 let answer = cx.config.verdicts.verdict(*place, &request, &how);
                 let hash = answer.leaf_hash();

@@ -110,14 +110,17 @@ impl Replica {
     fn on_submitted(&mut self, requests: &[Request], world: &mut dyn World) -> Result<(), Stopped> {
         let mut taken = Vec::new();
         for request in requests {
-            let Some(known) = KnownRequest::parse(&request.encode()) else {
-                self.cx.tell(Notice::Dropped(request.id(), Dropped::Lapsed));
+            let Some(known) = admitted(&request.encode(), world) else {
+                self.cx
+                    .tell(Notice::Dropped(request.identity(), Dropped::Lapsed));
                 continue;
             };
             let found = self.state.find(&known, world)?;
-            match found.answer(known.id, self.state.time()) {
+            match found.answer(known.identity, self.state.time()) {
                 Some(leaf) if leaf.sequence > self.cx.certified => {}
-                Some(_) => self.cx.tell(Notice::Dropped(known.id, Dropped::Answered)),
+                Some(_) => self
+                    .cx
+                    .tell(Notice::Dropped(known.identity, Dropped::Answered)),
                 None => taken.extend(self.submit(known)),
             }
         }
@@ -130,9 +133,10 @@ impl Replica {
 
     fn submit(&mut self, request: KnownRequest) -> Option<Submitted> {
         let (cx, id, own) = (&self.cx, request.id, Source::Gateway(self.cx.own()));
+        let identity = request.identity;
         self.pace.give(cx, &request);
         if self.requests.take(cx, request, cx.time.unix, own).is_err() {
-            cx.tell(Notice::Dropped(id, Dropped::Lapsed));
+            cx.tell(Notice::Dropped(identity, Dropped::Lapsed));
         }
         self.requests.submitted(&id)
     }
@@ -142,9 +146,9 @@ impl Replica {
         let (Source::Gateway(from) | Source::PassedOnBy(from)) = source;
         for Submitted { since, request } in all {
             self.requests.check_share(source)?;
-            let request = KnownRequest::parse(request).ok_or(Rejection::Request)?;
+            let request = admitted(request, world).ok_or(Rejection::Request)?;
             let found = self.state.find(&request, world)?;
-            let new = found.answer(request.id, self.state.time()).is_none();
+            let new = found.answer(request.identity, self.state.time()).is_none();
             if new && is_here(request.blob, from, world) {
                 self.requests.take(&self.cx, request, *since, source)?;
             }
@@ -181,7 +185,7 @@ impl Replica {
         // The bodies of one GIVE are of one batch, so no more is fetched than fits into one.
         let (mut here, mut length) = (BTreeMap::new(), BatchLength::default());
         for body in bodies {
-            let request = KnownRequest::parse(body).ok_or(Rejection::Request)?;
+            let request = admitted(body, world).ok_or(Rejection::Request)?;
             ensure(length.takes(&request), Rejection::TooMany)?;
             if self.batches.wants(&request.id) && is_here(request.blob, from, world) {
                 here.insert(request.id, request);
@@ -312,4 +316,9 @@ impl Replica {
 /// Whether a long body is here, if there is one. If not, it is fetched from `holder`.
 fn is_here(blob: Option<Blob>, holder: ReplicaId, world: &mut dyn World) -> bool {
     blob.is_none_or(|blob| world.has(&blob, holder))
+}
+
+/// Rule 1: decodes a request, if it has a form that this service orders.
+fn admitted(bytes: &Bytes, world: &dyn World) -> Option<KnownRequest> {
+    KnownRequest::parse(bytes).filter(|it| !it.extended || world.takes_extended_requests())
 }

@@ -4,8 +4,14 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{Client, Digest, IdempotencyKey, key_hash};
 
-use crate::limits::{REQUEST_BYTES, REQUEST_FIELDS};
+use crate::limits::{
+    CONTEXT_BYTES, EXTENDED_REQUEST_BYTES, EXTENDED_REQUEST_FIELDS, KEY_BYTES, REQUEST_BYTES,
+    REQUEST_FIELDS,
+};
 use crate::{Blob, Body, RequestId, UnixMillis, at_most};
+
+/// The name of the entry that holds a request's context. No header field has a space in its name.
+const CONTEXT: &str = "byzantine context";
 
 /// One HTTP request in canonical form.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -14,8 +20,9 @@ pub struct Request {
     pub method: String,
     /// The target in origin form: path and query.
     pub target: String,
-    /// Forwarded header fields: lower-case names, in the order received.
-    #[borsh(deserialize_with = "at_most::<_, _, REQUEST_FIELDS>")]
+    /// Forwarded header fields: lower-case names, in the order received. The context, if there is
+    /// one, follows them; [`Request::fields`] leaves it out.
+    #[borsh(deserialize_with = "at_most::<_, _, { EXTENDED_REQUEST_FIELDS + 1 }>")]
     pub headers: Vec<(String, Vec<u8>)>,
     /// The body, or its name.
     pub body: Body,
@@ -31,18 +38,66 @@ impl Request {
 
     /// Reads canonical bytes; `None` for anything that `encode` would not have written.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let request = (bytes.len() <= REQUEST_BYTES).then(|| borsh::from_slice(bytes).ok())?;
+        let request =
+            (bytes.len() <= EXTENDED_REQUEST_BYTES).then(|| borsh::from_slice(bytes).ok())?;
         request.filter(Self::is_valid)
     }
 
     /// Whether it has a key, a body in the right form, and nothing that could split an HTTP message.
     fn is_valid(&self) -> bool {
         let token = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_graphic());
-        let plain = |value: &[u8]| value.iter().all(|it| matches!(it, b'\t' | b' '..=b'~'));
+        let plain = |value: &[u8]| {
+            value
+                .iter()
+                .all(|it| *it == b'\t' || !it.is_ascii_control())
+        };
         let line = token(&self.method) && token(&self.target) && self.target.starts_with('/');
         let field = |(name, value): &(String, Vec<u8>)| token(name) && plain(value);
         let key = IdempotencyKey::new(&self.key).is_ok();
-        line && key && self.headers.iter().all(field) && self.body.is_valid()
+        let fields =
+            self.fields().len() <= EXTENDED_REQUEST_FIELDS && self.fields().iter().all(field);
+        let context = self.context().is_none_or(|it| it.len() <= CONTEXT_BYTES);
+        line && key && fields && context && self.body.is_valid()
+    }
+
+    /// Rule 1: whether it is beyond the basic form in anything but its length.
+    fn is_extended(&self) -> bool {
+        self.context().is_some()
+            || self.key.len() > KEY_BYTES
+            || self.headers.len() > REQUEST_FIELDS
+            || self.headers.iter().any(|(_, value)| !value.is_ascii())
+    }
+
+    /// The header fields.
+    pub fn fields(&self) -> &[(String, Vec<u8>)] {
+        &self.headers[..self.headers.len() - usize::from(self.context().is_some())]
+    }
+
+    /// Rule 1: what its gateway says about how it came, such as the host. It is ordered with the
+    /// request and opaque here.
+    pub fn context(&self) -> Option<&[u8]> {
+        let last = self.headers.last().filter(|(name, _)| name == CONTEXT);
+        last.map(|(_, context)| context.as_slice())
+    }
+
+    /// The same request with that context.
+    #[must_use]
+    pub fn with_context(mut self, context: Vec<u8>) -> Self {
+        self.headers.truncate(self.fields().len());
+        self.headers.push((CONTEXT.to_owned(), context));
+        self
+    }
+
+    /// Rule 1: what a retry has in common with the first attempt: its id without the context.
+    pub fn identity(&self) -> RequestId {
+        let parts = (
+            &self.method,
+            &self.target,
+            self.fields(),
+            &self.body,
+            &self.key,
+        );
+        request_id(&super::encode(&parts))
     }
 
     /// The name of this request.
@@ -67,6 +122,10 @@ pub fn request_id(bytes: &[u8]) -> RequestId {
 pub struct KnownRequest {
     /// Its name.
     pub id: RequestId,
+    /// Its name without its context.
+    pub identity: RequestId,
+    /// Whether it is beyond the basic form, which is all that some services take.
+    pub extended: bool,
     /// What its key is remembered under.
     pub key_hash: Digest,
     /// The end that its key names.
@@ -83,8 +142,11 @@ impl KnownRequest {
     /// Decodes and names a request; `None` when it is not valid.
     pub fn parse(bytes: &Bytes) -> Option<Self> {
         let request = Request::decode(bytes)?;
+        let id = request_id(bytes);
         Some(Self {
-            id: request_id(bytes),
+            id,
+            identity: request.context().map_or(id, |_| request.identity()),
+            extended: bytes.len() > REQUEST_BYTES || request.is_extended(),
             key_hash: request.key_hash()?,
             end: key_end(&request.key),
             safe: matches!(request.method.as_str(), "GET" | "HEAD"),
@@ -135,14 +197,14 @@ mod tests {
             headers: vec![("x".into(), vec![b'x'; length])],
             ..request()
         };
-        let room = REQUEST_BYTES - with_field(0).encode().len();
+        let room = EXTENDED_REQUEST_BYTES - with_field(0).encode().len();
         assert!(KnownRequest::parse(&with_field(room).encode()).is_some());
         assert!(KnownRequest::parse(&with_field(room + 1).encode()).is_none());
     }
 
     #[test]
-    fn it_has_a_hundred_fields_at_most() {
-        for (count, valid) in [(100, true), (101, false), (3_600, false)] {
+    fn the_number_of_fields_is_limited() {
+        for (count, valid) in [(1024, true), (1025, false), (3_600, false)] {
             let headers = vec![("x".into(), b"1".to_vec()); count];
             let bytes = Request {
                 headers,

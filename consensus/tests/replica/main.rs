@@ -6,6 +6,7 @@
 mod abstaining;
 mod answers;
 mod attacks;
+mod contexts;
 mod cost;
 mod following;
 mod group;

@@ -103,6 +103,8 @@ catalogue! {
     WithholdNewView "withhold-new-view" withheld::withhold_new_view();
     WrongRoot "wrong-root" answers::wrong_root();
     WrongTime "wrong-time" proposals::wrong_time();
+    // Last, since `draw` leaves it to the plan.
+    VaryContext "vary-context" requests::vary_context();
 }
 
 impl AttackKind {
@@ -123,7 +125,7 @@ impl AttackKind {
         let among = if random.chance(120) {
             Self::FREQUENT
         } else {
-            Self::ALL
+            &Self::ALL[..Self::ALL.len() - 1]
         };
         random.pick(among)
     }

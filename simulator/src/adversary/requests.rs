@@ -124,6 +124,22 @@ pub(super) fn key_twice() -> impl Attack {
     })
 }
 
+/// A gateway that gives the requests that it heard of a different context for each member. They
+/// must run once, and no member may go on waiting for a copy.
+pub(super) fn vary_context() -> impl Attack {
+    let mut rounds = 0..200_u8;
+    adds(500, move |scene| {
+        let round = rounds.next()?;
+        let heard = scene.heard.requests().rev().take(4);
+        let heard: Vec<_> = heard.filter_map(|it| Request::decode(it)).collect();
+        let told = scene.honest().map(|to| {
+            let copy = |it: &Request| it.clone().with_context(vec![round, to.0]).encode();
+            (Recipients::One(to), scene.requests(heard.iter().map(copy)))
+        });
+        Some(told.collect())
+    })
+}
+
 /// A gateway that sends the requests that it heard of, again and again.
 pub(super) fn retransmit_storm() -> impl Attack {
     let mut gusts = 0..200;

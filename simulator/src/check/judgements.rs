@@ -43,7 +43,7 @@ impl Table {
         })?;
         for request in requests {
             let found = answers
-                .next_if(|it| it.request_id == request.id)
+                .next_if(|it| it.request_id == request.identity)
                 .map(judged);
             let due = self.judge(&request, settled.time);
             found.map_or(Ok(()), |found| self.remember(&request, found))?;
@@ -64,7 +64,7 @@ impl Table {
         let remembered = |until: Option<&UnixMillis>| until.is_some_and(|until| *until >= time);
         match request.end {
             Some(end) if end.after(KEY_GRACE) < time || end > latest => None,
-            _ if remembered(self.ids.get(&request.id)) => None,
+            _ if remembered(self.ids.get(&request.identity)) => None,
             Some(end) if end < time => Some((LeafKind::Late, soon)),
             _ if remembered(self.keys.get(&request.key_hash)) => Some((LeafKind::Reused, soon)),
             _ if request.safe => Some((LeafKind::App, soon)),
@@ -76,7 +76,7 @@ impl Table {
     }
 
     fn remember(&mut self, request: &KnownRequest, (kind, until): Judged) -> Result<(), Violation> {
-        let (id, called) = (request.id, kind == LeafKind::App);
+        let (id, called) = (request.identity, kind == LeafKind::App);
         Violation::unless(
             !called || !self.barred.contains(&id),
             "exactly-once",

@@ -96,6 +96,10 @@ impl World for Surroundings<'_> {
         None
     }
 
+    fn takes_extended_requests(&self) -> bool {
+        self.node.extended
+    }
+
     fn has(&mut self, blob: &Blob, _: ReplicaId) -> bool {
         self.node.blobs.has(*blob, &mut self.node.random)
     }

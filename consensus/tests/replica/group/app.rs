@@ -125,7 +125,7 @@ fn answer(place: Place, request: &Request, kind: LeafKind, status: u16, content:
         time_ms: place.time.0,
         kind,
         key: request.key_hash().unwrap(),
-        id: request.id().0,
+        id: request.identity().0,
         until_ms: place.until.0,
         request: Digest::of(&request.encode()),
         status,

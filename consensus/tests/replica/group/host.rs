@@ -23,6 +23,7 @@ pub struct Host {
     /// Whether the next sync fails, and loses what it covered.
     pub fails_sync: bool,
     pub lacks_blobs: bool,
+    pub extended: bool,
     /// What it gives as the outcomes of any certified sequence.
     pub remembered: Option<Vec<Outcome>>,
     /// How far its turn has got in time. Only a sync takes any.
@@ -57,6 +58,10 @@ impl World for Host {
 
     fn outcomes(&self, _: Sequence) -> Option<&[Outcome]> {
         self.remembered.as_deref()
+    }
+
+    fn takes_extended_requests(&self) -> bool {
+        self.extended
     }
 
     fn has(&mut self, _: &Blob, _: ReplicaId) -> bool {
