@@ -5,9 +5,12 @@
 //! Header fields are sorted by name, so that proxies which reorder them change no request-id.
 
 mod content_digest;
+mod context;
+mod hosts;
+mod limits;
+mod per_attempt;
 
 use bytes::Bytes;
-use byzantine_consensus::limits::REQUEST_FIELDS;
 use byzantine_consensus::{Body, Request, UnixMillis};
 use byzantine_proof::{
     FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, forwarded, is_forwarded,
@@ -15,21 +18,20 @@ use byzantine_proof::{
 use http::request::Parts;
 use http::{HeaderMap, Method, Version, header};
 
+use crate::behavior::Behavior;
 use crate::idempotency::key_of;
 use crate::problem::{Problem, ProblemKind};
 use crate::telemetry::unix_milliseconds;
 
-/// The longest target in bytes.
-const MAX_TARGET_BYTES: usize = 8 * 1024;
+use context::Context;
+pub(crate) use context::claimed_sites;
+pub use hosts::{Hosts, InvalidHost};
+pub(crate) use hosts::{Site, is_loopback};
+use limits::HeadLimits;
+use per_attempt::is_per_attempt;
 
 /// The longest method in bytes.
 const MAX_METHOD_BYTES: usize = 32;
-
-/// The most bytes of forwarded header fields.
-const MAX_HEADER_BYTES: usize = 16 * 1024;
-
-/// The most bytes of their names, a space before each: the answer's field block lists them.
-const MAX_NAME_BYTES: usize = 1024;
 
 /// What a service's settings say about requests; equal on all its replicas.
 #[derive(Debug, Clone)]
@@ -38,16 +40,60 @@ pub struct RequestRules {
     max_body_bytes: usize,
     /// Where the app's whole state is, in one spelling.
     reserved: Option<String>,
+    /// Present from behavior version 2 on.
+    hosts: Option<Hosts>,
 }
 
 impl RequestRules {
-    /// `dropped`: `spec.http.dropRequestHeaders`.
+    /// The rules of behavior version 1. `dropped`: `spec.http.dropRequestHeaders`.
     pub fn new(dropped: FieldNames, max_body_bytes: usize) -> Self {
         Self {
             dropped,
             max_body_bytes,
             reserved: None,
+            hosts: None,
         }
+    }
+
+    /// The rules of behavior version 2, under which the app sees its client's host if that is
+    /// among `hosts`.
+    #[must_use]
+    pub fn version_2(self, hosts: Hosts) -> Self {
+        let hosts = Some(hosts);
+        Self { hosts, ..self }
+    }
+
+    /// The behavior version that these rules belong to.
+    pub const fn behavior(&self) -> Behavior {
+        match self.hosts {
+            Some(_) => Behavior::V2,
+            None => Behavior::V1,
+        }
+    }
+
+    pub(crate) const fn hosts(&self) -> Option<&Hosts> {
+        self.hosts.as_ref()
+    }
+
+    /// `Host`, and the other fields that tell the app where the client of a request is. Under
+    /// version 1 that is always `fixed_host`.
+    pub(crate) fn site_fields(
+        &self,
+        request: &Request,
+        fixed_host: &str,
+    ) -> Vec<(&'static str, String)> {
+        match &self.hosts {
+            Some(hosts) => Context::of_request(request).site_fields(hosts),
+            None => vec![("host", fixed_host.to_owned())],
+        }
+    }
+
+    /// The `Idempotency-Key` field that the app gets.
+    pub(crate) fn key_field(&self, request: &Request) -> Option<String> {
+        if self.hosts.is_some() && Context::of_request(request).is_bare(&request.key) {
+            return Some(request.key.clone());
+        }
+        Some(IdempotencyKey::new(&request.key).ok()?.to_string())
     }
 
     /// Keeps clients away from `spec.app.state.snapshotPath`: a client that sent a PUT there would
@@ -84,13 +130,17 @@ impl RequestRules {
         let sent: Vec<_> = sent
             .map(|(name, value)| (name.as_str(), value.as_bytes()))
             .collect();
-        let request = Request {
+        let mut request = Request {
             method: head.method.as_str().to_owned(),
             target: target(head)?,
             headers: forwarded(&sent, &self.dropped).into_iter().collect(),
             body: Body::Inline(body),
             key: key.as_str().to_owned(),
         };
+        if let Some(hosts) = &self.hosts {
+            request.headers.retain(|(name, _)| !is_per_attempt(name));
+            request = request.with_context(Context::of_head(head, hosts).encode());
+        }
         self.check(&request).map(|_| request)
     }
 
@@ -101,7 +151,8 @@ impl RequestRules {
     /// Why a correct gateway would never have had it ordered.
     pub fn check(&self, request: &Request) -> Result<RequestBase, Problem> {
         check_method(&request.method)?;
-        check_headers(request, &self.dropped)?;
+        let limits = HeadLimits::of(self.behavior());
+        self.check_headers(request, limits)?;
         check_body(request, self.max_body_bytes)?;
         let problem = |error: ProofError| {
             let kind = match error {
@@ -112,8 +163,11 @@ impl RequestRules {
             };
             Problem::new(kind, format!("{error}."))
         };
+        if request.key.len() > limits.key_bytes {
+            return Err(problem(ProofError::IdempotencyKey));
+        }
         let key = IdempotencyKey::new(&request.key).map_err(problem)?;
-        let (path, query) = split_target(&request.target)?;
+        let (path, query) = self.split_target(&request.target, limits)?;
         if self
             .reserved
             .as_ref()
@@ -124,7 +178,7 @@ impl RequestRules {
             return Err(Problem::new(ProblemKind::NotOrderable, detail));
         }
         let headers: Vec<(&str, &[u8])> = request
-            .headers
+            .fields()
             .iter()
             .map(|(name, value)| (name.as_str(), &value[..]))
             .collect();
@@ -136,7 +190,110 @@ impl RequestRules {
             content: content_digest::sha256(&request.body),
             headers: &headers,
         };
-        parts.base(&self.dropped).map_err(problem)
+        let dropped = self.listed_as_dropped(request).map_err(problem)?;
+        parts.base(&dropped).map_err(problem)
+    }
+
+    /// The fields that the proof of a request says were kept from the app.
+    fn listed_as_dropped(&self, request: &Request) -> Result<FieldNames, ProofError> {
+        if self.hosts.is_none() {
+            return Ok(self.dropped.clone());
+        }
+        let per_attempt = Context::of_request(request).per_attempt;
+        FieldNames::new(self.dropped.iter().chain(per_attempt.listed()))
+    }
+
+    fn split_target<'a>(
+        &self,
+        target: &'a str,
+        limits: HeadLimits,
+    ) -> Result<(&'a str, Option<&'a str>), Problem> {
+        let refused = |why| Problem::new(ProblemKind::InvalidTarget, why);
+        if target.len() > limits.target_bytes {
+            return Err(refused(format!(
+                "The target is longer than {} bytes.",
+                limits.target_bytes
+            )));
+        }
+        if !target.starts_with('/') {
+            return Err(refused("The target is not an absolute path.".to_owned()));
+        }
+        // RFC 9112 §3.2.1 allows it; but http.server of Python reads one slash, RFC 3986 §4.2 a host.
+        // From version 2 on that only matters where it could lead to the reserved path.
+        if target.starts_with("//") && (self.hosts.is_none() || self.reserved.is_some()) {
+            let why = "The target begins with two slashes, which servers read differently.";
+            return Err(refused(why.to_owned()));
+        }
+        Ok(target
+            .split_once('?')
+            .map_or((target, None), |(path, query)| (path, Some(query))))
+    }
+
+    fn check_headers(&self, request: &Request, limits: HeadLimits) -> Result<(), Problem> {
+        let fields = request.fields();
+        if fields.len() > limits.fields {
+            let detail = format!("There are more than {} header fields.", limits.fields);
+            return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
+        }
+        let names = fields.iter().map(|(name, _)| 1 + name.len());
+        if names.sum::<usize>() > limits.name_bytes {
+            let detail = format!(
+                "The header fields' names have more than {} bytes.",
+                limits.name_bytes
+            );
+            return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
+        }
+        let mut bytes = 0;
+        for (name, value) in fields {
+            bytes += name.len() + value.len() + 4;
+            if bytes > limits.field_bytes {
+                let detail = format!(
+                    "The header fields have more than {} bytes.",
+                    limits.field_bytes
+                );
+                return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
+            }
+            self.check_field(name, value, limits)?;
+        }
+        // An overlong target has a refusal of its own.
+        if bytes + request.target.len().min(limits.target_bytes) > limits.head_bytes {
+            let most = limits.head_bytes;
+            let detail = format!("The target and the header fields have more than {most} bytes.");
+            return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
+        }
+        if fields.is_sorted_by(|left, right| left.0 < right.0) {
+            return Ok(());
+        }
+        Err(Problem::new(
+            ProblemKind::InvalidHeader,
+            "The header fields are not sorted by name, one line each.",
+        ))
+    }
+
+    /// Whether a field of an ordered request is one that [`forwarded`] could have made.
+    fn check_field(&self, name: &str, value: &[u8], limits: HeadLimits) -> Result<(), Problem> {
+        let refused = |why: &str| {
+            let detail = format!("The header field `{}` {why}.", name.escape_default());
+            Err(Problem::new(ProblemKind::InvalidHeader, detail))
+        };
+        let lower = !name.bytes().any(|byte| byte.is_ascii_uppercase());
+        if !lower || http::HeaderName::from_bytes(name.as_bytes()).is_err() {
+            return refused("has no lower-case field name");
+        }
+        if !is_forwarded(name, &self.dropped) || (self.hosts.is_some() && is_per_attempt(name)) {
+            return refused("is not for the application");
+        }
+        let opaque = |byte: &u8| limits.opaque_values && !byte.is_ascii();
+        if !value
+            .iter()
+            .all(|byte| matches!(byte, b' '..=b'~' | b'\t') || opaque(byte))
+        {
+            return refused("has a value beyond visible ASCII");
+        }
+        if value.trim_ascii().len() != value.len() {
+            return refused("has outer white space");
+        }
+        Ok(())
     }
 }
 
@@ -213,86 +370,18 @@ fn target(head: &Parts) -> Result<String, Problem> {
     }
 }
 
-fn split_target(target: &str) -> Result<(&str, Option<&str>), Problem> {
-    let refused = |why| Problem::new(ProblemKind::InvalidTarget, why);
-    if target.len() > MAX_TARGET_BYTES {
-        return Err(refused(format!(
-            "The target is longer than {MAX_TARGET_BYTES} bytes."
-        )));
-    }
-    if !target.starts_with('/') {
-        return Err(refused("The target is not an absolute path.".to_owned()));
-    }
-    // RFC 9112 §3.2.1 allows it; but http.server of Python reads one slash, RFC 3986 §4.2 a host.
-    if target.starts_with("//") {
-        let why = "The target begins with two slashes, which servers read differently.";
-        return Err(refused(why.to_owned()));
-    }
-    Ok(target
-        .split_once('?')
-        .map_or((target, None), |(path, query)| (path, Some(query))))
-}
-
-fn check_headers(request: &Request, dropped: &FieldNames) -> Result<(), Problem> {
-    if request.headers.len() > REQUEST_FIELDS {
-        let detail = format!("There are more than {REQUEST_FIELDS} header fields.");
-        return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
-    }
-    let names = request.headers.iter().map(|(name, _)| 1 + name.len());
-    if names.sum::<usize>() > MAX_NAME_BYTES {
-        let detail = format!("The header fields' names have more than {MAX_NAME_BYTES} bytes.");
-        return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
-    }
-    let mut bytes = 0;
-    for (name, value) in &request.headers {
-        bytes += name.len() + value.len() + 4;
-        if bytes > MAX_HEADER_BYTES {
-            let detail = format!("The header fields have more than {MAX_HEADER_BYTES} bytes.");
-            return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
-        }
-        check_field(name, value, dropped)?;
-    }
-    if request.headers.is_sorted_by(|left, right| left.0 < right.0) {
-        return Ok(());
-    }
-    Err(Problem::new(
-        ProblemKind::InvalidHeader,
-        "The header fields are not sorted by name, one line each.",
-    ))
-}
-
-/// Whether a field of an ordered request is one that [`forwarded`] could have made.
-fn check_field(name: &str, value: &[u8], dropped: &FieldNames) -> Result<(), Problem> {
-    let refused = |why: &str| {
-        let detail = format!("The header field `{}` {why}.", name.escape_default());
-        Err(Problem::new(ProblemKind::InvalidHeader, detail))
-    };
-    let lower = !name.bytes().any(|byte| byte.is_ascii_uppercase());
-    if !lower || http::HeaderName::from_bytes(name.as_bytes()).is_err() {
-        return refused("has no lower-case field name");
-    }
-    if !is_forwarded(name, dropped) {
-        return refused("is not for the application");
-    }
-    if !value.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
-        return refused("has a value beyond visible ASCII");
-    }
-    if value.trim_ascii().len() != value.len() {
-        return refused("has outer white space");
-    }
-    Ok(())
-}
-
 fn check_body(request: &Request, limit: usize) -> Result<(), Problem> {
     if request.body.length() > limit as u64 {
         let detail = format!("The body has more than the {limit} bytes that are allowed.");
         return Err(Problem::new(ProblemKind::BodyTooLarge, detail));
     }
-    content_digest::check(&request.headers, &request.body)
+    content_digest::check(request.fields(), &request.body)
 }
 
 #[cfg(test)]
 mod tests {
+    use byzantine_consensus::limits::REQUEST_FIELDS;
+
     use http::Request as HttpRequest;
 
     use super::*;

@@ -447,12 +447,12 @@ impl Executor {
         item: &ExecutionItem,
         ordinal: u64,
     ) -> Option<http::Request<Full<Bytes>>> {
-        let (request, host) = (&item.request, self.client.host());
+        let (request, site) = (&item.request, (self.responder.rules(), self.client.host()));
         let body = match &request.body {
             Body::Inline(bytes) => bytes.clone(),
             Body::Blob(blob) => self.blob(blob)?,
         };
-        Stamp::new(execution.batch, item.place, ordinal).request(&self.inputs, host, request, body)
+        Stamp::new(execution.batch, item.place, ordinal).request(&self.inputs, site, request, body)
     }
 
     /// A long body, which was here when its request was agreed to.

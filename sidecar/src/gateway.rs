@@ -125,6 +125,7 @@ enum Served {
 impl Gateway {
     /// A gateway that serves nobody yet.
     pub fn new(parts: GatewayParts) -> Self {
+        let hosts = parts.rules.hosts().cloned();
         let memory = client_bytes(parts.rules.max_body_bytes());
         Self {
             driver: parts.driver,
@@ -137,7 +138,7 @@ impl Gateway {
                 telemetry: Arc::clone(&parts.telemetry),
             }),
             cors: Cors::new(parts.cors_allow_origins.clone()).among(&parts.loopback_ports),
-            pages: Pages::new(parts.cors_allow_origins, parts.loopback_ports),
+            pages: Pages::new(parts.cors_allow_origins, parts.loopback_ports).serving(hosts),
             interposer: parts.interposer,
             telemetry: parts.telemetry,
             unordered: None,
@@ -246,7 +247,7 @@ impl Gateway {
             .as_ref()
             .filter(|paths| paths.serves(&request.target))
         {
-            Some(unordered) => match unordered.pass(&request).await {
+            Some(unordered) => match unordered.pass(&request, &self.rules).await {
                 Ok(response) => Served::Streamed(response, work),
                 Err(problem) => Served::Whole(reply::problem(&problem)),
             },

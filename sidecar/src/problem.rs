@@ -34,6 +34,8 @@ pub enum ProblemKind {
     NotFound,
     /// 405: a well-known path was asked with another method than GET or HEAD.
     MethodNotAllowed,
+    /// 405, certified: the app responded to a GET with an event stream.
+    EventStream,
     /// 408: the request did not arrive in time.
     SlowRequest,
     /// 408, certified: the end that the key names has passed.
@@ -54,6 +56,10 @@ pub enum ProblemKind {
     UnusableAnswer,
     /// 502, certified: the replicas' apps answered differently.
     ReplicasDiffer,
+    /// 502, certified: the app gave no response.
+    NoResponse,
+    /// 502, certified: all apps responded with one error status, and with different error pages.
+    ApplicationError,
     /// 502, from `byz proxy`: no gateway gave an answer that verifies.
     Unverified,
     /// 503: this gateway did not accept the request.
@@ -76,7 +82,7 @@ impl ProblemKind {
             | Self::KeyEndsTooLate => StatusCode::BAD_REQUEST,
             Self::CrossOrigin => StatusCode::FORBIDDEN,
             Self::NotFound => StatusCode::NOT_FOUND,
-            Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
+            Self::MethodNotAllowed | Self::EventStream => StatusCode::METHOD_NOT_ALLOWED,
             Self::SlowRequest | Self::KeyEnded => StatusCode::REQUEST_TIMEOUT,
             Self::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::ForeignHost => StatusCode::MISDIRECTED_REQUEST,
@@ -84,9 +90,11 @@ impl ProblemKind {
             Self::KeyGone => StatusCode::GONE,
             Self::HeadersTooLarge => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             Self::NotOrderable => StatusCode::NOT_IMPLEMENTED,
-            Self::UnusableAnswer | Self::ReplicasDiffer | Self::Unverified => {
-                StatusCode::BAD_GATEWAY
-            }
+            Self::UnusableAnswer
+            | Self::ReplicasDiffer
+            | Self::NoResponse
+            | Self::ApplicationError
+            | Self::Unverified => StatusCode::BAD_GATEWAY,
             Self::NotAccepted | Self::Unsent => StatusCode::SERVICE_UNAVAILABLE,
             Self::Undecided => StatusCode::GATEWAY_TIMEOUT,
         }
@@ -129,6 +137,12 @@ impl ProblemKind {
                 "The application's response cannot be certified",
             ),
             Self::ReplicasDiffer => ("replicas-differ", "The replicas' answers differ"),
+            Self::EventStream => ("event-stream", "An event stream cannot be certified"),
+            Self::NoResponse => ("no-response", "The application did not respond"),
+            Self::ApplicationError => (
+                "application-error",
+                "The application responded with an error",
+            ),
             Self::Unverified => ("unverified", "No gateway gave a verified answer"),
             Self::NotAccepted => ("not-accepted", "This gateway did not accept the request"),
             Self::Unsent => ("unsent", "There is no room to send the answer"),
@@ -179,6 +193,17 @@ impl ProblemKind {
             Self::ReplicasDiffer => {
                 "Tell the operator: the application is not deterministic here. `byz status` shows \
                  what differed, and `byz doctor` finds the cause."
+            }
+            Self::EventStream => {
+                "Poll instead, or ask the operator to serve the stream on a path in \
+                 spec.http.unorderedPaths."
+            }
+            Self::NoResponse => {
+                "Check whether the request took effect before you repeat it with a new \
+                 Idempotency-Key. The cause is in the application's log."
+            }
+            Self::ApplicationError => {
+                "Look for the error in the application's log. `byz doctor` shows the response."
             }
             Self::NotAccepted => "Send it again with the same Idempotency-Key, never a new one.",
             Self::Unsent => {

@@ -16,6 +16,7 @@ use byzantine_proof::{
 };
 use http::{HeaderMap, StatusCode, header};
 
+use crate::behavior::Behavior;
 use crate::canonical::{RequestRules, is_safe};
 use crate::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 
@@ -110,6 +111,27 @@ impl Responder {
         self.problem(place, request, LeafKind::App, &problem)
     }
 
+    /// The 502 when the app closed the connection before its response was complete, and went on
+    /// running.
+    pub(crate) fn dropped(&self, place: Place, request: &Request) -> Answer {
+        let detail = "The application closed the connection without a complete response and kept \
+                      running, as servers do when a handler throws an exception.";
+        let problem = Problem::new(ProblemKind::NoResponse, detail);
+        self.problem(place, request, LeafKind::App, &problem)
+    }
+
+    /// The 405 when the app responded to a GET with an event stream of unknown length.
+    pub(crate) fn event_stream(&self, place: Place, request: &Request) -> Answer {
+        let detail = "The application responded with text/event-stream. Only complete responses \
+                      are certified, and all other requests would wait for the stream to end.";
+        let problem = Problem::new(ProblemKind::EventStream, detail);
+        self.problem(place, request, LeafKind::App, &problem)
+    }
+
+    pub(crate) const fn rules(&self) -> &RequestRules {
+        &self.rules
+    }
+
     /// Rule 11: the 422 for a request whose key belongs to the call at another place.
     pub fn reused(
         &self,
@@ -143,8 +165,16 @@ impl Responder {
             (header::CACHE_CONTROL.as_str(), &b"no-store"[..]),
             (header::CONTENT_TYPE.as_str(), PROBLEM_MEDIA_TYPE.as_bytes()),
         ];
-        let block = FieldBlock::build(base.fields.clone(), fixed)
-            .or_else(|_| FieldBlock::build(RequestFields::default(), fixed));
+        // A 405 must name a method (RFC 9110 §15.5.6); a stream in response to POST has an end.
+        let allow = (why.kind == ProblemKind::EventStream).then_some(("allow", &b"POST"[..]));
+        let build = |of_request| {
+            fields::block(
+                of_request,
+                fixed.into_iter().chain(allow),
+                self.rules.behavior(),
+            )
+        };
+        let block = build(base.fields.clone()).or_else(|_| build(RequestFields::default()));
         let head = request.method == "HEAD";
         let draft = Draft {
             kind,
@@ -178,6 +208,9 @@ impl Responder {
         }
         let bodiless = request.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
         let mut fields = ResponseFields::select(&response.headers, &self.dropped);
+        if request.method == "HEAD" && self.rules.behavior() >= Behavior::V2 {
+            fields.keep_length(&response.headers, &self.dropped);
+        }
         let body = whole(response.body, self.rules.max_body_bytes())?;
         let mut content = if bodiless { Bytes::new() } else { body };
         if let Some(codings) = fields.codings() {
@@ -186,7 +219,7 @@ impl Responder {
         }
         let state = fields.take_state();
         fields.forbid_caching_by_default();
-        let fields = fields.block(request_fields.clone())?;
+        let fields = fields.block(request_fields.clone(), self.rules.behavior())?;
         Ok(Draft {
             kind: LeafKind::App,
             status,
@@ -205,7 +238,7 @@ impl Responder {
             time_ms: place.time.0,
             kind: draft.kind,
             key: key.unwrap_or_else(|| Digest::of(request.key.as_bytes())),
-            id: request.id().0,
+            id: request.identity().0,
             until_ms: place.until.0,
             request: base.digest,
             status: draft.status.as_u16(),

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_consensus::limits::{WINDOW, frame_bytes};
+use byzantine_consensus::limits::{WINDOW, extended_frame_bytes, frame_bytes};
 use byzantine_consensus::{Keys, Record};
 use byzantine_proof::{Digest, FieldNames, Membership, ReplicaId};
 use tokio::net::TcpListener;
@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use crate::admin::{Admin, Excerpts, Reporter, WaitingAdmin};
 use crate::behavior::Behavior;
 use crate::blobs::BlobStore;
-use crate::canonical::RequestRules;
+use crate::canonical::{Hosts, RequestRules};
 use crate::config::{self, Config, ConfigError};
 use crate::data;
 use crate::driver::{self, CallHistory, DriverParts, Inbox, JournalLog, Snapshot, WorldParts};
@@ -138,7 +138,7 @@ struct Foundation {
     membership: Arc<Membership>,
     replica: ReplicaId,
     keys: Keystore,
-    dropped: FieldNames,
+    rules: RequestRules,
     /// Held until the process ends.
     lock: File,
 }
@@ -191,14 +191,14 @@ impl Foundation {
             return Err(SidecarError::PeerAddresses { found, members });
         }
         check_keys(&config, &membership, &keys)?;
-        let dropped = dropped_fields(&config)?;
+        let rules = request_rules(&config, behavior, &membership)?;
         behavior.pin(&config.keys)?;
         Ok(Self {
             behavior,
             membership: Arc::new(membership),
             replica,
             keys,
-            dropped,
+            rules,
             lock,
             config,
         })
@@ -299,6 +299,7 @@ impl Foundation {
             blobs: stores.blobs,
             history: stores.history,
             peers,
+            behavior: self.behavior,
             executions,
             diverged,
             interposer,
@@ -366,27 +367,28 @@ impl Foundation {
         listener: TcpListener,
         isolation: Isolation,
     ) -> Result<(Peers, PeerEvents), SidecarError> {
+        let longest = match self.behavior {
+            Behavior::V1 => frame_bytes,
+            Behavior::V2 => extended_frame_bytes,
+        };
         let neighbourhood = Neighbourhood {
             membership: Arc::clone(&self.membership),
             replica: self.replica,
             addresses: self.config.peers.clone(),
             isolation,
-            longest_frame: frame_bytes(self.membership.n(), self.config.http.max_body_bytes),
+            longest_frame: longest(self.membership.n(), self.config.http.max_body_bytes),
         };
         Peers::start(neighbourhood, &self.keys.link, listener)
-    }
-
-    fn rules(&self) -> RequestRules {
-        let http = &self.config.http;
-        let state = &self.config.app.state;
-        RequestRules::new(self.dropped.clone(), http.max_body_bytes)
-            .reserving(state.snapshot_path.as_deref())
     }
 
     fn responder(&self) -> Responder {
         let dropped = self.config.http.drop_response_headers.iter();
         let dropped = dropped.map(String::as_str);
-        Responder::new(self.membership.service().clone(), self.rules(), dropped)
+        Responder::new(
+            self.membership.service().clone(),
+            self.rules.clone(),
+            dropped,
+        )
     }
 
     fn executor(
@@ -429,7 +431,7 @@ impl Foundation {
         let paths = self.config.http.unordered_paths.iter().cloned();
         let gateway = Gateway::new(GatewayParts {
             driver,
-            rules: self.rules(),
+            rules: self.rules.clone(),
             key_retention: self.config.http.key_retention,
             transport: self.config.proofs.transport,
             cors_allow_origins: self.config.http.cors_allow_origins.clone(),
@@ -445,8 +447,11 @@ impl Foundation {
         )
     }
 
-    /// What the app sees as `Host`, whichever way a request came.
+    /// What the app sees as `Host` in the sidecar's own requests, and under version 1 in all.
     fn host(&self) -> String {
+        if let Some(hosts) = self.rules.hosts() {
+            return hosts.default_site().authority.clone();
+        }
         let service = self.membership.service();
         format!("{}.{}", service.name(), service.namespace())
     }
@@ -547,6 +552,33 @@ fn check_keys(
             replica: config.replica,
         })
     })
+}
+
+fn request_rules(
+    config: &Config,
+    behavior: Behavior,
+    membership: &Membership,
+) -> Result<RequestRules, SidecarError> {
+    let http = &config.http;
+    let rules = RequestRules::new(dropped_fields(config)?, http.max_body_bytes)
+        .reserving(config.app.state.snapshot_path.as_deref());
+    if behavior == Behavior::V1 {
+        if !http.hosts.is_empty() {
+            tracing::warn!("http.hosts is ignored: this service has behavior version 1");
+        }
+        return Ok(rules);
+    }
+    let hosts = if http.loopback_ports.is_empty() {
+        Hosts::of(membership.service(), &http.hosts)
+    } else {
+        Hosts::local(&http.hosts)
+    };
+    let hosts = hosts.map_err(|_| ConfigError::Field {
+        field: "http.hosts",
+        found: http.hosts.join(", "),
+        rule: "each entry is [scheme://]host[:port] in lower case",
+    })?;
+    Ok(rules.version_2(hosts))
 }
 
 fn dropped_fields(config: &Config) -> Result<FieldNames, SidecarError> {

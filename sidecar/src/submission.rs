@@ -86,7 +86,7 @@ pub enum NotAccepted {
 pub struct Submission {
     /// The request.
     pub request: Request,
-    /// Its name.
+    /// Its identity.
     pub id: RequestId,
     /// What its key is remembered under.
     pub key_hash: Digest,
@@ -145,7 +145,7 @@ impl Driver {
         // Here, since many gateway tasks run at once and the driver's thread is one.
         let known = KnownRequest::parse(&request.encode());
         let known = known.ok_or(SubmitError::NotAccepted(NotAccepted::Invalid))?;
-        let (id, key_hash, length) = (known.id, known.key_hash, known.bytes.len());
+        let (id, key_hash, length) = (known.identity, known.key_hash, known.bytes.len());
         if !self.room.is_enough() || !self.keep(long).await {
             let no_room = SubmitError::NotAccepted(NotAccepted::NoRoom);
             return self.remembered(key_hash, id, no_room).await;

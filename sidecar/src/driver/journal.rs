@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_consensus::limits::frame_bytes;
+use byzantine_consensus::limits::extended_frame_bytes;
 use byzantine_consensus::{Abstention, Record};
 use byzantine_journal::{Journal, JournalError, Limits, RealDisk};
 use prometheus::Histogram;
@@ -143,7 +143,8 @@ pub enum Opening {
 }
 
 fn limits(members: usize) -> Limits {
-    let record_bytes = u32::try_from(frame_bytes(members, 0)).expect("32 members need 15 MiB");
+    let record_bytes =
+        u32::try_from(extended_frame_bytes(members, 0)).expect("32 members need 15 MiB");
     Limits {
         record_bytes,
         group_bytes: JOURNAL_BYTES.max(record_bytes + (1 << 20)),

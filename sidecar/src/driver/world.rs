@@ -16,6 +16,7 @@ use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
 use super::{CallHistory, JournalLog};
+use crate::behavior::Behavior;
 use crate::blobs::BlobStore;
 use crate::error::SidecarError;
 use crate::interposer::{Interposer, Outbound};
@@ -37,6 +38,8 @@ pub struct WorldParts {
     pub history: Arc<CallHistory>,
     /// The links.
     pub peers: Peers,
+    /// The behavior version of the service.
+    pub behavior: Behavior,
     /// Where batches go to be run.
     pub executions: mpsc::Sender<Execution>,
     /// Where the executor hears that an own answer was not the settled one.
@@ -207,6 +210,10 @@ impl World for Surroundings {
 
     fn outcomes(&self, sequence: Sequence) -> Option<&[Outcome]> {
         self.comparison.outcomes(sequence)
+    }
+
+    fn takes_extended_requests(&self) -> bool {
+        self.parts.behavior >= Behavior::V2
     }
 
     fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool {

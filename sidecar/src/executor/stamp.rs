@@ -2,10 +2,12 @@
 
 use bytes::Bytes;
 use byzantine_consensus::{Place, Request, UnixMillis};
-use byzantine_proof::{Digest, IdempotencyKey};
+use byzantine_proof::Digest;
 use http::{HeaderName, HeaderValue, header};
 use http_body_util::Full;
 
+use crate::behavior::Behavior;
+use crate::canonical::RequestRules;
 use crate::idempotency::KEY_HEADER;
 use crate::inputs::Inputs;
 
@@ -39,27 +41,41 @@ impl Stamp {
     pub(super) fn request(
         &self,
         inputs: &Inputs,
-        host: &str,
+        (rules, fixed_host): (&RequestRules, &str),
         request: &Request,
         body: Bytes,
     ) -> Option<http::Request<Full<Bytes>>> {
-        let key = IdempotencyKey::new(&request.key).ok()?;
+        let key = rules.key_field(request)?;
         let mut builder = http::Request::builder()
             .method(request.method.as_str())
             .uri(request.target.as_str())
             // First: by it an unmodified app is seen to read a request.
-            .header("byzantine-time", self.time.0)
-            .header(header::HOST, host)
+            .header("byzantine-time", self.time.0);
+        for (name, value) in rules.site_fields(request, fixed_host) {
+            builder = builder.header(name, value);
+        }
+        builder = builder
             .header(header::ACCEPT_ENCODING, "identity")
-            .header(KEY_HEADER, key.to_string())
-            .header("byzantine-seed", hex::encode(inputs.seed(&self.public_seed)))
+            .header(KEY_HEADER, key)
+            .header(
+                "byzantine-seed",
+                hex::encode(inputs.seed(&self.public_seed)),
+            )
             .header("byzantine-ordinal", self.ordinal);
-        for (name, value) in &request.headers {
+        for (name, value) in request.fields() {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }
+        if body.is_empty() && rules.behavior() >= Behavior::V2 && expects_content(&request.method) {
+            builder = builder.header(header::CONTENT_LENGTH, 0);
+        }
         builder.body(Full::new(body)).ok()
     }
+}
+
+/// Whether a request states its length even when it has no content (RFC 9110 §8.6).
+fn expects_content(method: &str) -> bool {
+    matches!(method, "POST" | "PUT" | "PATCH")
 }
 
 #[cfg(test)]
@@ -88,7 +104,8 @@ mod tests {
         };
         let stamp = Stamp::new(batch, place(1), 9);
         let (inputs, body) = (Inputs::headers_alone(), Bytes::from_static(b"body"));
-        let sent = stamp.request(&inputs, "wallet.bank", &request, body);
+        let rules = RequestRules::new(byzantine_proof::FieldNames::default(), 1024);
+        let sent = stamp.request(&inputs, (&rules, "wallet.bank"), &request, body);
         let sent = sent.unwrap();
         let headers = sent.headers();
         assert_eq!(

@@ -1,12 +1,13 @@
 //! Whose pages may have a browser send what changes something.
 //!
-//! The app cannot tell: neither `Host` nor `Origin` nor `Sec-Fetch-Site` are forwarded, and cookies
-//! are. So a gateway refuses here what apps refuse that see them.
+//! The app cannot tell: cookies are forwarded, while `Sec-Fetch-Site` and a foreign `Origin` are
+//! not. So a gateway refuses here what apps refuse that see them.
 
 use http::request::Parts;
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, header};
 
+use crate::canonical::{self, Hosts, Site, claimed_sites};
 use crate::problem::{Problem, ProblemKind};
 
 /// The pages and hosts that a gateway knows.
@@ -16,12 +17,31 @@ pub struct Pages {
     allowed: Vec<String>,
     /// The ports of all gateways, where they listen on loopback alone.
     loopback: Vec<u16>,
+    /// The hosts that the service is known by, from behavior version 2 on.
+    hosts: Option<Hosts>,
 }
 
 impl Pages {
     /// `allowed` are origins; `loopback` is empty where a gateway may be reached by any name.
     pub fn new(allowed: Vec<String>, loopback: Vec<u16>) -> Self {
-        Self { allowed, loopback }
+        Self {
+            allowed,
+            loopback,
+            hosts: None,
+        }
+    }
+
+    /// Lets gateways on loopback serve these hosts too, as behind a proxy on the same machine.
+    pub(super) fn serving(self, hosts: Option<Hosts>) -> Self {
+        Self { hosts, ..self }
+    }
+
+    fn serves(&self, host: &Authority) -> bool {
+        let listed = |https| {
+            let authority = host.as_str().to_ascii_lowercase();
+            self.hosts.as_ref()?.admit(&Site { https, authority })
+        };
+        is_loopback(host.host()) || listed(false).or_else(|| listed(true)).is_some()
     }
 
     /// Whether a request may come from where a browser says that it comes from.
@@ -30,12 +50,12 @@ impl Pages {
     /// The problem that the browser is told.
     pub fn check(&self, head: &Parts) -> Result<(), Problem> {
         let host = host(head);
-        let local = host.as_ref().is_some_and(|host| is_loopback(host.host()));
+        let local = host.as_ref().is_some_and(|host| self.serves(host));
         if !self.loopback.is_empty() && !local {
             return Err(foreign(host.as_ref()));
         }
         let safe = matches!(head.method, Method::GET | Method::HEAD | Method::OPTIONS);
-        if safe || self.knows_sender(&head.headers, host.as_ref()) {
+        if safe || self.knows_sender(head) {
             Ok(())
         } else {
             Err(cross_origin(&head.headers))
@@ -44,7 +64,8 @@ impl Pages {
 
     /// Browsers send `Sec-Fetch-Site` over HTTPS and to loopback, and `Origin` elsewhere; others
     /// than browsers send neither.
-    fn knows_sender(&self, headers: &HeaderMap, host: Option<&Authority>) -> bool {
+    fn knows_sender(&self, head: &Parts) -> bool {
+        let headers = &head.headers;
         let site = headers.get("sec-fetch-site").map(HeaderValue::as_bytes);
         let origin = headers.get(header::ORIGIN);
         let origin = origin.map(|origin| origin.to_str().unwrap_or_default());
@@ -53,7 +74,8 @@ impl Pages {
             (_, None) => false,
             (site, Some(origin)) => {
                 let page = authority(origin);
-                let same = site.is_none() && page.is_some() && page.as_ref() == host;
+                let same =
+                    site.is_none() && page.as_ref().is_some_and(|page| is_addressed(head, page));
                 same || self.allows(origin, headers) || page.is_some_and(|page| self.is_own(&page))
             }
         }
@@ -84,14 +106,16 @@ fn authority(origin: &str) -> Option<Authority> {
     Authority::try_from(origin.split_once("://")?.1).ok()
 }
 
-/// A name that no name server can turn into another address (RFC 6761 §6.3).
+/// Whether the browser sent the request to this host, directly or through a proxy. A page of another
+/// origin cannot add `X-Forwarded-Host` without a preflight.
+fn is_addressed(head: &Parts, host: &Authority) -> bool {
+    claimed_sites(head)
+        .iter()
+        .any(|site| *host == site.authority)
+}
+
 fn is_loopback(host: &str) -> bool {
-    let host = host.to_ascii_lowercase();
-    let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
-    address.map_or_else(
-        |_| host == "localhost" || host.ends_with(".localhost"),
-        |address| address.is_loopback(),
-    )
+    canonical::is_loopback(&host.to_ascii_lowercase())
 }
 
 fn foreign(host: Option<&Authority>) -> Problem {

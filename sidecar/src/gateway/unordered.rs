@@ -17,6 +17,8 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
+use crate::behavior::Behavior;
+use crate::canonical::RequestRules;
 use crate::problem::{Problem, ProblemKind};
 
 /// How long the head of a response may take; its body may take for ever.
@@ -52,9 +54,13 @@ impl Unordered {
     }
 
     /// Asks the app.
-    pub(super) async fn pass(&self, request: &Request) -> Result<Response<Incoming>, Problem> {
+    pub(super) async fn pass(
+        &self,
+        request: &Request,
+        rules: &RequestRules,
+    ) -> Result<Response<Incoming>, Problem> {
         let sent = self
-            .request(request)
+            .request(request, rules)
             .ok_or_else(|| unavailable("the request has no URL"))?;
         let answered = tokio::time::timeout(HEAD_TIMEOUT, self.client.request(sent)).await;
         let answered = answered.map_err(|_| unavailable("it did not answer in 30 seconds"))?;
@@ -63,12 +69,22 @@ impl Unordered {
         Ok(response)
     }
 
-    fn request(&self, request: &Request) -> Option<http::Request<Full<Bytes>>> {
+    fn request(
+        &self,
+        request: &Request,
+        rules: &RequestRules,
+    ) -> Option<http::Request<Full<Bytes>>> {
         let mut builder = http::Request::builder()
             .method(request.method.as_str())
-            .uri(format!("http://{}{}", self.address, request.target))
-            .header(header::HOST, self.host.as_str());
-        for (name, value) in &request.headers {
+            .uri(format!("http://{}{}", self.address, request.target));
+        for (name, value) in rules.site_fields(request, &self.host) {
+            builder = builder.header(name, value);
+        }
+        let has_content = matches!(request.method.as_str(), "POST" | "PUT" | "PATCH");
+        if has_content && rules.behavior() >= Behavior::V2 {
+            builder = builder.header(header::CONTENT_LENGTH, request.body.length());
+        }
+        for (name, value) in request.fields() {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_consensus::limits::EXTENDED_FIELD_BYTES;
 use byzantine_proof::{Digest, FieldBlock, ProofError, RequestFields, is_hop_by_hop};
 use http::{HeaderMap, header};
 use sfv::{BareItem, Dictionary, ListEntry, Parser};
 
 use super::unusable;
+use crate::behavior::Behavior;
 use crate::problem::Problem;
 
 /// Differ between replicas or describe one connection.
@@ -26,10 +28,11 @@ const DROPPED: [&str; 11] = [
 
 const DROPPED_PREFIXES: [&str; 2] = ["access-control-", "byzantine-"];
 
-/// Digests of the coded bytes, wrong once these are decoded.
-const OF_CODED_BYTES: [&str; 5] = [
+/// Digests and length of the coded bytes, wrong once these are decoded.
+const OF_CODED_BYTES: [&str; 6] = [
     "content-digest",
     "content-encoding",
+    "content-length",
     "content-md5",
     "digest",
     "repr-digest",
@@ -55,6 +58,16 @@ impl ResponseFields {
         Self {
             fields,
             state: state(headers),
+        }
+    }
+
+    /// In a response to HEAD the length is information about the resource, not framing.
+    pub(super) fn keep_length(&mut self, headers: &HeaderMap, dropped: &BTreeSet<String>) {
+        let name = header::CONTENT_LENGTH.as_str();
+        let stated = headers.get(name).filter(|_| !dropped.contains(name));
+        if let Some(length) = stated.and_then(|it| it.to_str().ok()?.parse::<u64>().ok()) {
+            self.fields
+                .push((name.to_owned(), length.to_string().into_bytes()));
         }
     }
 
@@ -93,17 +106,47 @@ impl ResponseFields {
     }
 
     /// The block.
-    pub(super) fn block(&self, request_fields: RequestFields) -> Result<FieldBlock, Problem> {
+    pub(super) fn block(
+        &self,
+        request_fields: RequestFields,
+        behavior: Behavior,
+    ) -> Result<FieldBlock, Problem> {
         let fields = self
             .fields
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_slice()));
-        FieldBlock::build(request_fields, fields).map_err(|error| match error {
+        block(request_fields, fields, behavior).map_err(|error| match error {
             ProofError::TooLong { length, limit, .. } => unusable(&format!(
                 "Its header fields take {length} bytes; at most {limit} can be certified."
             )),
             error => unusable(&format!("A header field cannot be certified: {error}.")),
         })
+    }
+}
+
+/// A field block within the limit of a behavior version. That of version 1 includes the lines
+/// about the request, that of version 2 does not.
+pub(super) fn block<'a>(
+    request_fields: RequestFields,
+    fields: impl IntoIterator<Item = (&'a str, &'a [u8])>,
+    behavior: Behavior,
+) -> Result<FieldBlock, ProofError> {
+    let (uncounted, limit) = match behavior {
+        Behavior::V1 => (0, FieldBlock::V1_MAX_BYTES),
+        Behavior::V2 => (request_fields.to_string().len(), EXTENDED_FIELD_BYTES),
+    };
+    let too_long = |length: usize| ProofError::TooLong {
+        format: "field block",
+        length: length - uncounted,
+        limit,
+    };
+    let block = FieldBlock::build(request_fields, fields).map_err(|error| match error {
+        ProofError::TooLong { length, .. } => too_long(length),
+        error => error,
+    })?;
+    match block.to_text().len() {
+        length if length - uncounted > limit => Err(too_long(length)),
+        _ => Ok(block),
     }
 }
 

@@ -6,6 +6,7 @@ use byzantine_consensus::{Answer, Disagreement, Place, PromisedAnswer, Request, 
 use byzantine_proof::{FieldBlock, LeafKind, ResponseLeaf};
 
 use super::Responder;
+use crate::behavior::Behavior;
 use crate::problem::{Problem, ProblemKind};
 
 /// The most header fields that a certified 502 names.
@@ -13,9 +14,57 @@ const NAMED_FIELDS: usize = 16;
 
 impl VerdictWriter for Responder {
     fn verdict(&self, place: Place, request: &Request, disagreement: &Disagreement) -> Answer {
-        let problem = Problem::new(ProblemKind::ReplicasDiffer, detail(disagreement));
+        let problem = match self.rules.behavior() {
+            Behavior::V1 => Problem::new(ProblemKind::ReplicasDiffer, detail(disagreement)),
+            Behavior::V2 => by_cause(disagreement),
+        };
         self.problem(place, request, LeafKind::Verdict, &problem)
     }
+}
+
+/// Blames non-determinism only where responses differ and are not all the same error.
+fn by_cause(disagreement: &Disagreement) -> Problem {
+    let Disagreement { answers, lost, .. } = disagreement;
+    let leaves = leaves(&disagreement.shown);
+    let mut parts = differing_parts(&disagreement.shown);
+    // Long field blocks are not shown, so no field can be named.
+    if parts.is_empty() && differ(leaves.iter().map(|it| it.fields)) {
+        parts.push("the header fields".to_owned());
+    }
+    if differ(leaves.iter().map(|it| it.state)) {
+        parts.push("Byzantine-State".to_owned());
+    }
+    let what = parts.join(" and ");
+    let statuses: BTreeSet<u16> = leaves.iter().map(|it| it.status).collect();
+    let listed: Vec<_> = statuses.iter().map(u16::to_string).collect();
+    let listed = listed.join(", ");
+    let (kind, detail) = if parts.is_empty() && *lost > 0 {
+        let detail = format!(
+            "The application exited or exceeded spec.app.timeout on {lost} replicas and responded \
+             on {answers}, which is too few. The request may have been executed."
+        );
+        (ProblemKind::NoResponse, detail)
+    } else if parts.is_empty() {
+        (ProblemKind::ReplicasDiffer, detail(disagreement))
+    } else if statuses.len() == 1 && statuses.iter().all(|status| *status >= 400) {
+        let detail = format!(
+            "The application responded with status {listed} on {answers} replicas. Its error \
+             responses differ in {what}, so none can be certified."
+        );
+        (ProblemKind::ApplicationError, detail)
+    } else {
+        let detail = format!(
+            "The request was executed, and the responses (status {listed}) differ in {what}, so \
+             none can be certified ({answers} replicas responded and {lost} did not)."
+        );
+        (ProblemKind::ReplicasDiffer, detail)
+    };
+    Problem::new(kind, detail)
+}
+
+fn leaves(shown: &[PromisedAnswer]) -> Vec<ResponseLeaf> {
+    let parse = |it: &PromisedAnswer| ResponseLeaf::parse(str::from_utf8(&it.leaf).ok()?).ok();
+    shown.iter().filter_map(parse).collect()
 }
 
 /// In one sentence or two, what differed.
@@ -34,8 +83,7 @@ fn detail(disagreement: &Disagreement) -> String {
 }
 
 fn differing_parts(shown: &[PromisedAnswer]) -> Vec<String> {
-    let parse = |it: &PromisedAnswer| ResponseLeaf::parse(str::from_utf8(&it.leaf).ok()?).ok();
-    let leaves: Vec<_> = shown.iter().filter_map(parse).collect();
+    let leaves = leaves(shown);
     let mut parts = Vec::new();
     if differ(leaves.iter().map(|it| it.status)) {
         parts.push("the status".to_owned());
