@@ -14,6 +14,7 @@ mod leftovers;
 mod listening;
 mod outcome_log;
 mod recovery;
+mod replay;
 mod snapshotting;
 mod stamp;
 mod stream;
