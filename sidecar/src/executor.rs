@@ -15,6 +15,7 @@ mod listening;
 mod outcome_log;
 mod recovery;
 mod replay;
+mod replay_check;
 mod snapshotting;
 mod stamp;
 mod stream;
@@ -34,9 +35,10 @@ use http_body_util::Full;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::behavior::Behavior;
 use crate::blobs::BlobStore;
 use crate::canonical::is_safe;
-use crate::config::{App, StateKind};
+use crate::config::{App, ReplayCheck, StateKind};
 use crate::inputs::Inputs;
 use crate::interposer::Interposer;
 use crate::respond::{AppBody, AppResponse, Responder};
@@ -51,6 +53,7 @@ use late::LateCall;
 use left_out::LeftOut;
 use outcome_log::OutcomeLog;
 use recovery::{AppState, Readiness};
+use replay_check::ReplayChecker;
 use stamp::Stamp;
 
 pub use late::LATE_TIMEOUT;
@@ -127,6 +130,15 @@ pub struct Executor {
     executing: Sequence,
     /// The last batch that called the app.
     last_called: Sequence,
+    /// The last call of the batches that are behind it; the app is ready once it has that one.
+    due: u64,
+    /// Whether batches that the journal had at the start may still be on their way here.
+    starting: bool,
+    checker: ReplayChecker,
+    /// The last call, if the app dropped its connection and has responded to none since.
+    dropped: Option<u64>,
+    /// What `dropped` was when the previous instance ended: that call may have ended it.
+    suspect: Option<u64>,
     /// Calls that the app did not survive or answer.
     left_out: LeftOut,
     /// The call that the app still works on after `app.timeout`.
@@ -146,7 +158,14 @@ impl Executor {
     /// An executor that has not looked at the app yet.
     pub fn new(parts: ExecutorParts) -> Self {
         let address = parts.app.address.clone();
-        let client = AppClient::new(address, parts.host, parts.max_body_bytes);
+        let behavior = parts.responder.rules().behavior();
+        let client = AppClient::new(address, parts.host, parts.max_body_bytes, behavior);
+        let mode = match behavior {
+            Behavior::V1 => ReplayCheck::Report,
+            Behavior::V2 => ReplayCheck::Strict,
+        };
+        let marker = parts.left_out.with_file_name("replay-mismatch");
+        let checker = ReplayChecker::new(mode, parts.app.state.kind, marker);
         let instances = Instances::of(&parts.app, parts.instance_record);
         Self {
             port: parts.port,
@@ -169,6 +188,11 @@ impl Executor {
             state: AppState::Unknown,
             executing: Sequence(0),
             last_called: Sequence(0),
+            due: 0,
+            starting: true,
+            checker,
+            dropped: None,
+            suspect: None,
             left_out: LeftOut::open(parts.left_out),
             late: None,
             late_timeout: parts.late_timeout,
@@ -190,6 +214,21 @@ impl Executor {
         }
     }
 
+    /// Names the last call in the ledger, by which the progress of the first replay is measured.
+    #[must_use]
+    pub fn with_last_call(self, due: u64) -> Self {
+        Self { due, ..self }
+    }
+
+    /// Overrides what a replayed write with another response leads to.
+    #[must_use]
+    pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
+        if let Some(mode) = mode {
+            self.checker.set_mode(mode);
+        }
+        self
+    }
+
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
         if let Err(error) = self.run_noting().await {
@@ -205,6 +244,9 @@ impl Executor {
         let mut checks = tokio::time::interval(self.instances.check_interval());
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
+            if self.port.executions.is_empty() {
+                self.catch_up().await;
+            }
             tokio::select! {
                 execution = self.port.executions.recv() => {
                     let Some(execution) = execution else { return Ok(()) };
@@ -222,15 +264,24 @@ impl Executor {
     }
 
     /// Runs a batch and reports it; false when the driver has stopped. What was recorded before a
-    /// restart is not reported again: the app gets it with the next batch if its state lacks it.
+    /// restart is not reported again: it is replayed if the app's state lacks it.
     async fn take(&mut self, execution: Execution, log: &mut OutcomeLog) -> io::Result<bool> {
         let sequence = execution.sequence;
         self.snapshot_before(&execution).await;
         self.executing = sequence;
+        let due = execution
+            .items
+            .iter()
+            .rev()
+            .find_map(ordinal)
+            .unwrap_or(self.due);
         if execution.recorded.is_some() {
+            self.due = due;
             return Ok(true);
         }
+        self.starting = false;
         let outcomes = self.execute(execution, log).await?;
+        self.due = due;
         Ok(self.port.outcomes.send(sequence, outcomes).await)
     }
 
@@ -327,6 +378,14 @@ impl Executor {
                 break;
             };
             let result = self.call(request, &instance, ordinal).await;
+            // Only an app with its state in memory may not be sent a call again. For the others a
+            // second attempt tells a handler that throws from a connection that was closing.
+            let repeatable = self.app.state.kind != StateKind::Memory && attempts == 0;
+            if repeatable && matches!(result, Err(CallFailure::Dropped)) {
+                self.state = AppState::Unknown;
+                attempts += 1;
+                continue;
+            }
             match self
                 .conclude((item, &base), instance, ordinal, result)
                 .await
@@ -348,19 +407,11 @@ impl Executor {
         ordinal: u64,
         result: Result<AppResponse, CallFailure>,
     ) -> Option<Outcome> {
-        let place = item.place;
-        match result {
-            Ok(response) => {
+        let result = result.map(|response| self.interposed(response));
+        match self.answer((item, base), ordinal, result) {
+            Ok(answer) => {
                 self.applied(instance, ordinal);
-                let response = self.interposed(response);
-                let answer = self
-                    .responder
-                    .answer_admitted(place, &item.request, base, response);
                 Some(Some(answer))
-            }
-            Err(CallFailure::Unreadable(_)) => {
-                self.applied(instance, ordinal);
-                Some(Some(self.responder.unreadable(place, &item.request)))
             }
             Err(failure) => {
                 tracing::warn!(ordinal, %failure, "a call to the app failed");
@@ -372,6 +423,26 @@ impl Executor {
                 matches!(failure, CallFailure::TimedOut).then_some(None)
             }
         }
+    }
+
+    /// The answer to a call that the app is done with.
+    fn answer(
+        &mut self,
+        (item, base): (&ExecutionItem, &RequestBase),
+        ordinal: u64,
+        result: Result<AppResponse, CallFailure>,
+    ) -> Result<Answer, CallFailure> {
+        let (place, request, responder) = (item.place, &item.request, &self.responder);
+        let dropped = matches!(result, Err(CallFailure::Dropped));
+        let answer = match result {
+            Ok(response) => responder.answer_admitted(place, request, base, response),
+            Err(CallFailure::Unreadable(_)) => responder.unreadable(place, request),
+            Err(CallFailure::Dropped) => responder.dropped(place, request),
+            Err(CallFailure::EventStream) => responder.event_stream(place, request),
+            Err(failure) => return Err(failure),
+        };
+        self.dropped = dropped.then_some(ordinal);
+        Ok(answer)
     }
 
     /// Runs consecutive safe items at once; those that fail are then run one by one.

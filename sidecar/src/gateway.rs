@@ -41,7 +41,7 @@ use crate::interposer::Interposer;
 use crate::limits::client_bytes;
 use crate::places::{Visitor, Work};
 use crate::problem::{Problem, ProblemKind};
-use crate::submission::{Driver, NotAccepted, Proved, SubmitError};
+use crate::submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
 use budget::{Budget, Charge};
@@ -109,6 +109,7 @@ pub struct Gateway {
     memory: Arc<Budget>,
     lookups: Semaphore,
     stopping: AtomicBool,
+    health: Option<tokio::sync::watch::Receiver<AppHealth>>,
 }
 
 /// A body of our own, or one that is streamed from the app.
@@ -142,6 +143,7 @@ impl Gateway {
             interposer: parts.interposer,
             telemetry: parts.telemetry,
             unordered: None,
+            health: None,
             memory: Budget::new(memory),
             lookups: Semaphore::new(LOOKUPS),
             stopping: AtomicBool::new(false),
@@ -154,6 +156,14 @@ impl Gateway {
     pub fn passing(self, paths: BTreeSet<String>, address: String, host: String) -> Self {
         let unordered = (!paths.is_empty()).then(|| Unordered::new(address, host, paths));
         Self { unordered, ..self }
+    }
+
+    /// Refuses requests while the app has a replay mismatch. Usually all apps have it, so a request
+    /// would get a 502 and take effect much later, when the cause is corrected.
+    #[must_use]
+    pub(crate) fn watching(self, health: tokio::sync::watch::Receiver<AppHealth>) -> Self {
+        let health = Some(health);
+        Self { health, ..self }
     }
 
     /// Serves clients until `stop` resolves. Then it accepts nothing new and finishes what was
@@ -278,6 +288,15 @@ impl Gateway {
     ) -> Result<Request, Problem> {
         if self.stopping.load(Ordering::Acquire) {
             return Err(not_accepted(NotAccepted::ShuttingDown));
+        }
+        if self
+            .health
+            .as_ref()
+            .is_some_and(|it| it.borrow().replay_mismatch)
+        {
+            let detail = "This replica's application did not reproduce the certified history. \
+                          The operator finds the request that differs in the replica's status.";
+            return Err(Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS));
         }
         let body = body::read(body, self.rules.max_body_bytes(), charge).await?;
         let now = self.driver.now();

@@ -215,16 +215,24 @@ impl Foundation {
         let (snapshot, seen_snapshot) = watch::channel(Snapshot::default());
         let (stop_driver, stop) = mpsc::channel(1);
         let admin = Admin {
-            reporter: self.reporter(&stores, seen_health),
+            reporter: self.reporter(&stores, seen_health.clone()),
             telemetry: Arc::clone(&stores.telemetry),
             snapshot: seen_snapshot,
         };
         let seam = || Arc::clone(&interposer);
         let switches = (snapshot, stop);
+        // Before the driver adds to it: it hands over the batches from here on.
+        let tip = stores.ledger.tip();
         let ends = self.drive(stores.clone(), journal, listeners.peer, seam(), switches)?;
         let executor = self.executor(stores.clone(), ends.port, inputs, health, seam());
+        let executor = executor
+            .starting_after(tip.sequence)
+            .with_last_call(tip.ordinal)
+            .checking_replays(self.config.replay);
         Ok(Running {
-            gateway: self.gateway(ends.gateway, interposer, stores.telemetry),
+            gateway: self
+                .gateway(ends.gateway, interposer, stores.telemetry)
+                .watching(seen_health),
             http: listeners.http,
             stop_driver,
             driver: ended(ends.thread)?,

@@ -1,5 +1,6 @@
 //! The status as text.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use byzantine_sidecar::status::{Divergence, Observation, ObservationKind, Status};
@@ -17,7 +18,8 @@ pub(super) fn text(addresses: &[Uri], statuses: &[Option<Status>]) -> String {
     let _ = writeln!(text, "{}", replicas(addresses, statuses));
     let noticed = ("noticed", observations(statuses));
     let differed = ("answers that differed", divergences(statuses));
-    for (title, lines) in [noticed, differed] {
+    let replays = ("replays that differed", replays(statuses));
+    for (title, lines) in [replays, noticed, differed] {
         if !lines.is_empty() {
             let _ = writeln!(text, "{title}:\n{}", output::list(&lines));
         }
@@ -88,6 +90,7 @@ fn row(status: &Status, newest: u64) -> [String; 8] {
     let state = match (status.ready, status.in_view_change) {
         (_, true) => "changing view".to_owned(),
         (true, false) => format!("ready{role}"),
+        (false, false) if status.app.replay_mismatch => format!("not ready{role}: replay mismatch"),
         (false, false) => format!("not ready{role}: {}", status.reasons.join(" ")),
     };
     let app = &status.app;
@@ -96,6 +99,8 @@ fn row(status: &Status, newest: u64) -> [String; 8] {
         (false, true) => "well",
         (false, false) => "unwell",
     };
+    // A mismatch is described below the table.
+    let detail = if app.replay_mismatch { "" } else { &app.detail };
     let connected = status.peers.iter().filter(|peer| peer.connected).count();
     [
         status.replica.to_string(),
@@ -104,11 +109,26 @@ fn row(status: &Status, newest: u64) -> [String; 8] {
         status.settled_sequence.to_string(),
         newest.saturating_sub(status.settled_sequence).to_string(),
         status.ledger_size.to_string(),
-        format!("{health}, {} {}", app.state, app.detail)
+        format!("{health}, {} {detail}", app.state)
             .trim_end()
             .to_owned(),
         format!("{connected} of {}", status.peers.len()),
     ]
+}
+
+/// Each mismatch and each reported difference once, with the replicas that found it.
+fn replays(statuses: &[Option<Status>]) -> Vec<String> {
+    let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for Status { app, replica, .. } in statuses.iter().flatten() {
+        let mismatch = app.replay_mismatch.then(|| app.detail.clone());
+        let reported = app.replay_differences.iter();
+        let reported = reported.map(|it| format!("{} in all. {}", it.count, it.first));
+        for text in mismatch.into_iter().chain(reported) {
+            found.entry(text).or_default().push(replica.to_string());
+        }
+    }
+    let line = |(text, by): (String, Vec<String>)| format!("replica {}: {text}", by.join(", "));
+    found.into_iter().map(line).collect()
 }
 
 fn observations(statuses: &[Option<Status>]) -> Vec<String> {

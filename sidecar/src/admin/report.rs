@@ -64,6 +64,13 @@ impl Reporter {
         reasons.extend(self.lag(standing, snapshot).or(catching_up));
         let ready = reasons.is_empty();
         reasons.extend(self.missing_quorum(snapshot));
+        let differences = self.health.borrow().replay_differences.clone();
+        reasons.extend(differences.map(|it| {
+            format!(
+                "{} replayed responses differ from the certified ones. {}",
+                it.count, it.first
+            )
+        }));
         (ready, reasons)
     }
 

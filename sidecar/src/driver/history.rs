@@ -25,6 +25,8 @@ impl CallHistory {
     /// Notes what is handed to the executor.
     pub(super) fn started(&self, execution: &Execution) {
         let mut calls = execution.clone();
+        // Those are this replica's own outcomes, and replays are compared with certified ones.
+        calls.recorded = None;
         let called = |it: &Judgement| matches!(it, Judgement::Call(_));
         calls.items.retain(|item| called(&item.judgement));
         if !calls.items.is_empty() {

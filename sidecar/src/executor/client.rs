@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderValue, header};
+use http::{HeaderValue, Method, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
@@ -16,7 +16,9 @@ use tokio::net::TcpStream;
 use super::failure::CallFailure;
 use super::instance::{Instance, Instances};
 use super::leftovers;
+use super::listening::ListeningSockets;
 use super::stream::AppStream;
+use crate::behavior::Behavior;
 use crate::respond::{AppBody, AppResponse};
 use crate::tasks::lock;
 
@@ -44,6 +46,13 @@ const MAX_BUFFER_BYTES: usize = 64 * 1024;
 /// The most header fields of a response.
 const MAX_FIELDS: usize = 256;
 
+/// The same from behavior version 2 on.
+const MAX_FIELDS_V2: usize = 1024;
+
+/// How long after it has closed a connection an app must still listen to count as running. The
+/// kernel closes the sockets of a process that ends one after the other.
+const EXIT_GRACE: Duration = Duration::from_millis(50);
+
 /// What an answer to a probe may hold.
 const MAX_PROBE_BYTES: usize = 64 * 1024;
 
@@ -54,6 +63,9 @@ pub(super) struct AppClient {
     address: String,
     host: String,
     max_body_bytes: usize,
+    behavior: Behavior,
+    /// Absent where the kernel cannot be asked about the app's port.
+    sockets: Option<ListeningSockets>,
     idle: Mutex<Vec<Idle>>,
     /// The start of the app that was found to skip what it did not read of a body.
     skipping: Mutex<Option<Instance>>,
@@ -67,8 +79,15 @@ struct Idle {
 
 impl AppClient {
     /// `address` is `host:port`; `host` what the app sees as `Host`.
-    pub(super) fn new(address: String, host: String, max_body_bytes: usize) -> Self {
+    pub(super) fn new(
+        address: String,
+        host: String,
+        max_body_bytes: usize,
+        behavior: Behavior,
+    ) -> Self {
         Self {
+            sockets: ListeningSockets::of(&address),
+            behavior,
             address,
             host,
             max_body_bytes,
@@ -111,9 +130,40 @@ impl AppClient {
         limit: Duration,
     ) -> Result<AppResponse, CallFailure> {
         let exchange = self.exchange(request, instances, instance);
-        tokio::time::timeout(limit, exchange)
-            .await
-            .map_err(|_| CallFailure::TimedOut)?
+        let result = tokio::time::timeout(limit, exchange).await;
+        match result.map_err(|_| CallFailure::TimedOut)? {
+            Err(CallFailure::Broken(_))
+                if self.behavior >= Behavior::V2
+                    && self.survives(instances, instance, EXIT_GRACE).await =>
+            {
+                Err(CallFailure::Dropped)
+            }
+            result => result,
+        }
+    }
+
+    /// Whether this instance of the app still listens after `pause`.
+    pub(super) async fn survives(
+        &self,
+        instances: &Instances,
+        instance: &Instance,
+        pause: Duration,
+    ) -> bool {
+        tokio::time::sleep(pause).await;
+        self.listens().await.is_ok() && instances.current().as_ref() == Some(instance)
+    }
+
+    /// Checks that the app listens, if possible without its noticing.
+    pub(super) async fn listens(&self) -> Result<(), CallFailure> {
+        match self.sockets.as_ref().and_then(ListeningSockets::identity) {
+            Some(_) => Ok(()),
+            None => self.accepts().await,
+        }
+    }
+
+    /// Checks that a connection can be made, and sends nothing on it.
+    pub(super) async fn accepts(&self) -> Result<(), CallFailure> {
+        self.stream().await.map(drop)
     }
 
     /// Asks a path without side effects on a connection of its own.
@@ -144,6 +194,7 @@ impl AppClient {
         instance: &Instance,
     ) -> Result<AppResponse, CallFailure> {
         let last = self.is_last(request.body(), instance);
+        let refuses_streams = self.behavior >= Behavior::V2 && request.method() == Method::GET;
         if last {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
@@ -151,6 +202,9 @@ impl AppClient {
         loop {
             let (mut connection, kept) = self.connection(instances, instance).await?;
             match connection.try_send_request(request).await {
+                Ok(response) if refuses_streams && is_event_stream(&response) => {
+                    return Err(CallFailure::EventStream);
+                }
                 Ok(response) => {
                     let response = read(response, self.max_body_bytes).await.map_err(broken)?;
                     if !last {
@@ -196,20 +250,15 @@ impl AppClient {
         B: Body<Data = Bytes> + Send + 'static,
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
-        let unreachable = |source| CallFailure::Unreachable {
-            address: self.address.clone(),
-            source,
-        };
-        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.address));
-        let stream = connecting
-            .await
-            .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-        let stream = stream.map_err(unreachable)?;
+        let stream = self.stream().await?;
         // Requests are small and waited for.
         let _ = stream.set_nodelay(true);
         let (sender, connection) = http1::Builder::new()
             .max_buf_size(MAX_BUFFER_BYTES)
-            .max_headers(MAX_FIELDS)
+            .max_headers(match self.behavior {
+                Behavior::V1 => MAX_FIELDS,
+                Behavior::V2 => MAX_FIELDS_V2,
+            })
             .handshake(TokioIo::new(AppStream::new(stream)))
             .await
             .map_err(CallFailure::NotSent)?;
@@ -218,6 +267,18 @@ impl AppClient {
             let _ = connection.await;
         });
         Ok(sender)
+    }
+
+    async fn stream(&self) -> Result<TcpStream, CallFailure> {
+        let unreachable = |source| CallFailure::Unreachable {
+            address: self.address.clone(),
+            source,
+        };
+        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.address));
+        let stream = connecting
+            .await
+            .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
+        stream.map_err(unreachable)
     }
 
     /// Keeps a connection for the next call, unless bytes of this response are left on it.
@@ -240,6 +301,18 @@ impl AppClient {
     fn take_idle(&self) -> Option<Idle> {
         lock(&self.idle).pop()
     }
+}
+
+/// Whether a response is an event stream that does not state its length. Its head alone decides:
+/// how much of a body arrives in some time differs between replicas.
+fn is_event_stream(response: &hyper::Response<Incoming>) -> bool {
+    let stated = response.headers().get(header::CONTENT_TYPE);
+    let media_type = stated.and_then(|it| it.as_bytes().split(|byte| *byte == b';').next());
+    let events =
+        media_type.is_some_and(|it| it.trim_ascii().eq_ignore_ascii_case(b"text/event-stream"));
+    events
+        && response.status() == http::StatusCode::OK
+        && response.body().size_hint().exact().is_none()
 }
 
 async fn read(response: hyper::Response<Incoming>, limit: usize) -> hyper::Result<AppResponse> {

@@ -22,6 +22,12 @@ pub(super) enum CallFailure {
     /// What came back is no HTTP response that could be read: it was executed.
     #[error("the app's response is not valid HTTP: {0}")]
     Unreadable(#[source] hyper::Error),
+    /// The connection ended without a complete response, and the app still runs: it was executed.
+    #[error("the app closed the connection without a complete response")]
+    Dropped,
+    /// A GET was answered with an event stream, which was closed: it was executed.
+    #[error("the app responded with an event stream")]
+    EventStream,
     /// `app.timeout` passed, and the app still works on it.
     #[error("the app takes longer than app.timeout")]
     Late,
@@ -31,6 +37,14 @@ pub(super) enum CallFailure {
 }
 
 impl CallFailure {
+    /// Whether the app is done with the call, so that the failure is its result.
+    pub(super) fn is_final(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreadable(_) | Self::Dropped | Self::EventStream
+        )
+    }
+
     /// Whether the app may have executed the call.
     pub(super) fn may_have_run(&self) -> bool {
         !matches!(
@@ -47,4 +61,7 @@ pub(super) enum Setback {
     Call(#[from] CallFailure),
     #[error("the ledger could not be read: {0}")]
     History(#[from] LedgerError),
+    /// A replayed write gave another response than the certified one.
+    #[error("{0}")]
+    Mismatch(String),
 }

@@ -80,7 +80,8 @@ impl Executor {
         let Some(late) = &self.late else { return };
         let (instance, ordinal) = (late.instance.clone(), late.ordinal);
         match self.late_call_done().await {
-            Ok(()) => self.skip(ordinal),
+            Ok(_) => self.skip(ordinal),
+            Err(failure) if failure.is_final() => self.skip(ordinal),
             Err(failure) => {
                 tracing::warn!(ordinal, %failure, "the app is not done with a late call");
                 let harmless = matches!(failure, CallFailure::Late);
@@ -101,9 +102,9 @@ impl Executor {
 
     /// Waits until the app is done with its late call. One that changes nothing is left behind as
     /// soon as the app answers others: it may be a stream without an end.
-    pub(super) async fn late_call_done(&mut self) -> Result<(), CallFailure> {
+    pub(super) async fn late_call_done(&mut self) -> Answer {
         let Some(mut late) = self.late.take() else {
-            return Ok(());
+            return Err(CallFailure::Late);
         };
         let answer = tokio::select! {
             answer = &mut late.answer => answer.unwrap_or(Err(CallFailure::TimedOut)),
@@ -112,10 +113,7 @@ impl Executor {
         if let Err(CallFailure::Late | CallFailure::TimedOut) = answer {
             self.leave_out(late.ordinal);
         }
-        match answer {
-            Ok(_) | Err(CallFailure::Unreadable(_)) => Ok(()),
-            Err(failure) => Err(failure),
-        }
+        answer
     }
 
     /// Resolves once the app answers its health path; one that runs one request after the other

@@ -38,6 +38,13 @@ impl LeftOut {
         }
     }
 
+    /// The others executed this one.
+    pub(super) fn remove(&mut self, ordinal: u64) {
+        if self.ordinals.remove(&ordinal) {
+            self.write();
+        }
+    }
+
     /// The others may have executed one of them.
     pub(super) fn clear(&mut self) {
         if !self.ordinals.is_empty() {

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use super::failure::CallFailure;
 use super::instance::Instance;
 use super::{Executor, ordinal};
+use crate::behavior::Behavior;
 use crate::config::StateKind;
 use crate::submission::{AppHealth, Diverged};
 
@@ -174,18 +175,49 @@ impl Executor {
         self.reconcile(u64::MAX).await;
     }
 
+    /// While no batch waits: replays what the app lacks, so that it is ready before the next one.
+    pub(super) async fn catch_up(&mut self) {
+        let mut changed = std::mem::take(&mut self.starting);
+        if let Some((instance, applied)) = self.lag()
+            && self.instances.current().as_ref() == Some(&instance)
+        {
+            self.replay(&instance, applied + 1, self.due + 1).await;
+            changed = true;
+        }
+        if changed {
+            self.announce_if_up_to_date();
+        }
+    }
+
+    /// The instance and its last call, if it lacks calls of earlier batches.
+    fn lag(&self) -> Option<(Instance, u64)> {
+        let stateful = self.app.state.kind != StateKind::None && self.late.is_none();
+        match &self.state {
+            AppState::Current { instance, applied } if stateful && *applied < self.due => {
+                Some((instance.clone(), *applied))
+            }
+            _ => None,
+        }
+    }
+
+    fn announce_if_up_to_date(&self) {
+        let current = matches!(self.state, AppState::Current { .. });
+        if current && !self.starting && self.lag().is_none() {
+            self.announce(true, false, "");
+        }
+    }
+
     /// From whatever is known to `Current`, with the calls before `end` executed, or `Invalid`.
     async fn reconcile(&mut self, end: u64) {
         self.welcome_new_instance();
         let instance = self.wait_until_up().await;
+        self.suspect = self.dropped.take().or(self.suspect);
         match self.app.state.kind {
             StateKind::None => self.applied(instance, 0),
             StateKind::Memory => self.reconcile_memory(instance, end).await,
             StateKind::Durable => self.reconcile_durable(instance, end).await,
         }
-        if matches!(self.state, AppState::Current { .. }) {
-            self.announce(true, false, "");
-        }
+        self.announce_if_up_to_date();
     }
 
     async fn reconcile_memory(&mut self, instance: Instance, end: u64) {
@@ -208,6 +240,7 @@ impl Executor {
         tracing::info!("a new start of the app: it is rebuilt");
         self.instances.mark_used(&instance);
         self.rebuilt_from = self.executing;
+        self.checker.start_over();
         self.applied(instance.clone(), 0);
         self.rebuild(&instance, end).await;
     }
@@ -221,6 +254,9 @@ impl Executor {
                 return;
             }
         };
+        if let Some(detail) = self.checker.stored_mismatch(applied) {
+            return self.halt(instance, detail);
+        }
         match self.diverged_at {
             Some(ordinal) if applied >= ordinal => {
                 let detail = format!(
@@ -279,12 +315,19 @@ impl Executor {
         let mut pause = FIRST_PAUSE;
         loop {
             let before = self.instances.current();
-            let detail = match (self.check_health().await, before) {
+            let up = if self.sends_probes() {
+                self.check_health().await
+            } else {
+                self.without_probe(self.client.accepts().await)
+            };
+            let detail = match (up, before) {
                 (Ok(()), Some(instance))
                     if self.instances.current().as_ref() == Some(&instance) =>
                 {
                     let path = self.app.health_path.as_deref().unwrap_or("/");
-                    self.client.try_leftovers(&instance, path).await;
+                    if self.sends_probes() {
+                        self.client.try_leftovers(&instance, path).await;
+                    }
                     return instance;
                 }
                 (Ok(()), Some(_)) => "The app was just started anew.".to_owned(),
@@ -297,7 +340,24 @@ impl Executor {
         }
     }
 
+    /// Whether the app is sent requests outside the order. Each replica would send them at times of
+    /// its own, and they use up the random numbers that an unmodified app has drawn in advance.
+    fn sends_probes(&self) -> bool {
+        let released = self.responder.rules().behavior() == Behavior::V1;
+        released || self.app.health_path.is_some() || !self.inputs.are_provided()
+    }
+
+    fn without_probe(&self, checked: Result<(), CallFailure>) -> Result<(), String> {
+        checked.map_err(|failure| {
+            self.note_down(&failure);
+            format!("The app does not listen: {failure}. Is the app running?")
+        })
+    }
+
     pub(super) async fn check_health(&self) -> Result<(), String> {
+        if !self.sends_probes() {
+            return self.without_probe(self.client.listens().await);
+        }
         let (path, wanted) = match &self.app.health_path {
             Some(path) => (path.as_str(), 200..300),
             None => ("/", 100..500),
@@ -332,7 +392,7 @@ impl Executor {
                     return;
                 }
                 match self.check_health().await {
-                    Ok(()) => self.announce(true, false, ""),
+                    Ok(()) => self.announce_if_up_to_date(),
                     Err(detail) => self.announce(false, false, &detail),
                 }
                 self.health_checked = Instant::now();
@@ -408,6 +468,18 @@ impl Executor {
         });
     }
 
+    /// The replay did not reproduce the certified history. Restarting the same app would not help,
+    /// so none is asked for; another instance is replayed to again.
+    pub(super) fn halt(&mut self, instance: Instance, detail: String) {
+        tracing::error!(detail, "replay mismatch: this replica stays unready");
+        self.state = AppState::Invalid { instance };
+        self.publish(AppHealth {
+            replay_mismatch: true,
+            detail,
+            ..AppHealth::default()
+        });
+    }
+
     fn refuse_foreign(&mut self, instance: Instance, applied: u64, ordinal: u64) {
         let detail = format!(
             "The app says it applied call {applied}, but call {ordinal} is next: \
@@ -428,7 +500,8 @@ impl Executor {
         });
     }
 
-    fn publish(&self, health: AppHealth) {
+    pub(super) fn publish(&self, mut health: AppHealth) {
+        health.replay_differences = self.checker.reported();
         self.health.send_if_modified(|last| {
             let changed = *last != health;
             *last = health;

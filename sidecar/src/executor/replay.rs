@@ -1,20 +1,34 @@
-//! Sends an app the calls that its state lacks.
+//! Sends an app the calls that its state lacks, and has its responses checked.
 
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use byzantine_consensus::{Execution, Sequence};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 
 use super::failure::{CallFailure, Setback};
 use super::instance::Instance;
 use super::recovery::{AppState, LONGEST_PAUSE};
+use super::replay_check::{Expected, difference};
 use super::{Executor, MAX_ATTEMPTS, ordinal};
 use crate::config::StateKind;
 use crate::ledger::LedgerError;
+use crate::status::ReplayProgress;
+use crate::submission::AppHealth;
 use crate::tasks::beside;
 
 /// Batches read from the ledger at a time. One has 1 MiB of requests, or a single longer one: 8 MiB
 /// of memory with the default `http.maxBodyBytes`, 72 MiB with the largest.
 const REPLAYED_BATCHES: usize = 8;
+
+/// How often a write with a certified response is replayed to an app that does not survive it.
+const MAX_REPLAY_ATTEMPTS: usize = 3;
+
+/// How long an app may take to exit after it has dropped a connection.
+const SLOW_EXIT: Duration = Duration::from_secs(3);
+
+/// How often the progress of a replay is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Executor {
     /// Sends the calls from `first` up to, without, `end`, and notes how far that went.
@@ -22,6 +36,9 @@ impl Executor {
         if let Err(setback) = self.try_replay(instance, first, end).await {
             if let Setback::History(LedgerError::Pruned { first, .. }) = setback {
                 return self.await_snapshot(instance, Sequence(first)).await;
+            }
+            if let Setback::Mismatch(detail) = setback {
+                return self.halt(instance.clone(), detail);
             }
             tracing::warn!(%setback, "bringing the app up to date failed");
             self.fall_back(instance.clone(), &setback).await;
@@ -91,6 +108,10 @@ impl Executor {
         if first >= end {
             return Ok(());
         }
+        let mut progress = Progress {
+            calls: first..end,
+            logged: Instant::now(),
+        };
         let mut sequence = self.batch_of(first).await?;
         while sequence <= self.executing {
             let mut batches = self.read_history(sequence, REPLAYED_BATCHES).await?;
@@ -99,7 +120,7 @@ impl Executor {
             let Some(last) = batches.last() else { break };
             sequence = last.sequence.next();
             for batch in &batches {
-                self.replay_batch(instance, batch, first, end).await?;
+                self.replay_batch(instance, batch, &mut progress).await?;
             }
         }
         Ok(())
@@ -109,39 +130,104 @@ impl Executor {
         &mut self,
         instance: &Instance,
         batch: &Execution,
-        first: u64,
-        end: u64,
+        progress: &mut Progress,
     ) -> Result<(), Setback> {
-        for item in &batch.items {
-            let wanted =
-                |number: &u64| (first..end).contains(number) && !self.left_out.contains(*number);
-            let Some(ordinal) = ordinal(item).filter(wanted) else {
+        for (position, item) in batch.items.iter().enumerate() {
+            let Some(ordinal) = ordinal(item).filter(|it| progress.calls.contains(it)) else {
                 continue;
             };
-            let admitted = self.responder.admit(item.place, &item.request);
-            let request = admitted.ok().and_then(|_| self.begun(batch, item, ordinal));
-            let Some(request) = request else { continue };
-            self.announce(false, true, "");
-            self.snapshots.note_replayed();
-            let called = match self.call(request, instance, ordinal).await {
-                Err(CallFailure::Late) => self.late_call_done().await,
-                called => called.map(drop),
-            };
-            match called {
-                Ok(()) | Err(CallFailure::Unreadable(_) | CallFailure::Late) => {}
-                Err(failure) => {
-                    self.note_stumble(ordinal, &failure);
-                    return Err(failure.into());
-                }
+            let expected = Expected::of(batch, position);
+            if expected.is_some() && self.checker.is_strict_about(item) {
+                self.insist_on(item, ordinal)?;
             }
-            self.applied(instance.clone(), ordinal);
+            if !self.left_out.contains(ordinal) {
+                self.publish(progress.at(ordinal, self.due));
+                self.replay_call(instance, (batch, item, ordinal), expected)
+                    .await?;
+            }
         }
         Ok(())
     }
 
+    /// A write with a certified response cannot be left out: the state would lack it.
+    fn insist_on(&mut self, item: &ExecutionItem, ordinal: u64) -> Result<(), Setback> {
+        self.left_out.remove(ordinal);
+        if self.stumble.0 != ordinal || self.stumble.1 < MAX_REPLAY_ATTEMPTS {
+            return Ok(());
+        }
+        self.stumble = (0, 0);
+        let how = "got no response: the app exited or hung each time";
+        self.checker
+            .differed(item, ordinal, how)
+            .map_err(Setback::Mismatch)
+    }
+
+    async fn replay_call(
+        &mut self,
+        instance: &Instance,
+        (batch, item, ordinal): (&Execution, &ExecutionItem, u64),
+        expected: Option<Expected<'_>>,
+    ) -> Result<(), Setback> {
+        let Ok(base) = self.responder.admit(item.place, &item.request) else {
+            return Ok(());
+        };
+        let Some(request) = self.begun(batch, item, ordinal) else {
+            return Ok(());
+        };
+        self.snapshots.note_replayed();
+        let result = match self.call(request, instance, ordinal).await {
+            Err(CallFailure::Late) => self.late_call_done().await,
+            result => result,
+        };
+        match self.answer((item, &base), ordinal, result) {
+            Ok(answer) => {
+                if let Some(expected) = expected.filter(|it| !it.is_met_by(&answer)) {
+                    let how = difference(&answer, &self.with_content(expected.answer));
+                    self.checker
+                        .differed(item, ordinal, &how)
+                        .map_err(Setback::Mismatch)?;
+                }
+                self.watch_for_exit(instance, ordinal).await?;
+            }
+            Err(CallFailure::Late) => {}
+            Err(failure) => {
+                self.note_stumble(ordinal, &failure);
+                return Err(failure.into());
+            }
+        }
+        self.applied(instance.clone(), ordinal);
+        Ok(())
+    }
+
+    /// An answer with its long content, as far as that can be read: it only makes a message exact.
+    fn with_content(&self, answer: &Answer) -> Answer {
+        let long = answer.blob().and_then(|blob| self.blobs.read(&blob).ok());
+        Answer {
+            content: long.unwrap_or_else(|| answer.content.clone()),
+            ..answer.clone()
+        }
+    }
+
+    /// An app may drop a connection and take a while to exit. If the previous instance ended after
+    /// this call, and this one does too, the call is left out: the next one would be blamed for it.
+    async fn watch_for_exit(&mut self, instance: &Instance, ordinal: u64) -> Result<(), Setback> {
+        if self.dropped != Some(ordinal) || self.suspect.take_if(|it| *it == ordinal).is_none() {
+            return Ok(());
+        }
+        if self
+            .client
+            .survives(&self.instances, instance, SLOW_EXIT)
+            .await
+        {
+            return Ok(());
+        }
+        self.leave_out(ordinal);
+        Err(CallFailure::Dropped.into())
+    }
+
     /// A call that the app does not survive is left out, or each rebuilding would end there.
     pub(super) fn note_stumble(&mut self, ordinal: u64, failure: &CallFailure) {
-        if !matches!(failure, CallFailure::Broken(_)) {
+        if !matches!(failure, CallFailure::Broken(_) | CallFailure::TimedOut) {
             return;
         }
         let again = self.stumble.0 == ordinal;
@@ -172,5 +258,29 @@ impl Executor {
     async fn batch_of(&self, ordinal: u64) -> Result<Sequence, Setback> {
         let history = Arc::clone(&self.history);
         Ok(beside(move || history.batch_of_call(ordinal)).await?)
+    }
+}
+
+/// The calls of one replay, and when its progress was last logged.
+struct Progress {
+    calls: Range<u64>,
+    logged: Instant,
+}
+
+impl Progress {
+    /// The app's health while call `ordinal` is replayed; `due` is the last call that is known.
+    fn at(&mut self, ordinal: u64, due: u64) -> AppHealth {
+        let end = self.calls.end.min(due.max(ordinal) + 1);
+        let (done, total) = (ordinal - self.calls.start, end - self.calls.start);
+        if self.logged.elapsed() >= LOG_INTERVAL {
+            self.logged = Instant::now();
+            tracing::info!(done, total, "replaying calls");
+        }
+        AppHealth {
+            rebuilding: true,
+            replay: Some(ReplayProgress { done, total }),
+            detail: format!("Replayed {done} of {total} calls."),
+            ..AppHealth::default()
+        }
     }
 }

@@ -1,0 +1,171 @@
+//! Compares replayed responses with the certified ones, and keeps the result.
+//!
+//! An app whose replayed write gives another response is in another state than the one that
+//! clients were shown. Serving from it would certify a rewritten history.
+
+use std::path::PathBuf;
+
+use byzantine_consensus::{Answer, Execution, ExecutionItem};
+use byzantine_proof::{LeafKind, ResponseLeaf};
+
+use crate::canonical::is_safe;
+use crate::config::{ReplayCheck, StateKind};
+use crate::difference::{differences, leaf};
+use crate::durable;
+use crate::status::ReplayDifferences;
+
+/// The most characters of a path, or of the place of a difference, in a message.
+const SHOWN: usize = 120;
+
+const CAUSES: &str = "Likely causes: the app's code or settings changed; it found data from an \
+    earlier run outside its own directory; or it depends on timers, on work after a response or \
+    on other services.";
+
+/// The certified answer that a replayed call must reproduce.
+pub(super) struct Expected<'a> {
+    pub(super) answer: &'a Answer,
+    leaf: ResponseLeaf,
+}
+
+impl<'a> Expected<'a> {
+    /// `None` for a call that is not certified yet, and for one with a certified 502, whose effect
+    /// on the app is unknown.
+    pub(super) fn of(batch: &'a Execution, position: usize) -> Option<Self> {
+        let answer = batch.recorded.as_ref()?.get(position)?.as_ref()?;
+        let leaf = leaf(answer).filter(|it| it.kind == LeafKind::App && it.status != 502)?;
+        (leaf.index == batch.items.get(position)?.place.index).then_some(Self { answer, leaf })
+    }
+
+    pub(super) fn is_met_by(&self, replayed: &Answer) -> bool {
+        let parts = |it: &ResponseLeaf| (it.status, it.fields, it.content);
+        leaf(replayed).is_some_and(|it| parts(&it) == parts(&self.leaf))
+    }
+}
+
+/// Says where two answers differ, without their contents: `/status` is no place for those.
+pub(super) fn difference(replayed: &Answer, certified: &Answer) -> String {
+    match differences(replayed, certified).first() {
+        Some(it) if it.part == "status" => {
+            format!("gave status {}, and {} was certified", it.ours, it.theirs)
+        }
+        Some(it) => format!(
+            "differs from the certified response in the {}",
+            shown(&it.place())
+        ),
+        None => "differs from the certified response".to_owned(),
+    }
+}
+
+fn shown(text: &str) -> String {
+    let printable = |letter: char| if letter.is_control() { '?' } else { letter };
+    text.chars().take(SHOWN).map(printable).collect()
+}
+
+/// What replays found, and what follows from it.
+pub(super) struct ReplayChecker {
+    mode: ReplayCheck,
+    kind: StateKind,
+    /// Names the call at which a durable app's replay went wrong. That app has stored the call, so
+    /// no later replay would find the difference again.
+    marker: PathBuf,
+    reported: Option<ReplayDifferences>,
+}
+
+impl ReplayChecker {
+    pub(super) const fn new(mode: ReplayCheck, kind: StateKind, marker: PathBuf) -> Self {
+        Self {
+            mode,
+            kind,
+            marker,
+            reported: None,
+        }
+    }
+
+    pub(super) const fn set_mode(&mut self, mode: ReplayCheck) {
+        self.mode = mode;
+    }
+
+    /// Whether a difference in this call makes the replica unready.
+    pub(super) fn is_strict_about(&self, item: &ExecutionItem) -> bool {
+        self.mode == ReplayCheck::Strict && !is_safe(&item.request.method)
+    }
+
+    /// Records that the replay of a call went as `how` says.
+    ///
+    /// # Errors
+    /// The message for the operator, if the app must not be used.
+    pub(super) fn differed(
+        &mut self,
+        item: &ExecutionItem,
+        ordinal: u64,
+        how: &str,
+    ) -> Result<(), String> {
+        let (request, place) = (&item.request, item.place);
+        let path = shown(request.target.split('?').next().unwrap_or_default());
+        let (method, sequence, index) = (&request.method, place.sequence, place.index);
+        let found =
+            format!("The replay of {method} {path} (request {sequence}.{index}) {how}. {CAUSES}");
+        if self.is_strict_about(item) {
+            let message = format!("{found} {}", self.ways_forward());
+            self.mark(ordinal, &message);
+            return Err(message);
+        }
+        if self.reported.is_none() {
+            tracing::error!(
+                detail = found,
+                "a replayed response differs from the certified one"
+            );
+        }
+        let reported = self.reported.get_or_insert_default();
+        reported.count += 1;
+        if reported.count == 1 {
+            reported.first = found;
+        }
+        Ok(())
+    }
+
+    fn ways_forward(&self) -> String {
+        let restart = match self.kind {
+            StateKind::Durable => "remove the data that this replay wrote, and restart it",
+            StateKind::Memory | StateKind::None => "and restart it",
+        };
+        format!(
+            "Next: restore the app as it was, {restart}; or accept the changed history with \
+             `byz run --replay report` (spec.app.state.replay: Report); or start a new service \
+             with `byz run --fresh`, which deletes all data."
+        )
+    }
+
+    fn mark(&self, ordinal: u64, message: &str) {
+        if self.kind == StateKind::Durable
+            && let Err(error) =
+                durable::write(&self.marker, format!("{ordinal}\n{message}").as_bytes())
+        {
+            let file = self.marker.display();
+            tracing::error!(%error, %file, "cannot record the replay mismatch; remove the app's \
+                data before you restart this replica");
+        }
+    }
+
+    /// The mismatch of an earlier replay, if a durable app that has applied this call still holds
+    /// its result.
+    pub(super) fn stored_mismatch(&self, applied: u64) -> Option<String> {
+        let text = std::fs::read_to_string(&self.marker).ok()?;
+        let (ordinal, message) = text.split_once('\n')?;
+        if self.mode == ReplayCheck::Strict && applied >= ordinal.parse().ok()? {
+            return Some(message.to_owned());
+        }
+        // If it stays, it stops the app again later, which errs on the safe side.
+        let _ = std::fs::remove_file(&self.marker);
+        None
+    }
+
+    /// Forgets the differences of an app whose state is gone.
+    pub(super) fn start_over(&mut self) {
+        self.reported = None;
+    }
+
+    pub(super) fn reported(&self) -> Option<ReplayDifferences> {
+        self.reported.clone()
+    }
+}
