@@ -23,7 +23,8 @@ pub(super) fn write(plan: &Plan, run: &RunDirectory, ports: &Ports) -> Result<()
         let read: Config = serde_json::from_value(config).expect("a manifest's settings are known");
         read.check()
             .map_err(byzantine_sidecar::SidecarError::from)?;
-        Inputs::open(&read.app)?;
+        let behavior = super::creation::behavior(&plan.directory)?;
+        Inputs::open_with(&read.app, behavior.unwrap_or_default())?;
         files::write_atomically(&run.replica(replica).configuration(), &text)?;
     }
     Ok(())
