@@ -59,7 +59,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     let verified = verified.map_err(|failures| no_answer(&failures, &key.value))?;
     match arguments.output {
         OutputFormat::Json => {
-            let mut document = explanation::proved_json(&verified, &client.policy);
+            let mut document = explanation::proved_json(&(&verified).into(), &client.policy);
             document["idempotencyKey"] = key.value.as_str().into();
             output::print_json(&document);
         }
@@ -86,7 +86,7 @@ fn print(arguments: &CallArguments, verified: &Verified, policy: &Policy) {
         output::note("");
     }
     if !arguments.client.quiet {
-        output::note(explanation::summary(verified, policy));
+        output::note(explanation::summary(&verified.into(), policy));
     }
 }
 

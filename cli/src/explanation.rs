@@ -4,17 +4,23 @@ use std::fmt::Write as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use byzantine_proof::{Freshness, LeafKind, Policy, ReplicaId, Verified, VerifyError};
+use byzantine_proof::{FieldNames, Freshness, Policy, ReplicaId, VerifyError};
 use serde_json::{Value, json};
 
 use crate::instant::rfc3339;
+pub(crate) use facts::Facts;
+
+mod facts;
 
 /// What was proved, for people.
-pub(crate) fn proved(verified: &Verified, policy: &Policy) -> String {
+pub(crate) fn proved(verified: &Facts<'_>, policy: &Policy) -> String {
     let mut text = String::from("verified\n");
     for (label, words) in paragraphs(verified, policy) {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "  {label:<9} {words}");
+    }
+    if verified.legacy_covered.is_some() {
+        text.push_str("  format    legacy: an old proof, which covers less of the request\n");
     }
     text.push_str("it does not prove\n");
     for words in limits(verified) {
@@ -25,29 +31,26 @@ pub(crate) fn proved(verified: &Verified, policy: &Policy) -> String {
 }
 
 /// One line for those who called and want the answer.
-pub(crate) fn summary(verified: &Verified, policy: &Policy) -> String {
+pub(crate) fn summary(verified: &Facts<'_>, policy: &Policy) -> String {
     format!(
         "verified: {} answered {} as request {}.{} at {}, signed by replicas {} of {}",
         policy.origin().service(),
-        verified.leaf.status,
-        verified.leaf.sequence,
-        verified.leaf.index,
-        rfc3339(verified.leaf.time_ms),
-        listed(&verified.signers),
+        verified.status,
+        verified.sequence,
+        verified.index,
+        rfc3339(verified.time_ms),
+        listed(verified.signers),
         policy.cosigners().len(),
     )
 }
 
-fn paragraphs(verified: &Verified, policy: &Policy) -> [(&'static str, String); 6] {
-    let (leaf, replicas) = (&verified.leaf, policy.cosigners().len());
+fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String); 6] {
+    let replicas = policy.cosigners().len();
     let bytes = verified.body.len();
     [
         (
             "what",
-            format!(
-                "{}, and this body of {bytes} bytes",
-                decided(leaf.kind, leaf.status)
-            ),
+            format!("{}, and this body of {bytes} bytes", verified.decided),
         ),
         ("service", policy.origin().service().to_owned()),
         (
@@ -55,7 +58,7 @@ fn paragraphs(verified: &Verified, policy: &Policy) -> [(&'static str, String); 
             format!(
                 "replicas {} of {replicas}; {} were needed, so a lie would need more liars among \
                  them than the service tolerates",
-                listed(&verified.signers),
+                listed(verified.signers),
                 policy.quorum()
             ),
         ),
@@ -63,9 +66,9 @@ fn paragraphs(verified: &Verified, policy: &Policy) -> [(&'static str, String); 
             "when",
             format!(
                 "{} by the clocks that the replicas agreed on, as request {} of sequence {}",
-                rfc3339(leaf.time_ms),
-                leaf.index,
-                leaf.sequence
+                rfc3339(verified.time_ms),
+                verified.index,
+                verified.sequence
             ),
         ),
         ("request", bound(verified.freshness).to_owned()),
@@ -81,19 +84,6 @@ fn paragraphs(verified: &Verified, policy: &Policy) -> [(&'static str, String); 
     ]
 }
 
-fn decided(kind: LeafKind, status: u16) -> String {
-    match kind {
-        LeafKind::App => format!("the app answered {status}"),
-        LeafKind::Verdict => format!(
-            "the replicas' apps gave different answers, and they agreed on saying so: {status}"
-        ),
-        LeafKind::Reused => {
-            format!("the key belongs to another request, so this one did not run: {status}")
-        }
-        LeafKind::Late => format!("the request came too late, so it did not run: {status}"),
-    }
-}
-
 fn bound(freshness: Freshness) -> &'static str {
     match freshness {
         Freshness::Unbound => {
@@ -104,7 +94,7 @@ fn bound(freshness: Freshness) -> &'static str {
     }
 }
 
-fn limits(verified: &Verified) -> Vec<String> {
+fn limits(verified: &Facts<'_>) -> Vec<String> {
     let mut limits = match verified.freshness {
         Freshness::Unbound => vec!["that this answers your request: it answers some request"],
         Freshness::GatewayKey => vec![
@@ -116,12 +106,31 @@ fn limits(verified: &Verified) -> Vec<String> {
     limits.push("that nothing changed since: later requests may have");
     limits.push("that the app is right: the replicas agree on what it answered");
     limits.push("header fields that are not certified, such as date and server");
-    let names = &verified.unchecked;
+    let names = verified.unchecked;
     let unchecked = names.iter().next().map(|_| {
         format!("what the app got in these fields; give them all with -H to compare:{names}")
     });
     let limits = limits.into_iter().map(str::to_owned);
-    unchecked.into_iter().chain(limits).collect()
+    let first = verified
+        .legacy_covered
+        .map_or_else(|| unchecked.into_iter().collect(), legacy_limits);
+    first.into_iter().chain(limits).collect()
+}
+
+fn legacy_limits(covered: &FieldNames) -> Vec<String> {
+    let except = covered
+        .iter()
+        .next()
+        .map(|_| format!(" other than{covered}"));
+    vec![
+        format!(
+            "the request's header fields{}: a legacy proof does not show whether a gateway added, \
+             changed or removed them",
+            except.unwrap_or_default()
+        ),
+        "how long the key was remembered: a legacy proof has no request id and no expiry"
+            .to_owned(),
+    ]
 }
 
 /// `0, 1 and 3`.
@@ -134,8 +143,7 @@ fn listed(replicas: &[ReplicaId]) -> String {
 }
 
 /// What was proved, for programs.
-pub(crate) fn proved_json(verified: &Verified, policy: &Policy) -> Value {
-    let leaf = &verified.leaf;
+pub(crate) fn proved_json(verified: &Facts<'_>, policy: &Policy) -> Value {
     let fields: Vec<[String; 2]> = verified
         .fields
         .iter()
@@ -151,19 +159,20 @@ pub(crate) fn proved_json(verified: &Verified, policy: &Policy) -> Value {
         Freshness::GatewayKey => "gateway-key",
         Freshness::OwnKey => "own-key",
     };
-    json!({
+    let mut document = json!({
         "verified": true,
+        "legacy": verified.legacy_covered.is_some(),
         "service": policy.origin().service(),
         "origin": policy.origin().as_str(),
-        "kind": leaf.kind.as_str(),
-        "status": leaf.status,
+        "kind": verified.kind,
+        "status": verified.status,
         "headers": fields,
-        "body": std::str::from_utf8(&verified.body).ok(),
-        "bodyBase64": STANDARD.encode(&verified.body),
-        "sequence": leaf.sequence,
-        "index": leaf.index,
-        "time": rfc3339(leaf.time_ms),
-        "timeUnixMs": leaf.time_ms,
+        "body": std::str::from_utf8(verified.body).ok(),
+        "bodyBase64": STANDARD.encode(verified.body),
+        "sequence": verified.sequence,
+        "index": verified.index,
+        "time": rfc3339(verified.time_ms),
+        "timeUnixMs": verified.time_ms,
         "position": verified.position,
         "treeSize": verified.checkpoint.size,
         "root": verified.checkpoint.root.to_base64(),
@@ -174,7 +183,11 @@ pub(crate) fn proved_json(verified: &Verified, policy: &Policy) -> Value {
         "freshness": freshness,
         "unchecked": verified.unchecked.iter().collect::<Vec<_>>(),
         "doesNotProve": limits(verified),
-    })
+    });
+    if let Some(covered) = verified.legacy_covered {
+        document["coveredRequestHeaders"] = covered.iter().collect();
+    }
+    document
 }
 
 /// Why it is not verified, for programs.

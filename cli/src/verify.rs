@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_proof::{
-    Client, Conditions, IdempotencyKey, OwnRequest, SavedResponse, SavedResponseError, Verified,
-    VerifyError, verify,
+    Client, Conditions, IdempotencyKey, OwnRequest, SavedResponse, SavedResponseError,
+    VerifiedSaved, VerifyError, verify_saved,
 };
 use clap::Args;
 use http::{HeaderMap, HeaderValue, header};
@@ -83,6 +83,7 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     }
     match decided {
         Ok(verified) => {
+            let verified = (&verified).into();
             match arguments.output {
                 OutputFormat::Text => output::print(explanation::proved(&verified, &policy)),
                 OutputFormat::Json => {
@@ -153,7 +154,7 @@ fn decide(
     own: &OwnParts,
     policy: &byzantine_proof::Policy,
     saved: &SavedResponse<'_>,
-) -> Result<Result<Verified, VerifyError>, CliError> {
+) -> Result<Result<VerifiedSaved, VerifyError>, CliError> {
     let own_headers = borrowed(&own.headers);
     let request = arguments.url.as_deref().map(|url| OwnRequest {
         method: &own.method,
@@ -177,7 +178,7 @@ fn decide(
         max_age: arguments.max_age.map(max_age),
         seen: None,
     };
-    Ok(verify(policy, &saved.received(), &conditions))
+    Ok(verify_saved(policy, &saved.received(), &conditions))
 }
 
 fn refused(arguments: &VerifyArguments, error: &VerifyError) -> ExitCode {

@@ -17,8 +17,10 @@ fn bytes(text: &str) -> Vec<u8> {
         .collect()
 }
 
-fn vectors() -> impl Iterator<Item = (String, Value)> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proof/vectors");
+fn vectors(directory: &str) -> impl Iterator<Item = (String, Value)> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../proof")
+        .join(directory);
     let files = fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path());
@@ -48,6 +50,10 @@ fn transcript(vector: &Value) -> Vec<u8> {
 }
 
 fn verify(vector: &Value, saved: &[u8]) -> Output {
+    verify_as("json", vector, saved)
+}
+
+fn verify_as(format: &str, vector: &Value, saved: &[u8]) -> Output {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, bytes: &[u8]| -> PathBuf {
         let path = directory.path().join(name);
@@ -55,7 +61,7 @@ fn verify(vector: &Value, saved: &[u8]) -> Output {
         path
     };
     let mut command = Command::new(env!("CARGO_BIN_EXE_byz"));
-    command.args(["verify", "--output", "json", "--policy"]);
+    command.args(["verify", "--output", format, "--policy"]);
     command.arg(file(
         "policy",
         vector["policy"].as_str().unwrap().as_bytes(),
@@ -95,8 +101,34 @@ fn is_beyond(vector: &Value) -> bool {
 
 #[test]
 fn vectors_are_decided_as_published() {
+    decide_all("vectors", false);
+}
+
+#[test]
+fn legacy_vectors_are_decided_as_published_and_marked() {
+    decide_all("vectors/legacy", true);
+}
+
+#[test]
+fn the_text_says_what_a_legacy_proof_does_not_cover() {
+    let (_, vector) = vectors("vectors/legacy")
+        .find(|(name, _)| name == "transfer")
+        .unwrap();
+    let output = verify_as("text", &vector, &transcript(&vector));
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        text.starts_with("verified\n") && text.contains("format    legacy"),
+        "{text}"
+    );
+    assert!(
+        text.contains("header fields other than content-type"),
+        "{text}"
+    );
+}
+
+fn decide_all(directory: &str, legacy: bool) {
     let mut decided = 0;
-    for (name, vector) in vectors().filter(|(_, vector)| !is_beyond(vector)) {
+    for (name, vector) in vectors(directory).filter(|(_, vector)| !is_beyond(vector)) {
         let output = verify(&vector, &transcript(&vector));
         let told: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let verdict = if told["verified"] == true {
@@ -120,10 +152,14 @@ fn vectors_are_decided_as_published() {
         };
         assert_eq!(output.status.code(), Some(code), "{name}");
         if code == 0 {
-            assert_eq!(
-                told["unchecked"], vector["certified"]["unchecked"],
-                "{name}"
-            );
+            assert_eq!(told["legacy"], legacy, "{name}");
+            assert_eq!(told["coveredRequestHeaders"].is_array(), legacy, "{name}");
+            if !legacy {
+                assert_eq!(
+                    told["unchecked"], vector["certified"]["unchecked"],
+                    "{name}"
+                );
+            }
             assert_eq!(told["body"], vector["certified"]["body"], "{name}");
         } else {
             assert!(
@@ -138,7 +174,9 @@ fn vectors_are_decided_as_published() {
 
 #[test]
 fn damaged_heads_have_the_names_of_what_they_hide() {
-    let (_, vector) = vectors().find(|(name, _)| name == "transfer").unwrap();
+    let (_, vector) = vectors("vectors")
+        .find(|(name, _)| name == "transfer")
+        .unwrap();
     let saved = String::from_utf8(transcript(&vector)).unwrap();
     let cases = [
         ("HTTP/1.1 ", "HTXP/1.1 ", "E_NO_PROOF"),

@@ -175,4 +175,7 @@ pub enum ProofError {
         /// Hashes offered.
         hashes: usize,
     },
+    /// A leaf in the legacy format, which only [`verify_saved`](crate::verify_saved()) accepts.
+    #[error("a leaf in the legacy format, which is accepted from saved files only")]
+    LegacyFormat,
 }

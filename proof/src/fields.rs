@@ -53,7 +53,7 @@ impl FieldBlock {
         let mut fields: Vec<Field> = checked.collect::<Result<_, _>>()?;
         fields.sort_by(|left, right| left.name.cmp(&right.name));
         let block = Self::of(request_fields, fields);
-        check_length(block.text.len()).map(|()| block)
+        check_length(block.text.len(), MAX_BLOCK_BYTES).map(|()| block)
     }
 
     /// Reads a block; only the exact form that [`FieldBlock::to_text`] writes is accepted.
@@ -61,34 +61,22 @@ impl FieldBlock {
     /// # Errors
     /// [`ProofError::Grammar`], or as [`FieldBlock::build`].
     pub fn parse(text: &str) -> Result<Self, ProofError> {
-        check_length(text.len())?;
+        check_length(text.len(), MAX_BLOCK_BYTES)?;
         let mut lines = Lines::new(FORMAT, text);
         lines.exactly("byzantine-fields/v1")?;
         let request_fields = RequestFields::read(&mut lines)?;
-        let mut fields = Vec::new();
-        while !lines.rest().is_empty() {
-            let expected = "<name>: <value>";
-            let parsed = parse_field(lines.next(expected)?);
-            fields.push(parsed.ok_or_else(|| lines.error(expected))?);
-        }
-        let block = Self::of(request_fields, fields);
-        let exact = block.fields.is_sorted_by(|a, b| a.name <= b.name) && block.text == text;
-        if exact {
-            Ok(block)
-        } else {
-            Err(lines.error("sorted fields in canonical form"))
-        }
+        Ok(Self {
+            request_fields,
+            fields: read_fields(&mut lines)?,
+            text: text.to_owned(),
+        })
     }
 
     fn of(request_fields: RequestFields, fields: Vec<Field>) -> Self {
-        let mut text = format!("byzantine-fields/v1\n{request_fields}");
-        for Field { name, value } in &fields {
-            // Writing to a String cannot fail.
-            let _ = match printable(value) {
-                Some(value) => writeln!(text, "{name}: {value}"),
-                None => writeln!(text, "{name};bs: {}", base64_encode(value)),
-            };
-        }
+        let text = format!(
+            "byzantine-fields/v1\n{request_fields}{}",
+            write_fields(&fields)
+        );
         Self {
             request_fields,
             fields,
@@ -123,8 +111,34 @@ impl FieldBlock {
     }
 }
 
-fn check_length(length: usize) -> Result<(), ProofError> {
-    let limit = MAX_BLOCK_BYTES;
+/// Reads the remaining lines as fields, in the exact form that [`write_fields`] writes.
+pub(crate) fn read_fields(lines: &mut Lines<'_>) -> Result<Vec<Field>, ProofError> {
+    let (text, mut fields) = (lines.rest(), Vec::new());
+    while !lines.rest().is_empty() {
+        let expected = "<name>: <value>";
+        let parsed = parse_field(lines.next(expected)?);
+        fields.push(parsed.ok_or_else(|| lines.error(expected))?);
+    }
+    if fields.is_sorted_by(|a, b| a.name <= b.name) && write_fields(&fields) == text {
+        Ok(fields)
+    } else {
+        Err(lines.error("sorted fields in canonical form"))
+    }
+}
+
+pub(crate) fn write_fields(fields: &[Field]) -> String {
+    let mut text = String::new();
+    for Field { name, value } in fields {
+        // Writing to a String cannot fail.
+        let _ = match printable(value) {
+            Some(value) => writeln!(text, "{name}: {value}"),
+            None => writeln!(text, "{name};bs: {}", base64_encode(value)),
+        };
+    }
+    text
+}
+
+pub(crate) fn check_length(length: usize, limit: usize) -> Result<(), ProofError> {
     if length <= limit {
         Ok(())
     } else {

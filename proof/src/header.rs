@@ -16,7 +16,7 @@ pub const PROOF_HEADER: &str = "byzantine-proof";
 pub const PROOF_RELATION: &str = "https://byzantine.dev/rel/proof";
 
 /// Below this lie the proofs that are linked to.
-const PROOF_PAGES: &str = "/.well-known/byzantine/proof/";
+pub(crate) const PROOF_PAGES: &str = "/.well-known/byzantine/proof/";
 
 /// A longer header value travels as a link: common proxies buffer 4 kB of headers.
 pub const MAX_INLINE_BYTES: usize = 3 * 1024;

@@ -172,17 +172,17 @@ impl ResponseLeaf {
     }
 }
 
-fn sequence_and_index(text: &str) -> Option<(u64, u32)> {
+pub(crate) fn sequence_and_index(text: &str) -> Option<(u64, u32)> {
     let (sequence, index) = pair(text)?;
     Some((decimal(sequence)?, small_decimal(index)?))
 }
 
-fn length_and_digest(text: &str) -> Option<(u64, Digest)> {
+pub(crate) fn length_and_digest(text: &str) -> Option<(u64, Digest)> {
     let (length, content) = pair(text)?;
     Some((decimal(length)?, digest(content)?))
 }
 
-fn status(text: &str) -> Option<u16> {
+pub(crate) fn status(text: &str) -> Option<u16> {
     small_decimal(text).filter(|status| (200..=999).contains(status))
 }
 

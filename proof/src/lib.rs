@@ -18,6 +18,7 @@ mod header;
 mod idempotency_key;
 mod keys;
 mod leaf;
+mod legacy;
 mod membership;
 mod note;
 mod policy;
@@ -32,6 +33,7 @@ mod tlog_proof;
 pub mod tree;
 mod verify;
 mod verify_error;
+mod verify_saved;
 
 pub use batch_leaf::BatchLeaf;
 pub use checkpoint::Checkpoint;
@@ -49,6 +51,7 @@ pub use header::{
 pub use idempotency_key::IdempotencyKey;
 pub use keys::{PublicKey, SecretKey, Signature};
 pub use leaf::{Client, LeafKind, MAX_LEAF_BYTES, ResponseLeaf, key_hash};
+pub use legacy::{LegacyBlock, LegacyKind, LegacyLeaf};
 pub use membership::{MAX_MEMBERS, Member, Membership, ReplicaId};
 pub use note::{KeyId, LogKey, NoteSignature, SignedCheckpoint, SignedNote};
 pub use policy::Policy;
@@ -64,3 +67,4 @@ pub use verify::{
     check_continuity, verify,
 };
 pub use verify_error::{FieldsMismatch, RequestMismatch, VerifyError};
+pub use verify_saved::{VerifiedLegacy, VerifiedSaved, verify_saved};

@@ -71,7 +71,8 @@ impl RequestParts<'_> {
         })
     }
 
-    fn text<'a>(
+    /// The signature base over these header fields.
+    pub(crate) fn text<'a>(
         &self,
         fields: impl Iterator<Item = (&'a str, Vec<u8>)>,
     ) -> Result<String, ProofError> {

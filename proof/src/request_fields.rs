@@ -106,7 +106,7 @@ impl FieldNames {
         self.0.difference(&other.0).next().cloned()
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let names = Self::new(text.split(' ').skip(1)).ok()?;
         (names.to_string() == text).then_some(names)
     }

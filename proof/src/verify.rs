@@ -12,6 +12,7 @@ use crate::fields::{Field, FieldBlock, trim};
 use crate::header::{PROOF_HEADER, decode_header, linked_proof, proof_link};
 use crate::idempotency_key::IdempotencyKey;
 use crate::leaf::{Client, ResponseLeaf, key_hash};
+use crate::legacy::LegacyLeaf;
 use crate::membership::ReplicaId;
 use crate::note::{LogKey, NoteSignature, SignedNote};
 use crate::policy::Policy;
@@ -56,6 +57,23 @@ pub struct OwnRequest<'a> {
     pub key: Option<&'a IdempotencyKey>,
     /// Who signed the request.
     pub client: Client,
+}
+
+impl<'a> OwnRequest<'a> {
+    /// What its digests are made of, under the key that it was sent with.
+    pub(crate) fn parts(&self, key: &'a IdempotencyKey) -> Result<RequestParts<'a>, ProofError> {
+        let (path, query) = split_url(self.url).ok_or_else(|| ProofError::Target {
+            target: self.url.to_owned(),
+        })?;
+        Ok(RequestParts {
+            method: self.method,
+            path,
+            query,
+            key,
+            content: Digest::of(self.body),
+            headers: self.headers,
+        })
+    }
 }
 
 /// How old an answer may be.
@@ -145,10 +163,10 @@ pub fn verify(
         None => (Freshness::Unbound, FieldNames::default()),
         Some(own) => check_request(own, received, &leaf, block.request_fields())?,
     };
-    check_status(&leaf, received)?;
-    check_fields(&leaf, &block, received.headers)?;
-    let body = check_body(&leaf, received)?;
-    check_age(&leaf, conditions.max_age)?;
+    check_status(leaf.status, received)?;
+    check_fields(&proof_link(&leaf), block.fields(), received.headers)?;
+    let body = check_body(leaf.content_length, leaf.content, received)?;
+    check_age(leaf.time_ms, conditions.max_age)?;
     let checkpoint = proof.note.checkpoint;
     check_continuity(&checkpoint, conditions.seen)?;
     let (fields, position) = (block.fields().to_vec(), proof.index);
@@ -173,7 +191,7 @@ pub(crate) fn values<'a>(headers: Headers<'a>, name: &'a str) -> impl Iterator<I
     named.map(|(_, value)| trim(value))
 }
 
-fn read_proof(
+pub(crate) fn read_proof(
     received: &ReceivedResponse<'_>,
     conditions: &Conditions<'_>,
 ) -> Result<TlogProof, VerifyError> {
@@ -199,7 +217,10 @@ fn read_proof(
     }
 }
 
-fn check_signatures(policy: &Policy, note: &SignedNote) -> Result<Vec<ReplicaId>, VerifyError> {
+pub(crate) fn check_signatures(
+    policy: &Policy,
+    note: &SignedNote,
+) -> Result<Vec<ReplicaId>, VerifyError> {
     let checkpoint = &note.checkpoint;
     if &checkpoint.origin != policy.origin() {
         let (policy, proof) = (policy.origin().clone(), checkpoint.origin.clone());
@@ -241,7 +262,15 @@ fn check_signatures(policy: &Policy, note: &SignedNote) -> Result<Vec<ReplicaId>
 }
 
 fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, VerifyError> {
-    let leaf = ResponseLeaf::parse(&proof.leaf).map_err(|cause| VerifyError::Leaf { cause })?;
+    let leaf = ResponseLeaf::parse(&proof.leaf).map_err(|cause| {
+        let legacy = LegacyLeaf::parse(&proof.leaf).is_ok();
+        let cause = if legacy {
+            ProofError::LegacyFormat
+        } else {
+            cause
+        };
+        VerifyError::Leaf { cause }
+    })?;
     let (expected, found) = (
         policy.origin().service().to_owned(),
         leaf.service.to_string(),
@@ -250,13 +279,18 @@ fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, Verify
         let cause = ProofError::ForeignOrigin { expected, found };
         return Err(VerifyError::Leaf { cause });
     }
+    check_inclusion(proof).map(|()| leaf)
+}
+
+pub(crate) fn check_inclusion(proof: &TlogProof) -> Result<(), VerifyError> {
+    let hash = tree::leaf_hash(proof.leaf.as_bytes());
     let (index, size, root) = (
         proof.index,
         proof.note.checkpoint.size,
         proof.note.checkpoint.root,
     );
-    if tree::verify_inclusion(leaf.hash(), index, size, &proof.path, root) {
-        Ok(leaf)
+    if tree::verify_inclusion(hash, index, size, &proof.path, root) {
+        Ok(())
     } else {
         Err(VerifyError::Inclusion { index, size })
     }
@@ -264,15 +298,22 @@ fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, Verify
 
 /// The field block is read only once it is known to be the one that the leaf names.
 fn check_block(leaf: &ResponseLeaf, proof: &TlogProof) -> Result<FieldBlock, VerifyError> {
-    let refused = |cause| VerifyError::Fields { cause };
-    let (certified, received) = (leaf.fields, Digest::of(proof.fields.as_bytes()));
-    if certified != received {
-        return Err(refused(FieldsMismatch::Digest {
-            certified,
-            received,
-        }));
+    check_block_digest(leaf.fields, proof)?;
+    FieldBlock::parse(&proof.fields).map_err(|cause| VerifyError::Fields {
+        cause: FieldsMismatch::Block { cause },
+    })
+}
+
+pub(crate) fn check_block_digest(certified: Digest, proof: &TlogProof) -> Result<(), VerifyError> {
+    let received = Digest::of(proof.fields.as_bytes());
+    if certified == received {
+        return Ok(());
     }
-    FieldBlock::parse(&proof.fields).map_err(|cause| refused(FieldsMismatch::Block { cause }))
+    let cause = FieldsMismatch::Digest {
+        certified,
+        received,
+    };
+    Err(VerifyError::Fields { cause })
 }
 
 fn check_request(
@@ -281,20 +322,30 @@ fn check_request(
     leaf: &ResponseLeaf,
     covered: &RequestFields,
 ) -> Result<(Freshness, FieldNames), VerifyError> {
-    let returned = returned_key(received);
-    let key = own.key.or(returned.as_ref());
-    let hash = key.map(|key| key_hash(&own.client, key));
-    let (Some(key), true) = (key, hash == Some(leaf.key)) else {
+    let (key, freshness) = check_key(own, received, leaf.key)?;
+    let unchecked = check_first_digest(own, &key, leaf, &covered.dropped)
+        .and_then(|base| check_second_digest(&base.fields, covered, own.partial))
+        .map_err(|cause| VerifyError::Request { cause })?;
+    Ok((freshness, unchecked))
+}
+
+pub(crate) fn check_key(
+    own: &OwnRequest<'_>,
+    received: &ReceivedResponse<'_>,
+    certified: Digest,
+) -> Result<(IdempotencyKey, Freshness), VerifyError> {
+    let key = own.key.cloned().or_else(|| returned_key(received));
+    let hash = key.as_ref().map(|key| key_hash(&own.client, key));
+    let (Some(key), true) = (key, hash == Some(certified)) else {
         return Err(VerifyError::Key {
-            certified: leaf.key,
+            certified,
             own: hash,
         });
     };
-    let unchecked = check_first_digest(own, key, leaf, &covered.dropped)
-        .and_then(|base| check_second_digest(&base.fields, covered, own.partial))
-        .map_err(|cause| VerifyError::Request { cause })?;
-    let freshness = own.key.map_or(Freshness::GatewayKey, |_| Freshness::OwnKey);
-    Ok((freshness, unchecked))
+    Ok((
+        key,
+        own.key.map_or(Freshness::GatewayKey, |_| Freshness::OwnKey),
+    ))
 }
 
 /// The key that the gateway says it made; the leaf's hash shows whether that is true.
@@ -309,26 +360,8 @@ fn check_first_digest(
     leaf: &ResponseLeaf,
     dropped: &FieldNames,
 ) -> Result<RequestBase, RequestMismatch> {
-    let unbuildable = |cause| RequestMismatch::Unbuildable { cause };
-    let target = split_url(own.url).ok_or_else(|| ProofError::Target {
-        target: own.url.to_owned(),
-    });
-    let (path, query) = target.map_err(unbuildable)?;
-    let OwnRequest {
-        method,
-        body,
-        headers,
-        ..
-    } = *own;
-    let parts = RequestParts {
-        method,
-        path,
-        query,
-        key,
-        content: Digest::of(body),
-        headers,
-    };
-    let base = parts.base(dropped).map_err(unbuildable)?;
+    let base = own.parts(key).and_then(|parts| parts.base(dropped));
+    let base = base.map_err(|cause| RequestMismatch::Unbuildable { cause })?;
     if base.digest == leaf.request {
         return Ok(base);
     }
@@ -358,8 +391,11 @@ fn check_second_digest(
     }
 }
 
-fn check_status(leaf: &ResponseLeaf, received: &ReceivedResponse<'_>) -> Result<(), VerifyError> {
-    let (certified, received) = (leaf.status, received.status);
+pub(crate) fn check_status(
+    certified: u16,
+    received: &ReceivedResponse<'_>,
+) -> Result<(), VerifyError> {
+    let received = received.status;
     if certified == received {
         Ok(())
     } else {
@@ -370,22 +406,21 @@ fn check_status(leaf: &ResponseLeaf, received: &ReceivedResponse<'_>) -> Result<
     }
 }
 
-fn check_fields(
-    leaf: &ResponseLeaf,
-    block: &FieldBlock,
+/// `fields` are sorted by name.
+pub(crate) fn check_fields(
+    own_link: &str,
+    fields: &[Field],
     headers: Headers<'_>,
 ) -> Result<(), VerifyError> {
-    let mut names: Vec<&str> = block
-        .fields()
-        .iter()
-        .map(|field| field.name.as_str())
-        .collect();
-    names.dedup();
-    let own_link = proof_link(leaf);
-    for name in names.into_iter().filter(|name| !MAY_DIFFER.contains(name)) {
+    for lines in fields.chunk_by(|left, right| left.name == right.name) {
+        let name = lines[0].name.as_str();
+        if MAY_DIFFER.contains(&name) {
+            continue;
+        }
         // The link to the proof is the gateway's, and stands beside the app's links.
         let from_app = |value: &&[u8]| name != "link" || *value != own_link.as_bytes();
-        let certified: Vec<&[u8]> = block.values(name).filter(from_app).collect();
+        let certified = lines.iter().map(|field| field.value.as_slice());
+        let certified: Vec<&[u8]> = certified.filter(from_app).collect();
         let received: Vec<&[u8]> = values(headers, name).filter(from_app).collect();
         if !same_values(name, &certified, &received) {
             let (name, certified, received) =
@@ -418,34 +453,34 @@ fn shown(values: &[&[u8]]) -> Vec<String> {
         .collect()
 }
 
-fn check_body(
-    leaf: &ResponseLeaf,
+pub(crate) fn check_body(
+    length: u64,
+    content: Digest,
     received: &ReceivedResponse<'_>,
 ) -> Result<Vec<u8>, VerifyError> {
-    let certified =
-        |body: &[u8]| body.len() as u64 == leaf.content_length && Digest::of(body) == leaf.content;
+    let certified = |body: &[u8]| body.len() as u64 == length && Digest::of(body) == content;
     if certified(received.body) {
         return Ok(received.body.to_vec());
     }
     let codings: Vec<&[u8]> = values(received.headers, "content-encoding").collect();
     let codings = String::from_utf8(codings.join(&b", "[..])).unwrap_or_default();
-    let decoded = decode_content(&codings, received.body, leaf.content_length);
+    let decoded = decode_content(&codings, received.body, length);
     decoded
         .filter(|body| certified(body))
         .ok_or_else(|| VerifyError::Body {
-            certified_length: leaf.content_length,
-            certified: leaf.content,
+            certified_length: length,
+            certified: content,
             received_length: received.body.len() as u64,
             received: Digest::of(received.body),
         })
 }
 
-fn check_age(leaf: &ResponseLeaf, max_age: Option<MaxAge>) -> Result<(), VerifyError> {
+pub(crate) fn check_age(time_ms: u64, max_age: Option<MaxAge>) -> Result<(), VerifyError> {
     let Some(MaxAge { now_ms, max_age_ms }) = max_age else {
         return Ok(());
     };
     // A verifier's clock may lag behind the replicas': a time to come is not old.
-    let age_ms = now_ms.saturating_sub(leaf.time_ms);
+    let age_ms = now_ms.saturating_sub(time_ms);
     if age_ms <= max_age_ms {
         Ok(())
     } else {

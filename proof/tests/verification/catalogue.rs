@@ -43,7 +43,7 @@ pub(crate) fn received(about: &str, log: &Log, exchange: &Exchange, proof: &Tlog
     add("content-length", exchange.body.len().to_string());
     add(
         "idempotency-key",
-        IdempotencyKey::parse(exchange.key).unwrap().to_string(),
+        IdempotencyKey::new(exchange.key).unwrap().to_string(),
     );
     add("byzantine-proof", encode_header(&proof.to_text()));
     Vector {

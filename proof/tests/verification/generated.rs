@@ -2,7 +2,7 @@
 //! specification demands. Most are of a service of one replica, which keeps them short.
 
 mod messages;
-mod signed;
+pub(crate) mod signed;
 mod trust;
 
 use byzantine_proof::TlogProof;
@@ -56,7 +56,7 @@ fn swapped(text: &str, from: &str, to: &str) -> String {
 }
 
 /// The text with one of its first `count` lines out of form, in every way; and which way.
-fn misshapen(text: &str, count: usize) -> Vec<(String, String)> {
+pub(crate) fn misshapen(text: &str, count: usize) -> Vec<(String, String)> {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let shapes = ["", "$\n$\n", "$ \n", " $\n", "$\r\n"];
     let cases = (0..count).flat_map(|place| shapes.map(|shape| (place, shape)));

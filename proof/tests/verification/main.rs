@@ -11,6 +11,7 @@ mod documented;
 mod flips;
 mod generated;
 mod hostile;
+mod legacy;
 mod mutations;
 mod request_digests;
 mod service;

@@ -146,7 +146,7 @@ impl Log {
 
     pub(crate) fn certified(&self, exchange: &Exchange) -> (ResponseLeaf, FieldBlock) {
         let request = Self::request(exchange);
-        let key = IdempotencyKey::parse(exchange.key).unwrap();
+        let key = IdempotencyKey::new(exchange.key).unwrap();
         let fields = exchange
             .fields
             .iter()
@@ -172,7 +172,7 @@ impl Log {
     }
 
     pub(crate) fn request(exchange: &Exchange) -> RequestBase {
-        let key = IdempotencyKey::parse(exchange.key).unwrap();
+        let key = IdempotencyKey::new(exchange.key).unwrap();
         let headers: Vec<(&str, &[u8])> = exchange
             .request_headers
             .iter()

@@ -1,7 +1,7 @@
 //! A vector file: what a verifier is given, and what it must say.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::vectors::rewrite_if_asked;
 use byzantine_proof::{
@@ -46,7 +46,11 @@ pub(crate) fn directory() -> PathBuf {
 /// Every vector file, parsed, by name.
 pub(crate) fn files() -> BTreeMap<String, Value> {
     rewrite_if_asked();
-    let entries = std::fs::read_dir(directory())
+    files_in(&directory())
+}
+
+pub(crate) fn files_in(directory: &Path) -> BTreeMap<String, Value> {
+    let entries = std::fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path());
     let texts = entries.filter(|path| path.extension().is_some_and(|kind| kind == "json"));
@@ -72,6 +76,14 @@ impl Vector {
     }
 
     pub(crate) fn verify_under(&self, policy: &Policy) -> Result<Verified, VerifyError> {
+        self.run(policy, verify)
+    }
+
+    pub(crate) fn run<T>(
+        &self,
+        policy: &Policy,
+        verify: fn(&Policy, &ReceivedResponse<'_>, &Conditions<'_>) -> T,
+    ) -> T {
         let headers = borrowed(&self.headers);
         let (status, body) = (self.status, self.body.as_slice());
         let received = ReceivedResponse {
@@ -84,7 +96,7 @@ impl Vector {
             .map(|own| borrowed(&own.headers))
             .unwrap_or_default();
         let key = request.and_then(|own| own.key.as_deref());
-        let key = key.map(|key| IdempotencyKey::parse(key).unwrap());
+        let key = key.map(|key| IdempotencyKey::new(key).unwrap());
         let own = request.map(|own| OwnRequest {
             method: &own.method,
             url: &own.url,
@@ -167,7 +179,7 @@ fn borrowed(fields: &Fields) -> Vec<(&str, &[u8])> {
 }
 
 /// One character U+0000 to U+00FF a byte, so that the files stay readable.
-fn latin1(bytes: &[u8]) -> String {
+pub(crate) fn latin1(bytes: &[u8]) -> String {
     bytes.iter().copied().map(char::from).collect()
 }
 
@@ -180,7 +192,7 @@ fn bytes(value: &Value) -> Vec<u8> {
         .collect()
 }
 
-fn fields_to_json(fields: &Fields) -> Value {
+pub(crate) fn fields_to_json(fields: &Fields) -> Value {
     fields
         .iter()
         .map(|(name, value)| json!([name, latin1(value)]))
@@ -219,7 +231,7 @@ fn request_from_json(value: &Map<String, Value>) -> Request {
         url: text("url"),
         headers: fields_from_json(&value["headers"]),
         body: bytes(&value["body"]),
-        partial: value["partial"].as_bool().unwrap(),
+        partial: value.get("partial").is_some_and(|it| it.as_bool().unwrap()),
         key: value["key"].as_str().map(str::to_owned),
         client,
     }

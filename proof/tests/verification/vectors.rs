@@ -27,6 +27,7 @@ fn texts() -> BTreeMap<&'static str, String> {
         ("transfer.request.txt", Log::request(&exchange).text),
         ("transfer.steps.txt", steps),
         ("generated.jsonl", crate::generated::text()),
+        ("legacy/edges.jsonl", crate::legacy::edges()),
         ("membership.txt", log.membership.to_text()),
         ("policy.txt", Policy::of(&log.membership).to_string()),
         ("transfer.leaf.txt", proof.leaf.clone()),

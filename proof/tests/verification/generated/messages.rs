@@ -119,7 +119,7 @@ fn asked(sent: &str, ordered: &'static str, partial: bool) -> Vector {
 
 fn keys(lines: &mut Lines) {
     let longest: &str = "k".repeat(255).leak();
-    for key in ["a:b", "YQ+/==", "?1", r#"a"\b"#, r#""a b""#, longest] {
+    for key in ["a:b", "YQ+/==", "?1", r#"a"\b"#, "a b", longest] {
         let vector = genuine(&Exchange { key, ..transfer() });
         lines.add(&format!("The key {key}"), VERIFIED, vector);
     }

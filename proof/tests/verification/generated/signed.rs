@@ -161,12 +161,12 @@ fn blocks(lines: &mut Lines, TlogProof { leaf, fields, .. }: &TlogProof) {
 }
 
 /// The leaf with `line` in place of the one that begins with the same word.
-fn with_line(leaf: &str, line: &str) -> String {
+pub(crate) fn with_line(leaf: &str, line: &str) -> String {
     let same = |old: &&str| old.split(' ').next() == line.split(' ').next();
     swapped(leaf, leaf.lines().find(same).unwrap(), line)
 }
 
-fn signed(leaf: &str, fields: &str) -> Vector {
+pub(crate) fn signed(leaf: &str, fields: &str) -> Vector {
     proved(&transfer(), |proof, log| {
         log.append(leaf.as_bytes());
         *proof = TlogProof {

@@ -1,0 +1,101 @@
+//! What a proof certifies, in one shape for the current and the legacy format.
+
+use byzantine_proof::{
+    Checkpoint, Field, FieldNames, Freshness, LeafKind, LegacyKind, ReplicaId, Verified,
+    VerifiedLegacy, VerifiedSaved,
+};
+
+/// The parts of a verification that are shown to the user.
+pub(crate) struct Facts<'a> {
+    pub(super) kind: &'static str,
+    /// Who decided on the status, in words.
+    pub(super) decided: String,
+    pub(super) status: u16,
+    pub(super) sequence: u64,
+    pub(super) index: u32,
+    pub(super) time_ms: u64,
+    pub(super) fields: &'a [Field],
+    pub(super) body: &'a [u8],
+    pub(super) position: u64,
+    pub(super) checkpoint: &'a Checkpoint,
+    pub(super) signers: &'a [ReplicaId],
+    pub(super) freshness: Freshness,
+    pub(super) unchecked: &'a FieldNames,
+    /// For a legacy proof, the only request fields that it covers.
+    pub(super) legacy_covered: Option<&'a FieldNames>,
+}
+
+impl<'a> From<&'a Verified> for Facts<'a> {
+    fn from(verified: &'a Verified) -> Self {
+        let leaf = &verified.leaf;
+        Self {
+            kind: leaf.kind.as_str(),
+            decided: decided(leaf.kind, leaf.status),
+            status: leaf.status,
+            sequence: leaf.sequence,
+            index: leaf.index,
+            time_ms: leaf.time_ms,
+            fields: &verified.fields,
+            body: &verified.body,
+            position: verified.position,
+            checkpoint: &verified.checkpoint,
+            signers: &verified.signers,
+            freshness: verified.freshness,
+            unchecked: &verified.unchecked,
+            legacy_covered: None,
+        }
+    }
+}
+
+impl<'a> From<&'a VerifiedLegacy> for Facts<'a> {
+    fn from(verified: &'a VerifiedLegacy) -> Self {
+        let leaf = &verified.leaf;
+        Self {
+            kind: leaf.kind.as_str(),
+            decided: decided_in_legacy(leaf.kind, leaf.status),
+            status: leaf.status,
+            sequence: leaf.sequence,
+            index: leaf.index,
+            time_ms: leaf.time_ms,
+            fields: &verified.fields,
+            body: &verified.body,
+            position: verified.position,
+            checkpoint: &verified.checkpoint,
+            signers: &verified.signers,
+            freshness: verified.freshness,
+            unchecked: &verified.unchecked,
+            legacy_covered: Some(&verified.covered),
+        }
+    }
+}
+
+impl<'a> From<&'a VerifiedSaved> for Facts<'a> {
+    fn from(verified: &'a VerifiedSaved) -> Self {
+        match verified {
+            VerifiedSaved::Current(verified) => verified.into(),
+            VerifiedSaved::Legacy(verified) => verified.into(),
+        }
+    }
+}
+
+fn decided(kind: LeafKind, status: u16) -> String {
+    match kind {
+        LeafKind::App => format!("the app answered {status}"),
+        LeafKind::Verdict => format!(
+            "the replicas' apps gave different answers, and they agreed on saying so: {status}"
+        ),
+        LeafKind::Reused => {
+            format!("the key belongs to another request, so this one did not run: {status}")
+        }
+        LeafKind::Late => format!("the request came too late, so it did not run: {status}"),
+    }
+}
+
+fn decided_in_legacy(kind: LegacyKind, status: u16) -> String {
+    match kind {
+        LegacyKind::App => decided(LeafKind::App, status),
+        LegacyKind::Verdict => decided(LeafKind::Verdict, status),
+        LegacyKind::Reused => decided(LeafKind::Reused, status),
+        LegacyKind::Limit => format!("a quota was exhausted, so the request did not run: {status}"),
+    }
+}
