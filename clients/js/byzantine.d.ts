@@ -11,6 +11,13 @@ export function verify(
   conditions?: Conditions,
 ): Promise<Certified>
 
+/** As {@link verify}, but also accepts the legacy format. Only for responses that were saved. */
+export function verifySaved(
+  policy: Policy,
+  response: Received,
+  conditions?: Conditions,
+): Promise<(Certified & { legacy: false }) | CertifiedLegacy>
+
 export interface ClientOptions {
   /** The gateways' origins, such as `https://r0.example`; each gateway once. */
   servers: Iterable<string | URL>
@@ -145,6 +152,15 @@ export interface Certified {
   path: { hash: string; side: 'left' | 'right' }[]
 }
 
+/** What a proof in the legacy format certifies. It has no request id and no expiry of the key. */
+export interface CertifiedLegacy extends Omit<Certified, 'kind' | 'untilMs'> {
+  legacy: true
+  /** `limit` is a certified 429. */
+  kind: 'app' | 'verdict' | 'reused' | 'limit'
+  /** The only request fields covered. A gateway may have added, changed or removed any other. */
+  covered: string[]
+}
+
 /** The steps of docs/proof-format.md §11. */
 export type VerificationCode =
   | 'E_POLICY'
@@ -180,6 +196,8 @@ export class ByzantineError extends Error {
   readonly field?: string
   /** The status of an answer without a proof: a gateway's word only. */
   readonly status?: number
+  /** Of a failed call: the gateways agree in refusing the request with `status`. Not verified. */
+  readonly refused?: boolean
   /** The answer that did not verify, as it came; `proof` if that was behind a link. */
   readonly evidence?: { response: Received; proof?: string }
   /** Of `E_ROLLBACK`: the two checkpoints, and whether they contradict each other outright. */

@@ -390,6 +390,7 @@ const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
 function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
   const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
+  demand(!LEGACY_LEAF.test(text), 'E_LEAF', 'the legacy format is accepted from saved files only')
   demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
   demand(leaf.service === policy.service, 'E_LEAF', `the leaf is one of ${leaf.service}`)
   return { ...leaf, text }
@@ -404,16 +405,32 @@ async function checkInclusion({ leaf, index, path, checkpoint: { size, root } })
 
 const demandOfBlock = (condition) => demand(condition, 'E_FIELDS', 'the field block is malformed')
 
-async function checkBlock(leaf, text) {
+async function checkBlock(leaf, text, format) {
   const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
   demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
+  return format.parseBlock(text)
+}
+
+/**
+ * @param {string} text
+ * @returns {{ digest: string, listed: string[], dropped: string[], fields: string[][] }}
+ */
+function parseBlock(text) {
   const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
   demandOfBlock(parts)
   const [listed, dropped] = [parts.listed, parts.dropped].map((names) => names.split(' ').slice(1))
-  const fields = parts.fields.split('\n').slice(1).map(parseField)
-  const sorted = fields.every(([name], i) => i === 0 || fields[i - 1][0] <= name)
-  demandOfBlock(sorted && ascends(listed) && ascends(dropped))
-  return { digest: parts.digest, listed, dropped, fields }
+  demandOfBlock(ascends(listed) && ascends(dropped))
+  return { digest: parts.digest, listed, dropped, fields: parseFields(parts.fields) }
+}
+
+/**
+ * @param {string} text Field lines, each after a line feed.
+ * @returns {string[][]}
+ */
+function parseFields(text) {
+  const fields = text.split('\n').slice(1).map(parseField)
+  demandOfBlock(fields.every(([name], i) => i === 0 || fields[i - 1][0] <= name))
+  return fields
 }
 
 function parseField(line) {
@@ -443,26 +460,36 @@ function parseKey(value = '') {
 }
 
 /** Returns the names of the fields that could not be checked. */
-async function checkRequest(request, response, leaf, block) {
+async function checkRequest(request, response, leaf, block, format) {
   const key = request.key ?? parseKey(valuesOf(response.headers, 'idempotency-key')[0])
   const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key])
   demand(key && (await sha256Base64(keyed)) === leaf.key, 'E_KEY', 'it answers another key')
-  const same = (await sha256Base64(await signatureBase(request, key))) === leaf.request
+  const base = await signatureBase(request, key, format.baseFields(request.headers ?? [], block))
+  const same = (await sha256Base64(base)) === leaf.request
   const parts = 'method, target, body, `content-type` or `authorization`'
   demand(same, 'E_REQUEST', `it answers a request with another ${parts}`)
-  return checkRequestFields(request, leaf, block)
+  return format.checkRequestFields(request, leaf, block)
 }
 
-async function signatureBase({ method, url, headers = [], body = EMPTY, hashing }, key) {
-  const { path, query } = targetOf(url)
+/**
+ * The header fields of the signature base.
+ * @param {string[][]} headers
+ * @returns {string[][]}
+ */
+function baseFields(headers) {
   const present = IN_FIRST_DIGEST.filter((name) => valuesOf(headers, name).length > 0)
+  return present.map((name) => [name, requestValue(headers, name)])
+}
+
+async function signatureBase({ method, url, body = EMPTY, hashing }, key, fields) {
+  const { path, query } = targetOf(url)
   const components = [
     ['@method', method],
     ['@path', path],
     ['@query', query],
     ['idempotency-key', quoteKey(key)],
     ['content-digest', `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`],
-    ...present.map((name) => [name, requestValue(headers, name)]),
+    ...fields,
   ].map(([name, value]) => component(name, value))
   const names = components.map(([name]) => name).join(' ')
   components.push(['"@signature-params"', `(${names});tag="byzantine-request"`])
@@ -526,10 +553,10 @@ function checkStatus(leaf, { status }) {
   demand(status === Number(leaf.status), 'E_STATUS', altered)
 }
 
-async function checkFields(leaf, { fields }, { headers, partial }) {
+async function checkFields(leaf, { fields }, { headers, partial }, format) {
   for (const field of new Set(fields.map(([name]) => name))) {
     if (field === 'content-encoding' || field === 'vary') continue
-    const exempt = field === 'link' && (await proofLink(leaf))
+    const exempt = field === 'link' && (await format.proofLink(leaf))
     const linesIn = (pairs) => valuesOf(pairs, field).filter((value) => value !== exempt)
     const [certified, received] = [linesIn(fields), linesIn(headers)]
     // Browsers hide fields from scripts. That does no harm: the proof's are handed on.
@@ -594,25 +621,117 @@ function rollback([first, second], details) {
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
 }
 
+// ---- The legacy format (§14) ----
+
+const LEGACY_LEAF = grammar(
+  'byzantine-response/v1',
+  `origin (?<origin>${ORIGIN})`,
+  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
+  `time (?<time>${DECIMAL})`,
+  'kind (?<kind>app|verdict|reused|limit)',
+  `key (?<key>${DIGEST})`,
+  `request (?<request>${DIGEST})`,
+  'status (?<status>[2-9]\\d\\d)',
+  `fields (?<fields>${DIGEST})`,
+  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
+  `state (?:${DIGEST}|-)`,
+)
+const LEGACY_BLOCK = grammar(
+  `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
+  'byzantine-fields/v1(?<fields>(?:\n.+)*)',
+)
+
+/**
+ * The steps in which the formats differ.
+ * @typedef {object} Format
+ * @property {(policy: object, text: string) => object} parseLeaf
+ * @property {(text: string) => object} parseBlock
+ * @property {(headers: string[][], block: object) => string[][]} baseFields
+ * @property {(request: object, leaf: object, block: object) => unknown} checkRequestFields
+ * @property {(leaf: object) => string | Promise<string>} proofLink
+ * @property {(leaf: object, block: object) => object} facts What only this format certifies.
+ */
+
+/** @type {Format} */
+const LEGACY = {
+  parseLeaf(policy, text) {
+    const leaf = LEGACY_LEAF.exec(text).groups
+    const fits = [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
+    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
+    demand(leaf.origin === policy.origin, 'E_LEAF', `the leaf is one of ${leaf.origin}`)
+    return { ...leaf, text }
+  },
+  parseBlock(text) {
+    const parts = text.length <= 4096 && LEGACY_BLOCK.exec(text)?.groups
+    demandOfBlock(parts)
+    const covered = parts.covered?.split(' ').slice(1) ?? []
+    const repeated = covered.includes('content-digest') || covered.includes('idempotency-key')
+    demandOfBlock(ascends(covered) && !repeated)
+    return { covered, fields: parseFields(parts.fields) }
+  },
+  baseFields(headers, { covered }) {
+    const names = new Set([...covered, ...baseFields(headers).map(([name]) => name)])
+    return [...names].map((field) => {
+      const lines = valuesOf(headers, field)
+      const both = covered.includes(field) && lines.length > 0 && /^[\t -~]*$/.test(lines.join())
+      demand(both, 'E_REQUEST', `it answers a request with another \`${field}\``, { field })
+      return [field, lines.join(', ')]
+    })
+  },
+  checkRequestFields: ({ headers = [] }, _, { covered }) =>
+    forwardedNames(headers, []).filter((name) => !covered.includes(name)),
+  proofLink: ({ key }) => `<${WELL_KNOWN}/proof/${hex(atob(key))}>; ${PROOF_RELATION}`,
+  facts: (_, { covered }) => ({ legacy: true, covered }),
+}
+
 // ---- Verification (§11) ----
 
+/** @type {Format} */
+const CURRENT = {
+  parseLeaf,
+  parseBlock,
+  baseFields,
+  checkRequestFields,
+  proofLink,
+  facts: (leaf) => ({ untilMs: Number(leaf.until) }),
+}
+
 export async function verify(policy, response, conditions = {}) {
+  return verifyIn(() => CURRENT, policy, response, conditions)
+}
+
+/** @type {import('./byzantine.js').verifySaved} */
+export async function verifySaved(policy, response, conditions = {}) {
+  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
+  return { legacy: false, ...(await verifyIn(formatOf, policy, response, conditions)) }
+}
+
+/**
+ * @param {(leaf: string) => Format} formatOf
+ * @param {import('./byzantine.js').Policy} policy
+ * @param {import('./byzantine.js').Received} response
+ * @param {import('./byzantine.js').Conditions} conditions
+ * @returns {Promise<object>}
+ */
+async function verifyIn(formatOf, policy, response, conditions) {
   const { request, redirected, seen, onSignature } = conditions
   const proof = parseProof(conditions.proof ?? proofIn(response.headers))
   const signers = await checkSignatures(policy, proof, onSignature)
-  const leaf = parseLeaf(policy, proof.leaf)
+  const format = formatOf(proof.leaf)
+  const leaf = format.parseLeaf(policy, proof.leaf)
   const path = await checkInclusion(proof)
-  const block = await checkBlock(leaf, proof.block)
+  const block = await checkBlock(leaf, proof.block, format)
   demand(!redirected, 'E_REDIRECTED', 'the response came from another URL than the one asked')
-  const unchecked = request ? await checkRequest(request, response, leaf, block) : []
+  const unchecked = request ? await checkRequest(request, response, leaf, block, format) : []
   checkStatus(leaf, response)
-  await checkFields(leaf, block, response)
+  await checkFields(leaf, block, response, format)
   const body = await checkBody(leaf, response)
   checkAge(leaf, conditions)
   if (seen) await checkContinuity(proof.checkpoint, seen)
   const freshness = request ? (request.key ? 'own-key' : 'gateway-key') : 'unbound'
   return {
     ...factsOf(proof, leaf),
+    ...format.facts(leaf, block),
     fields: block.fields,
     body,
     path,
@@ -633,7 +752,6 @@ function factsOf(proof, leaf) {
     sequence: Number(leaf.sequence),
     index: Number(leaf.index),
     timeMs: Number(leaf.time),
-    untilMs: Number(leaf.until),
   }
 }
 
@@ -703,6 +821,9 @@ async function ask(settings, gateway, { url, method, headers, body, credentials 
   return { response, proof: fromUtf8(linked.body) }
 }
 
+/** The statuses with which a gateway, or a proxy in front of it, refuses a request. */
+const REFUSALS = [400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505]
+
 /** Honest gateways answer so, too: with errors of their own, and on unordered paths. */
 function withoutProof({ status, headers, body }) {
   const detail = tryTo(() => `${JSON.parse(fromUtf8(body.subarray(0, 4096))).detail ?? ''}`)
@@ -710,7 +831,11 @@ function withoutProof({ status, headers, body }) {
   const code = [408, 429, 500, 502, 503, 504].includes(status) ? 'E_BUSY' : 'E_NO_PROOF'
   const retryAfterMs = 1000 * valuesOf(headers, 'retry-after')[0] || 0
   const message = `the gateway answers ${status} without a proof${says}`
-  return new ByzantineError(code, message, { status, retryAfterMs })
+  return new ByzantineError(code, message, {
+    status,
+    retryAfterMs,
+    refused: REFUSALS.includes(status),
+  })
 }
 
 // ---- Whom to ask first ----
@@ -905,10 +1030,14 @@ class Call {
     else this.#refusals.set(error.gateway, error)
     const [faults, all] = [faultsOf(this.#client.policy), this.#client.settings.servers.length]
     const refusals = [...this.#refusals.values()]
-    const alike = refusals.filter(({ code }) => code === error.code).length
+    const alike = refusals.filter(
+      ({ code, status }) => code === error.code && status === error.status,
+    ).length
     if (alike > faults && refusals.length >= all - faults) throw error
     // Few addresses may be those of a load balancer, which gets some more chances.
-    if (refusals.length === all && round > faults) throw error
+    if (refusals.length === all && round > faults) {
+      throw amended(error, { refused: error.refused && alike === all })
+    }
   }
 
   /** A verified answer, or `undefined` if it is worth asking on. */
@@ -961,6 +1090,7 @@ class Call {
   #failure(error) {
     const [{ key }, attempts] = [this.#request, [...this.#errors.values()]]
     const notes = [
+      ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
       ...attempts.map((attempt) => `  ${attempt.gateway}: ${attempt.message}`),
       `The request may have run. To learn, send it again with Idempotency-Key: ${quoteKey(key)}`,
     ]
@@ -1032,7 +1162,6 @@ function takeKey(headers) {
 }
 
 async function verifiedFetch(client, original) {
-  const { servers } = client.settings
   let request = await repeatable(client.settings, original)
   for (let redirects = 0; ; redirects++) {
     const answer = await callWithOwnKey(client, request, original.signal)
@@ -1044,8 +1173,19 @@ async function verifiedFetch(client, original) {
     if (original.redirect === 'error' || redirects === MAX_REDIRECTS) {
       throw new TypeError(`${url} redirects once more than is allowed; try redirect: 'manual'`)
     }
-    request = await redirect(request, answer.status, targetAt(servers, new URL(location, url)))
+    request = await redirect(request, answer.status, nextTarget(client, new URL(location, url)))
   }
+}
+
+/**
+ * Where a redirect leads. An app that is not told its client's host names the service's own.
+ * @param {{ settings: { servers: string[] }, policy: { service: string } }} client
+ * @param {URL} url
+ * @returns {string}
+ */
+function nextTarget({ settings, policy }, url) {
+  const own = url.host === policy.service.split('.', 2).join('.')
+  return own ? url.pathname + url.search : targetAt(settings.servers, url)
 }
 
 /** The next request. Its key follows from the caller's, so that a repeated chain runs once. */

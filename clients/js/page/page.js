@@ -2,9 +2,11 @@
 //
 // Whatever comes from a gateway or the app enters the document as text, never as markup.
 
-import { createClient, parsePolicy } from './byzantine.js'
+import { createClient, parsePolicy, verifySaved } from './byzantine.js'
 
 const SHOWN_BYTES = 64 * 1024
+const MAX_SAVED_BYTES = 64 * 2 ** 20
+const MAX_HEAD_BYTES = 256 * 1024
 const LOAD_TIMEOUT_MS = 10_000
 const REFRESH_MS = 2000
 
@@ -13,6 +15,7 @@ const KINDS = {
   verdict: 'the replicas found no common answer of the app, and say',
   reused: 'the key was used for another request, so the replicas say',
   late: 'the request came too late, so the replicas say',
+  limit: 'a quota was exhausted, so the replicas say',
 }
 
 const OBSERVATIONS = {
@@ -238,6 +241,71 @@ function drawProof({ position, path, checkpoint, signers, proof }) {
   write('proof-text', proof)
 }
 
+// ---- A saved response ----
+
+/** @returns {Promise<void>} */
+async function verifyFiles() {
+  clearAnswer()
+  sentAt = performance.now()
+  try {
+    const [response, proof, policy] = ['response', 'proof', 'policy'].map(chosenFile)
+    const trusted = await parsePolicy((await policy?.text()) ?? settings.policy.value)
+    const received = parseSaved(new Uint8Array(await response.arrayBuffer()))
+    const conditions = { proof: await proof?.text(), redirected: received.redirected }
+    const certified = await verifySaved(trusted, received, conditions)
+    showAnswer(certified)
+    write('unchecked', savedCaveat(certified))
+    if (certified.legacy) byId('verdict').append(' The proof has the legacy format.')
+  } catch (error) {
+    write('verdict', element('span', 'bad', `✗ Not verified. ${error.message}`))
+  }
+  byId('verdict').scrollIntoView({ block: 'nearest' })
+}
+
+/**
+ * @param {string} name
+ * @returns {File | undefined}
+ */
+function chosenFile(name) {
+  const [file] = document.forms.saved.elements[name].files
+  if (file?.size > MAX_SAVED_BYTES) throw new Error(`${file.name} has more than 64 MiB.`)
+  return file
+}
+
+/**
+ * The last response in a file of `curl -si`. Interim responses, a proxy's tunnel and redirects
+ * may precede it.
+ * @param {Uint8Array} bytes
+ * @returns {import('./byzantine.js').Received & { redirected: boolean }}
+ */
+function parseSaved(bytes) {
+  const start = bytes.subarray(0, MAX_HEAD_BYTES)
+  const text = Array.from(start, (byte) => String.fromCharCode(byte)).join('')
+  const head = /HTTP\/[\d.]+ (\d{3})( .*)?\r?\n((?:[^\s:]+:.*\r?\n)*)\r?\n/y
+  for (let redirected = false; ;) {
+    const [, code, reason = '', fields] = head.exec(text) ?? []
+    if (!code) throw new Error('The file is not an HTTP response. Save it with curl -si.')
+    const follows = text.startsWith('HTTP/', head.lastIndex)
+    const redirects = follows && code.startsWith('3')
+    redirected ||= redirects
+    if (redirects || code.startsWith('1') || (follows && reason.endsWith('established'))) continue
+    const headers = fields.split(/\r?\n/).slice(0, -1).map(parseField)
+    return { status: Number(code), headers, body: bytes.subarray(head.lastIndex), redirected }
+  }
+}
+
+/**
+ * @param {{ legacy: boolean, covered?: string[] }} certified
+ * @returns {string}
+ */
+function savedCaveat({ legacy, covered }) {
+  const unbound = 'The request was not compared: byz verify --url does that.'
+  if (!legacy) return unbound
+  const except = covered.length > 0 ? ` other than ${listed(covered)}` : ''
+  const uncovered = `the request's header fields${except}, or how long its key was remembered`
+  return `A legacy proof does not cover ${uncovered}. ${unbound}`
+}
+
 // ---- Wiring ----
 
 function onSubmit(form, act) {
@@ -250,6 +318,7 @@ function onSubmit(form, act) {
 const showBodyField = () => (byId('content').hidden = !hasBody())
 
 onSubmit('request', send)
+onSubmit('saved', verifyFiles)
 onSubmit('settings', configure)
 request.verb.addEventListener('change', showBodyField)
 addEventListener('pageshow', showBodyField)

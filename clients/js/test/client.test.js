@@ -80,6 +80,9 @@ describe('as fetch', () => {
     assert.equal(await textOf(fetch('/303?/a', POST)), 'GET /a ')
     assert.equal((await fetch('/302?/a', { redirect: 'manual' })).status, 302)
     await assert.rejects(fetch('/302?/a', { redirect: 'error' }), TypeError)
+    for (const own of ['http://echo.test', ...service.servers]) {
+      assert.equal(await textOf(fetch(`/307?${own}/a`, POST)), 'POST /a abc')
+    }
     await assert.rejects(fetch('/302?//elsewhere.example'), /none of the client's servers/)
   })
 
@@ -197,6 +200,14 @@ describe('all gateways', () => {
     const refusal = { status: 413, body: '{"detail":"Too long."}' }
     service.act = ({ gateway }) => (gateway === service.servers[0] ? { status: 503 } : refusal)
     await assert.rejects(service.client().fetch('/'), { status: 413, message: /Too long/ })
+  })
+
+  scene('refusing: one of them does not choose the status', async (service) => {
+    for (const faulty of service.servers) {
+      service.act = ({ gateway }) => ({ status: gateway === faulty ? 403 : 431 })
+      const refusal = { code: 'E_NO_PROOF', status: 431, refused: true, message: /not verified/ }
+      await assert.rejects(service.client().fetch('/'), refusal)
+    }
   })
 
   scene('flooding: no more is read than allowed', async (service) => {

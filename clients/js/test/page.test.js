@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { checkLooks, INSECURE_HOST, launch } from './support/browser.js'
 import { FULL, PACKAGE, range } from './support/environment.js'
 import { Puppets } from './support/puppets.js'
-import { allVectors, expected, handMade, outcome } from './support/vectors.js'
+import { allVectors, expected, handMade, legacyVectors, outcome } from './support/vectors.js'
 import { startWallet } from './support/wallet.js'
 
 const HOME = '/.well-known/byzantine/'
@@ -108,6 +108,43 @@ test('markup is shown as text, and an altered answer not at all', PATIENT, async
   const [verdict, body] = await send(page, '/')
   assert.match(verdict, /No verified answer. E_BODY/)
   assert.deepEqual([body, await page.isVisible('#proof')], ['', false])
+})
+
+/** Chooses a vector's files, and returns the verdict, the body and the caveat that are shown. */
+async function verifyFiles(
+  page,
+  { response: { status, headers, body }, proof, policy },
+  before = '',
+) {
+  const head = [`HTTP/1.1 ${status} Any`, ...headers.map((field) => field.join(': '))]
+  const response = Buffer.from(`${before}${head.join('\r\n')}\r\n\r\n${body}`, 'latin1')
+  for (const [name, content] of Object.entries({ response, proof, policy })) {
+    const files = content ? [{ name, mimeType: 'text/plain', buffer: Buffer.from(content) }] : []
+    await page.setInputFiles(`#saved [name=${name}]`, files)
+  }
+  await page.click('#saved button')
+  await page.waitForSelector('#verdict span')
+  return Promise.all(['#verdict', '#body', '#unchecked'].map((id) => page.textContent(id)))
+}
+
+test('saved responses are verified, and legacy ones marked', PATIENT, async (t) => {
+  const page = await open(t, (await puppetsWithPage(t)).servers[0])
+  await page.click('text=Verify a saved response')
+  const genuine = ({ expect, certified }) => expect === 'verified' && certified
+  const legacy = legacyVectors().filter(genuine)
+  for (const vector of [legacy.find(({ proof }) => proof), legacy.at(-1)]) {
+    const [verdict, body, caveat] = await verifyFiles(page, vector)
+    assert.match(verdict, /^✓ Verified.*legacy format/)
+    assert.equal(body, vector.certified.body)
+    assert.match(caveat, /does not cover the request's header fields/)
+  }
+  const current = handMade.find(({ name }) => name === 'get.json')
+  const [verdict] = await verifyFiles(page, current, 'HTTP/1.1 100 Continue\r\n\r\n')
+  assert.equal(verdict, '✓ Verified: the app answered 200.')
+  const altered = { ...legacy.at(-1), response: { ...legacy.at(-1).response, body: 'other' } }
+  assert.match((await verifyFiles(page, altered))[0], /Not verified. E_BODY/)
+  assert.match((await verifyFiles(page, current, 'HTTP/2 302\n\n'))[0], /E_REDIRECTED/)
+  assert.match((await verifyFiles(page, current, 'text'))[0], /not an HTTP response/)
 })
 
 test('without crypto.subtle the page names the remedy', PATIENT, async (t) => {

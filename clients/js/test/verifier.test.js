@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parsePolicy, verify } from '../byzantine.js'
+import { parsePolicy, verify, verifySaved } from '../byzantine.js'
 import { FULL, range } from './support/environment.js'
 import { policyWith, PUBLIC_KEYS } from './support/notary.js'
-import { allVectors, expected, handMade, outcome } from './support/vectors.js'
+import { allVectors, expected, handMade, legacyVectors, outcome } from './support/vectors.js'
 
 const policies = new Map()
 
@@ -22,6 +22,31 @@ test('every vector ends as it says', async (t) => {
     assert.deepEqual({ [name]: await run(vector) }, { [name]: expected(vector) })
   }
   t.diagnostic(`${vectors.length} vectors`)
+})
+
+test('legacy proofs verify when saved, are marked, and are refused otherwise', async () => {
+  const vectors = legacyVectors()
+  assert.ok(vectors.length >= 80)
+  const marked = async (...given) => {
+    const certified = await verifySaved(...given)
+    assert.deepEqual([certified.legacy, 'untilMs' in certified], [true, false])
+    assert.ok(certified.unchecked.every((name) => !certified.covered.includes(name)))
+    return certified
+  }
+  for (const vector of vectors) {
+    const result = await outcome(marked, parsePolicy(vector.policy), vector)
+    assert.equal(typeof result === 'string' ? result : 'verified', vector.expect, vector.about)
+    if (vector.expect !== 'verified') continue
+    assert.deepEqual({ ...result, ...vector.certified }, result, vector.about)
+    assert.equal(await run(vector), 'E_LEAF', vector.about)
+  }
+})
+
+test('current proofs end alike when saved', async () => {
+  for (const vector of handMade) {
+    const result = await outcome(verifySaved, parsePolicy(vector.policy), vector)
+    assert.deepEqual(result, expected(vector), vector.name)
+  }
 })
 
 test('keys of small order, off the curve or in a second encoding are refused', async () => {

@@ -17,7 +17,7 @@ class Log:
     def __init__(self, hashes=(), linked=False):
         self.hashes, self.linked, self.proofs = list(hashes), linked, {}
 
-    async def serve(self, request, kind="app", status=200):
+    async def serve(self, request, kind="app", status=200, fields=()):
         """What an honest gateway of this log answers."""
         match request.url.path.split("/")[3:]:
             case ["consistency", first, second] if int(second) <= len(self.hashes):
@@ -27,10 +27,10 @@ class Log:
                 return httpx.Response(404)
             case ["proof", _, name]:
                 return httpx.Response(200, text=self.proofs[name])
-        leaf, block = leaf_and_block(request, kind, status)
+        leaf, block = leaf_and_block(request, kind, status, fields)
         proof = self.proofs[sha256(leaf).hex()] = self._append(leaf, block)
         link, inline = ("link", link_to(Leaf.parse(leaf))), ("byzantine-proof", to_header(proof))
-        headers = [("x-certified", "yes"), link if self.linked else inline]
+        headers = [*fields, ("x-certified", "yes"), link if self.linked else inline]
         return httpx.Response(status, headers=headers, content=CONTENT)
 
     def _append(self, leaf, block):
@@ -41,14 +41,15 @@ class Log:
         return f"c2sp.org/tlog-proof@v1\nextra {extra}\nindex {size - 1}\n{path}\n{note}"
 
 
-def leaf_and_block(request, kind, status):
+def leaf_and_block(request, kind, status, fields):
     key, headers = parse_key(request.headers["idempotency-key"]), request.headers.multi_items()
     first = first_digest(
         OwnRequest(request.method, str(request.url), headers, request.content), key
     )
     names = forwarded_names(headers, ())
     covered = " ".join([to_base64(second_digest(first, headers, names)), *sorted(names)])
-    block = f"byzantine-fields/v1\nrequest-fields {covered}\nrequest-dropped\nx-certified: yes\n"
+    lines = "".join(f"{name}: {value}\n" for name, value in [*fields, ("x-certified", "yes")])
+    block = f"byzantine-fields/v1\nrequest-fields {covered}\nrequest-dropped\n{lines}"
     key_hash = to_base64(sha256(f"byzantine-key/v1\n-\n{key}\n"))
     leaf = (
         f"byzantine-response/v1\nservice {POLICY.service}\nseq 1 0\ntime 0\nkind {kind}\n"

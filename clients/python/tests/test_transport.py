@@ -204,6 +204,43 @@ async def test_when_all_refuse_the_call_ends_soon_and_blames_nobody(fault, reaso
     assert not stage.transport.lies
 
 
+@pytest.mark.parametrize("status", [400, 403, 413, 421, 431, 501])
+@pytest.mark.parametrize("other", [down, says(414), says(503)])
+async def test_a_refusal_is_reported_soon_whatever_one_gateway_does(status: int, other) -> None:
+    stage = Stage(other, *[says(status)] * 3)
+    with (
+        anyio.fail_after(1),
+        pytest.raises(byzantine.RequestRefused, match="not verified") as raised,
+    ):
+        await stage.call()
+    assert raised.value.status == status
+
+
+async def test_one_refusal_is_not_the_refusal_of_the_service() -> None:
+    with pytest.raises(byzantine.NoAnswer) as raised:
+        await Stage(says(413), down, down, down).call()
+    assert not isinstance(raised.value, byzantine.RequestRefused)
+
+
+@pytest.mark.parametrize("status", [303, 307])
+@pytest.mark.parametrize("origin", ["", "http://r0", "http://r2", "http://wallet.bank"])
+async def test_a_redirect_keeps_credentials_and_gets_its_own_key(status: int, origin: str) -> None:
+    async def redirects(log: Log, request: httpx.Request) -> httpx.Response:
+        if request.url.path != "/old":
+            return await log.serve(request)
+        return await log.serve(request, "app", status, [("location", f"{origin}/new")])
+
+    stage = Stage(*[redirects] * 4)
+    headers = {"authorization": "Bearer x", "idempotency-key": "once"}
+    request = stage.client.build_request("POST", "/old", headers=headers)
+    for _ in range(2):
+        assert (await stage.client.send(request, follow_redirects=True)).status_code == 200
+    keys = [asked.headers["idempotency-key"] for asked in stage.asked]
+    assert keys[:2] == keys[2:] and keys[0] == '"once"' != keys[1]
+    assert [asked.headers["authorization"] for asked in stage.asked] == ["Bearer x"] * 4
+    assert stage.asked[0].headers["x-forwarded-host"] == "r0"
+
+
 async def test_a_certified_408_is_the_answer():
     stage = Stage(*[certifies("late", 408)] * 4)
     response = await stage.client.post("/", headers={"idempotency-key": "until-1795000000000-a"})

@@ -5,7 +5,16 @@ import random
 from base64 import b64decode
 from contextlib import suppress
 
-from byzantine import Checkpoint, OwnRequest, Policy, ReceivedResponse, VerificationError, verify
+from byzantine import (
+    Checkpoint,
+    OwnRequest,
+    Policy,
+    ReceivedResponse,
+    VerificationError,
+    VerifiedLegacy,
+    verify,
+    verify_saved,
+)
 from processes import FULL, REPOSITORY
 
 VECTORS = REPOSITORY / "proof/vectors"
@@ -20,6 +29,30 @@ def test_all_vectors():
     print(f"\n{len(texts)} vectors: the same verdict, error name and certified answer")
 
 
+def test_legacy_proofs_verify_when_saved_and_are_refused_otherwise() -> None:
+    def marked(*arguments, **options) -> VerifiedLegacy:
+        verified = verify_saved(*arguments, **options)
+        assert isinstance(verified, VerifiedLegacy)
+        assert set(verified.unchecked).isdisjoint(verified.covered)
+        return verified
+
+    texts = [path.read_bytes() for path in sorted(VECTORS.glob("legacy/*.json"))]
+    texts += (VECTORS / "legacy/edges.jsonl").read_bytes().splitlines()
+    assert len(texts) >= 80
+    for vector in map(json.loads, texts):
+        ending, result = outcome(vector, marked)
+        assert ending == vector["expect"], vector["about"]
+        if result:
+            assert result | (vector["certified"] or {}) == result, vector["about"]
+            assert outcome(vector) == ("E_LEAF", None), vector["about"]
+
+
+def test_current_proofs_end_alike_when_saved() -> None:
+    for path in VECTORS.glob("*.json"):
+        vector = json.loads(path.read_bytes())
+        assert outcome(vector, verify_saved) == (vector["expect"], vector["certified"]), path
+
+
 def test_a_changed_proof_is_refused_and_raises_nothing_else():
     vector = json.loads((VECTORS / "transfer.json").read_bytes())
     policy, response = Policy.parse(vector["policy"]), received(vector)
@@ -32,7 +65,7 @@ def test_a_changed_proof_is_refused_and_raises_nothing_else():
             assert verify(policy, response, proof=proof).proof == genuine
 
 
-def outcome(vector):
+def outcome(vector, verify=verify):
     request, seen = vector["request"], vector["seen"]
     try:
         verified = verify(

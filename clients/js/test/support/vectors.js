@@ -15,6 +15,13 @@ export function allVectors() {
   return [...handMade, ...lines.map((line, i) => ({ ...JSON.parse(line), name: `line ${i + 1}` }))]
 }
 
+/** The vectors of the legacy format (§14). */
+export function legacyVectors() {
+  const names = readdirSync(`${DIRECTORY}/legacy`).filter((name) => name.endsWith('.json'))
+  const edges = read('legacy/edges.jsonl').trimEnd().split('\n')
+  return [...names.map((name) => read(`legacy/${name}`)), ...edges].map((text) => JSON.parse(text))
+}
+
 export const expected = ({ expect, certified }) => (expect === 'verified' ? certified : expect)
 
 /** What is certified, or the error's name. It uses nothing outside, so a browser can run it. */

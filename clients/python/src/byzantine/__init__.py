@@ -6,15 +6,16 @@ Section and step numbers in this package are those of docs/proof-format.md.
 
 from ._blocking import Transport
 from ._call import Receipt, receipt
-from ._errors import CallError, Forked, KeyTaken, NoAnswer, VerificationError
+from ._errors import CallError, Forked, KeyTaken, NoAnswer, RequestRefused, VerificationError
 from ._gateways import Lie
 from ._leaf import Leaf
+from ._legacy import LegacyLeaf
 from ._policy import Policy
 from ._request import OwnRequest
 from ._response import ReceivedResponse
 from ._transport import AsyncTransport
 from ._tree import Checkpoint
-from ._verify import Verified, verify
+from ._verify import Verified, VerifiedLegacy, verify, verify_saved
 
 __all__ = [
     "AsyncTransport",
@@ -23,15 +24,19 @@ __all__ = [
     "Forked",
     "KeyTaken",
     "Leaf",
+    "LegacyLeaf",
     "Lie",
     "NoAnswer",
     "OwnRequest",
     "Policy",
     "Receipt",
     "ReceivedResponse",
+    "RequestRefused",
     "Transport",
     "VerificationError",
     "Verified",
+    "VerifiedLegacy",
     "receipt",
     "verify",
+    "verify_saved",
 ]

@@ -7,10 +7,12 @@ from dataclasses import dataclass
 
 import httpx
 
-from ._errors import KeyTaken, NoAnswer, VerificationError
+from ._errors import KeyTaken, NoAnswer, RequestRefused, VerificationError
 from ._gateways import Lie
 from ._policy import Policy
 from ._race import Refused, Unavailable
+from ._redirect import headers_of
+from ._refusal import STATUSES, Refusal
 from ._request import OwnRequest, parse_key, quote_key
 from ._response import ReceivedResponse
 from ._verify import Verified, verify
@@ -45,10 +47,11 @@ def receipt(response: httpx.Response) -> Receipt:
 
 class Call:
     def __init__(self, policy: Policy, request: httpx.Request) -> None:
-        given = request.headers.get("idempotency-key")
+        headers = headers_of(request)
+        given = headers.get("idempotency-key")
         key = secrets.token_hex(16) if given is None else parse_key(given)
         self.key = quote_key(key)
-        self.request = _outgoing(request, key)
+        self.request = _outgoing(request, headers, key)
         self.suspects: dict[str, Lie] = {}
         self._policy = policy
         self._is_key_fresh = given is None
@@ -82,9 +85,17 @@ class Call:
         advice = f"send it again with Idempotency-Key: {self.key}, so that it runs once at most"
         return NoAnswer(f"{why}; the request may have run: {advice}", self.key, failures)
 
+    def refused(self, refusal: Refusal, failures: Mapping[str, Exception]) -> RequestRefused:
+        message = f"the gateways refused the request with {refusal.status} (not verified)"
+        error = RequestRefused(message, self.key, failures)
+        error.status = refusal.status
+        return error
 
-def _outgoing(request: httpx.Request, key: str) -> OwnRequest:
-    headers = request.headers.copy()
+
+def _outgoing(request: httpx.Request, headers: httpx.Headers, key: str) -> OwnRequest:
+    # The app builds its links and redirects for the caller's URL, whichever gateway is asked.
+    headers.setdefault("x-forwarded-host", request.url.netloc.decode())
+    headers.setdefault("x-forwarded-proto", request.url.scheme)
     for made_anew in ("host", "content-length", "transfer-encoding"):
         headers.pop(made_anew, None)
     # httpx may offer codings that a verifier does not undo.
@@ -96,5 +107,7 @@ def _outgoing(request: httpx.Request, key: str) -> OwnRequest:
 def _own_error(response: ReceivedResponse) -> Exception:
     """What a gateway or proxy says on its own authority: no lie, and no answer either."""
     said = f"{response.status} without proof: {response.body[:400].decode(errors='replace')!r}"
+    if response.status in STATUSES:
+        return Refusal(said, response.status)
     may_pass = response.status >= 500 or response.status in (408, 409, 425, 429)
     return Unavailable(said) if may_pass else Refused(said)

@@ -36,6 +36,13 @@ class NoAnswer(CallError):
     """No gateway gave a verified answer in time."""
 
 
+class RequestRefused(NoAnswer):
+    """The gateways agree in refusing the request. A refusal has no proof, so it is not verified."""
+
+    status: int
+    """The status of the refusal, such as 413."""
+
+
 class KeyTaken(CallError):
     """Another request was ordered under a key that only this call's gateways knew."""
 

@@ -31,10 +31,14 @@ class FieldBlock:
     def parse(cls, text: str) -> Self:
         require(len(text) <= MAX_BLOCK_BYTES, f"the field block exceeds {MAX_BLOCK_BYTES} bytes")
         second, listed, dropped, rest = match(FORM, text, "a field block").groups()
-        fields = tuple(map(_field, lines(rest)))
-        names = [name for name, _ in fields]
-        require(names == sorted(names), "the certified fields are not sorted")
-        return cls(digest(second), _names(listed), _names(dropped), fields)
+        return cls(digest(second), parse_names(listed), parse_names(dropped), parse_fields(rest))
+
+
+def parse_fields(text: str) -> Fields:
+    fields = tuple(map(_field, lines(text)))
+    names = [name for name, _ in fields]
+    require(names == sorted(names), "the certified fields are not sorted")
+    return fields
 
 
 def values(fields: Fields, name: str) -> list[str]:
@@ -46,7 +50,7 @@ def members(fields: Fields, name: str) -> list[str]:
     return [item.strip(" \t").lower() for line in values(fields, name) for item in line.split(",")]
 
 
-def _names(text: str) -> tuple[str, ...]:
+def parse_names(text: str) -> tuple[str, ...]:
     names = text.split()
     require(names == sorted(set(names)), "the names of request fields do not ascend")
     return tuple(names)

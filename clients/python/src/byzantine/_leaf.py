@@ -7,6 +7,8 @@ from ._text import decimal, digest, match, require
 
 MAX_LEAF_BYTES = 1024
 
+LEGACY_START = "byzantine-response/v1\norigin "
+
 FORM = """\
 byzantine-response/v1
 service (?P<service>[!-~]+)
@@ -47,6 +49,8 @@ class Leaf:
     @classmethod
     def parse(cls, text: str) -> Self:
         require(len(text) <= MAX_LEAF_BYTES, f"the leaf exceeds {MAX_LEAF_BYTES} bytes")
+        legacy = text.startswith(LEGACY_START)
+        require(not legacy, "the legacy format is accepted from saved files only")
         item = match(FORM, text, "a response leaf")
         return cls(
             text=text,

@@ -5,7 +5,7 @@ so nothing that one does, or leaves undone, holds up another for longer than `pa
 """
 
 import random
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Generic, TypeVar
 
 import anyio
@@ -30,7 +30,13 @@ class Refused(Exception):
 
 
 class Race(Generic[T]):
-    def __init__(self, ask: Callable[[str], Awaitable[T]]) -> None:
+    def __init__(
+        self,
+        ask: Callable[[str], Awaitable[T]],
+        is_lost: Callable[[Mapping[str, Exception]], bool] = lambda _: False,
+    ) -> None:
+        """`is_lost` may end the race early. It is asked once a server has refused twice."""
+        self._is_lost = is_lost
         self.failures: dict[str, Exception] = {}
         self._ask = ask
         self._result: T | None = None
@@ -56,6 +62,8 @@ class Race(Generic[T]):
         while not await self._try(server):
             failed.set()
             refusals += not isinstance(self.failures[server], Unavailable)
+            if refusals > 1 and self._is_lost(self.failures):
+                break
             if refusals == MAX_REFUSALS:
                 return
             await self._all_asked.wait()

@@ -73,15 +73,20 @@ def check_request(
 
 
 def first_digest(request: OwnRequest, key: str) -> bytes:
-    path, query = _target(request.url)
     present = (name for name in IN_FIRST_DIGEST if values(request.headers, name))
+    return base_digest(request, key, {name: _joined(request.headers, name) for name in present})
+
+
+def base_digest(request: OwnRequest, key: str, fields: dict[str, str]) -> bytes:
+    """The digest of the signature base over these header fields."""
+    path, query = _target(request.url)
     components = {
         "@method": match(f"(?ai){TOKEN}", request.method, "a method")[0],
         "@path": path,
         "@query": f"?{query}",
         "idempotency-key": quote_key(key),
         "content-digest": f"sha-256=:{to_base64(sha256(request.body))}:",
-    } | {name: _joined(request.headers, name) for name in present}
+    } | fields
     encoded = dict(_component(name, value) for name, value in components.items())
     base = "".join(f"{name}: {value}\n" for name, value in encoded.items())
     names = " ".join(encoded)

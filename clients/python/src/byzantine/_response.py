@@ -4,8 +4,6 @@ import zlib
 from dataclasses import dataclass, field
 
 from ._fields import Fields, members, values
-from ._leaf import Leaf
-from ._proof import link_to
 from ._text import require, sha256
 
 MAY_DIFFER = {"content-encoding", "vary"}
@@ -26,8 +24,8 @@ class ReceivedResponse:
     """Whether it came from another URL than the one asked for."""
 
 
-def check_fields(response: ReceivedResponse, leaf: Leaf, fields: Fields) -> None:
-    own_link = ("link", link_to(leaf))
+def check_fields(response: ReceivedResponse, link: str, fields: Fields) -> None:
+    own_link = ("link", link)
     for name in sorted({name for name, _ in fields} - MAY_DIFFER):
         certified, received = (
             [value for value in values(side, name) if (name, value) != own_link]
@@ -37,15 +35,15 @@ def check_fields(response: ReceivedResponse, leaf: Leaf, fields: Fields) -> None
         require(_same_values(name, certified, received), reason)
 
 
-def check_body(response: ReceivedResponse, leaf: Leaf) -> bytes:
+def check_body(response: ReceivedResponse, length: int, digest: bytes) -> bytes:
     """The certified content."""
-    body, certified = response.body, (leaf.content_length, leaf.content)
+    body, certified = response.body, (length, digest)
     if (len(body), sha256(body)) == certified:
         return body
     codings = members(response.headers, "content-encoding")
     require(len(codings) <= MAX_CODINGS, f"the body has more than {MAX_CODINGS} codings")
     for coding in reversed(codings):
-        body = _decode(coding, body, leaf.content_length)
+        body = _decode(coding, body, length)
     require((len(body), sha256(body)) == certified, "the body was altered after it was certified")
     return body
 

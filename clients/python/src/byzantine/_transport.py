@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 
 import anyio
 import httpx
@@ -13,6 +14,8 @@ from ._history import History
 from ._policy import Policy
 from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
+from ._redirect import prepare_next
+from ._refusal import agreed, is_final
 from ._tree import Checkpoint
 from ._wire import exchange, page
 
@@ -62,7 +65,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         return self._history.largest
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
-        if request.url not in self._gateways:
+        if not self._is_own(request.url):
             where = request.url.netloc.decode()
             raise httpx.UnsupportedProtocol(f"{where!r} is none of `servers`; make one `base_url`")
         await request.aread()
@@ -85,7 +88,14 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         receipt = await self._answer(call, servers, self._patience(request, len(servers)), deadline)
         winner_first = sorted(servers, key=lambda server: server != receipt.server)
         await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
-        return call.response(receipt)
+        response = call.response(receipt)
+        prepare_next(request, response, self._is_own)
+        return response
+
+    def _is_own(self, url: httpx.URL) -> bool:
+        """An app that is not told its client's host names the service's own in redirects."""
+        own = ".".join(self._policy.service.split(".")[:2])
+        return url in self._gateways or url.netloc.decode() == own
 
     def _patience(self, request: httpx.Request, servers: int) -> float:
         """The client's timeout, cut so that every server has its turn before the deadline."""
@@ -96,9 +106,13 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _answer(
         self, call: Call, servers: list[str], patience: float, deadline: float
     ) -> Receipt:
-        race = Race(lambda server: self._ask(call, server))
+        race = Race(
+            lambda server: self._ask(call, server), partial(is_final, self._policy, len(servers))
+        )
         receipt = await race.run(servers, patience, deadline)
         if receipt is None:
+            if refusal := agreed(self._policy, len(servers), race.failures):
+                raise call.refused(refusal, race.failures)
             raise call.unanswered("no gateway gave a verified answer", race.failures)
         # Blame waits for a verified answer: under a wrong policy the honest fail, too.
         self._gateways.lies.update(call.suspects)

@@ -1,15 +1,16 @@
 """Verification (§11): the steps in their order, without any I/O."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
 from ._errors import VerificationError, failing_as
 from ._fields import FieldBlock, Fields
-from ._leaf import Leaf
+from ._leaf import LEGACY_START, Leaf
+from ._legacy import LegacyBlock, LegacyLeaf, check_legacy_request
 from ._policy import Policy
-from ._proof import Proof, from_header
+from ._proof import Proof, from_header, link_to
 from ._request import OwnRequest, check_key, check_request
 from ._response import ReceivedResponse, check_body, check_fields
 from ._text import require, sha256
@@ -37,6 +38,24 @@ class Verified:
     """Fields that reached the app, and that a partial request could not be compared with."""
 
 
+@dataclass(frozen=True)
+class VerifiedLegacy:
+    """As `Verified`, for a proof in the legacy format, which covers less of the request."""
+
+    leaf: LegacyLeaf
+    fields: Fields = field(repr=False)
+    body: bytes = field(repr=False)
+    proof: str = field(repr=False)
+    position: int
+    checkpoint: Checkpoint
+    signers: tuple[int, ...]
+    freshness: Freshness
+    unchecked: tuple[str, ...]
+    """The end-to-end fields of the own request that are not covered."""
+    covered: tuple[str, ...]
+    """The only request fields covered. A gateway may have added, changed or removed any other."""
+
+
 def verify(
     policy: Policy,
     response: ReceivedResponse,
@@ -52,36 +71,83 @@ def verify(
     Without `request` it shows only that this is *an* answer of the service. `proof` counts in
     place of the response's header. `seen` is an earlier checkpoint with a consistency path.
     """
-    with failing_as("E_PROOF_FORMAT"):
-        text = from_header(response.headers) if proof is None else proof
-        parsed = Proof.parse(text)
+    text, parsed = _read_proof(response, proof)
     signers, checkpoint = parsed.note.check(policy), parsed.note.checkpoint
-    leaf, block = _check_logged(policy, parsed)
-    freshness, unchecked = _check_asked(request, response, leaf, block)
-    body = _check_answered(response, leaf, block)
-    if max_age_ms is not None:
-        _check_age(leaf, max_age_ms, time.time_ns() // 10**6 if now_ms is None else now_ms)
-    if seen is not None and not checkpoint.is_consistent_with(*seen):
-        raise VerificationError("E_ROLLBACK", "the log is not shown to continue the one seen")
+    with failing_as("E_LEAF"):
+        leaf = Leaf.parse(parsed.leaf)
+        require(leaf.service == policy.service, f"the leaf is of another service, {leaf.service}")
+    _check_logged(parsed, leaf)
+    with failing_as("E_FIELDS"):
+        block = FieldBlock.parse(parsed.block)
+    freshness, unchecked = _check_asked(
+        request, response, leaf, lambda own, key: check_request(own, key, leaf.request, block)
+    )
+    body = _check_answered(response, leaf, link_to(leaf), block.fields)
+    _check_age(leaf, max_age_ms, now_ms)
+    _check_continuity(checkpoint, seen)
     return Verified(
         leaf, block.fields, body, text, parsed.index, checkpoint, signers, freshness, unchecked
     )
 
 
-def _check_logged(policy: Policy, proof: Proof) -> tuple[Leaf, FieldBlock]:
-    """Steps 6 to 8."""
+def verify_saved(
+    policy: Policy,
+    response: ReceivedResponse,
+    request: OwnRequest | None = None,
+    *,
+    proof: str | None = None,
+    max_age_ms: int | None = None,
+    now_ms: int | None = None,
+    seen: tuple[Checkpoint, Sequence[bytes]] | None = None,
+) -> Verified | VerifiedLegacy:
+    """As `verify`, but also accepts the legacy format (§14). Only for responses that were saved."""
+    text, parsed = _read_proof(response, proof)
+    if not parsed.leaf.startswith(LEGACY_START):
+        return verify(
+            policy, response, request, proof=text, max_age_ms=max_age_ms, now_ms=now_ms, seen=seen
+        )
+    signers, checkpoint = parsed.note.check(policy), parsed.note.checkpoint
     with failing_as("E_LEAF"):
-        leaf = Leaf.parse(proof.leaf)
-        require(leaf.service == policy.service, f"the leaf is of another service, {leaf.service}")
+        leaf = LegacyLeaf.parse(parsed.leaf)
+        require(leaf.origin == policy.origin, f"the leaf is of another origin, {leaf.origin}")
+    _check_logged(parsed, leaf)
+    with failing_as("E_FIELDS"):
+        block = LegacyBlock.parse(parsed.block)
+    fields, covered = block.fields, block.covered
+    freshness, unchecked = _check_asked(
+        request,
+        response,
+        leaf,
+        lambda own, key: check_legacy_request(own, key, leaf.request, covered),
+    )
+    body = _check_answered(response, leaf, leaf.link, fields)
+    _check_age(leaf, max_age_ms, now_ms)
+    _check_continuity(checkpoint, seen)
+    return VerifiedLegacy(
+        leaf, fields, body, text, parsed.index, checkpoint, signers, freshness, unchecked, covered
+    )
+
+
+def _read_proof(response: ReceivedResponse, proof: str | None) -> tuple[str, Proof]:
+    """Steps 1 and 2."""
+    with failing_as("E_PROOF_FORMAT"):
+        text = from_header(response.headers) if proof is None else proof
+        return text, Proof.parse(text)
+
+
+def _check_logged(proof: Proof, leaf: Leaf | LegacyLeaf) -> None:
+    """Step 7, and the digest of step 8."""
     if not proof.note.checkpoint.includes(proof.leaf, proof.index, proof.path):
         raise VerificationError("E_INCLUSION", "the leaf is not in the log that was signed")
     with failing_as("E_FIELDS"):
         require(sha256(proof.block) == leaf.fields, "the field block is not the certified one")
-        return leaf, FieldBlock.parse(proof.block)
 
 
 def _check_asked(
-    request: OwnRequest | None, response: ReceivedResponse, leaf: Leaf, block: FieldBlock
+    request: OwnRequest | None,
+    response: ReceivedResponse,
+    leaf: Leaf | LegacyLeaf,
+    check_digests: Callable[[OwnRequest, str], tuple[str, ...]],
 ) -> tuple[Freshness, tuple[str, ...]]:
     """Steps 9 to 11."""
     if response.redirected:
@@ -91,21 +157,31 @@ def _check_asked(
     with failing_as("E_KEY"):
         key = check_key(request, response.headers, leaf.key)
     with failing_as("E_REQUEST"):
-        unchecked = check_request(request, key, leaf.request, block)
+        unchecked = check_digests(request, key)
     return ("gateway-key" if request.key is None else "own-key"), unchecked
 
 
-def _check_answered(response: ReceivedResponse, leaf: Leaf, block: FieldBlock) -> bytes:
+def _check_answered(
+    response: ReceivedResponse, leaf: Leaf | LegacyLeaf, link: str, fields: Fields
+) -> bytes:
     """Steps 12 to 14."""
     if response.status != leaf.status:
         reason = f"the status was changed: certified {leaf.status}, received {response.status}"
         raise VerificationError("E_STATUS", reason)
     with failing_as("E_FIELDS"):
-        check_fields(response, leaf, block.fields)
+        check_fields(response, link, fields)
     with failing_as("E_BODY"):
-        return check_body(response, leaf)
+        return check_body(response, leaf.content_length, leaf.content)
 
 
-def _check_age(leaf: Leaf, max_age_ms: int, now_ms: int) -> None:
-    if (age := now_ms - leaf.time_ms) > max_age_ms:
+def _check_age(leaf: Leaf | LegacyLeaf, max_age_ms: int | None, now_ms: int | None) -> None:
+    age = (time.time_ns() // 10**6 if now_ms is None else now_ms) - leaf.time_ms
+    if max_age_ms is not None and age > max_age_ms:
         raise VerificationError("E_STALE", f"the answer is {age} ms old; {max_age_ms} are allowed")
+
+
+def _check_continuity(
+    checkpoint: Checkpoint, seen: tuple[Checkpoint, Sequence[bytes]] | None
+) -> None:
+    if seen is not None and not checkpoint.is_consistent_with(*seen):
+        raise VerificationError("E_ROLLBACK", "the log is not shown to continue the one seen")

@@ -1,0 +1,38 @@
+"""When refusals without a proof count: a faulty gateway alone must not decide a call."""
+
+from collections import Counter
+from collections.abc import Mapping
+
+from ._policy import Policy
+from ._race import Refused
+
+# The statuses with which a gateway, or a proxy in front of it, refuses a request.
+STATUSES = frozenset({400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505})
+
+
+class Refusal(Refused):
+    """One gateway's refusal."""
+
+    def __init__(self, message: str, status: int) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+def agreed(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> Refusal | None:
+    """The refusal of more gateways than may be faulty, or of all that the client knows."""
+    refusals = [failure for failure in failures.values() if isinstance(failure, Refusal)]
+    for status, count in Counter(refusal.status for refusal in refusals).most_common(1):
+        if count > _faults(policy) or count == servers:
+            return next(refusal for refusal in refusals if refusal.status == status)
+    return None
+
+
+def is_final(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> bool:
+    """Whether a correct gateway refuses, and all that have not refused may be faulty."""
+    refusing = sum(isinstance(failure, Refusal) for failure in failures.values())
+    enough = refusing > _faults(policy) and refusing >= servers - _faults(policy)
+    return enough and len(failures) == servers and agreed(policy, servers, failures) is not None
+
+
+def _faults(policy: Policy) -> int:
+    return (len(policy.cosigners) - 1) // 3
