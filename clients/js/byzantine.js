@@ -782,6 +782,10 @@ const pause = (ms, signal) => within(ms, signal, aborted).catch(() => signal.thr
 
 // ---- One exchange with one gateway ----
 
+/** A shorter body is sent whole before a gateway can close the connection. */
+const LONG_UPLOAD_BYTES = 16 * 1024
+const MAX_SERVICE_BYTES = 64 * 1024
+
 const PROOF_LINK = new RegExp(
   `(?:^|, )(<${WELL_KNOWN}/proof/[0-9a-f]{64}/[0-9a-f]{64}>; ${PROOF_RELATION})(?:, |$)`,
 )
@@ -811,7 +815,12 @@ function withProofLinkApart([name, value]) {
 /** A response, and its proof if that is behind a link. */
 async function ask(settings, gateway, { url, method, headers, body, credentials }, signal) {
   const init = { method, headers, body: body.length > 0 ? body : null, credentials, signal }
-  const response = await exchange(settings, gateway + url, init, settings.maxBodyBytes)
+  const response = await exchange(settings, gateway + url, init, settings.maxBodyBytes).catch(
+    async (error) => {
+      const broken = error.code === 'E_UNREACHABLE' && body.length > LONG_UPLOAD_BYTES
+      throw (broken && (await sizeRefusal(settings, gateway, body.length, signal))) || error
+    },
+  )
   if (valuesOf(response.headers, 'byzantine-proof').length > 0) return { response }
   const link = valuesOf(response.headers, 'link').findLast((line) => PROOF_LINK.test(line))
   if (!link) throw withoutProof(response)
@@ -819,6 +828,24 @@ async function ask(settings, gateway, { url, method, headers, body, credentials 
   const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
   demand(linked.status === 200, 'E_BUSY', `the link to the proof gives ${linked.status}`)
   return { response, proof: fromUtf8(linked.body) }
+}
+
+/**
+ * A gateway that refuses a body may close while it is being sent, and `fetch` then loses the
+ * response. This asks for the gateway's limit instead.
+ * @param {object} settings
+ * @param {string} gateway
+ * @param {number} length
+ * @param {AbortSignal} signal
+ * @returns {Promise<ByzantineError | undefined>}
+ */
+async function sizeRefusal(settings, gateway, length, signal) {
+  const url = `${gateway}${WELL_KNOWN}/service`
+  const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
+  const limit = tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
+  if (!Number.isInteger(limit) || length <= limit) return undefined
+  const message = `the gateway closed the connection, and takes bodies of at most ${limit} bytes`
+  return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
 }
 
 /** The statuses with which a gateway, or a proxy in front of it, refuses a request. */

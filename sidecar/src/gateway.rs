@@ -128,6 +128,7 @@ impl Gateway {
     pub fn new(parts: GatewayParts) -> Self {
         let hosts = parts.rules.hosts().cloned();
         let memory = client_bytes(parts.rules.max_body_bytes());
+        let max_body_bytes = parts.rules.max_body_bytes();
         Self {
             driver: parts.driver,
             rules: parts.rules,
@@ -135,6 +136,7 @@ impl Gateway {
             transport: parts.transport,
             about: Arc::new(About {
                 replica: parts.replica,
+                max_body_bytes,
                 ports: parts.loopback_ports.clone(),
                 telemetry: Arc::clone(&parts.telemetry),
             }),

@@ -210,6 +210,15 @@ describe('all gateways', () => {
     }
   })
 
+  scene('closing during an upload: their limit explains it', async (service) => {
+    service.act = ({ method }, outgoing) =>
+      method === 'GET' ? { body: '{"maxBodyBytes":50000}' } : void outgoing.destroy()
+    const upload = (length, deadlineMs) =>
+      service.client({ deadlineMs }).fetch('/', { method: 'PUT', body: new Uint8Array(length) })
+    await assert.rejects(upload(50_001), { status: 413, refused: true, message: /50000 bytes/ })
+    await assert.rejects(upload(50_000, 1000), { code: 'E_TIMEOUT' })
+  })
+
   scene('flooding: no more is read than allowed', async (service) => {
     service.act = (_, outgoing) => flood(outgoing)
     await assert.rejects(service.client({ maxBodyBytes: 9 }).fetch('/'), { code: 'E_TOO_LARGE' })

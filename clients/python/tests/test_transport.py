@@ -216,6 +216,18 @@ async def test_a_refusal_is_reported_soon_whatever_one_gateway_does(status: int,
     assert raised.value.status == status
 
 
+@pytest.mark.parametrize(("length", "status"), [(50_001, 413), (50_000, None)])
+async def test_a_broken_upload_is_explained_by_the_limit(length: int, status: int | None) -> None:
+    async def closes(log: Log, request: httpx.Request) -> httpx.Response:
+        if is_page(request):
+            return httpx.Response(200, json={"maxBodyBytes": 50_000})
+        raise httpx.ReadError("reset")
+
+    with pytest.raises(byzantine.NoAnswer) as raised:
+        await Stage(*[closes] * 4).client.post("/", content=bytes(length))
+    assert getattr(raised.value, "status", None) == status
+
+
 async def test_one_refusal_is_not_the_refusal_of_the_service() -> None:
     with pytest.raises(byzantine.NoAnswer) as raised:
         await Stage(says(413), down, down, down).call()

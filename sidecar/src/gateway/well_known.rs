@@ -31,6 +31,8 @@ const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'sel
 /// What the page is told about this replica and the others.
 pub(super) struct About {
     pub(super) replica: ReplicaId,
+    /// Explains a broken upload to clients whose HTTP library lost the 413.
+    pub(super) max_body_bytes: usize,
     /// Those of all gateways, where they listen on loopback alone.
     pub(super) ports: Vec<u16>,
     pub(super) telemetry: Arc<Telemetry>,
@@ -90,6 +92,7 @@ fn service(driver: &Driver, about: &About) -> Reply {
     let document = json!({
         "replica": about.replica.0,
         "faults": driver.membership().f(),
+        "maxBodyBytes": about.max_body_bytes,
         "ports": about.ports,
         "noticed": noticed.collect::<Vec<_>>(),
     });

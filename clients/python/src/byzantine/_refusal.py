@@ -1,13 +1,22 @@
 """When refusals without a proof count: a faulty gateway alone must not decide a call."""
 
+import json
 from collections import Counter
 from collections.abc import Mapping
 
+import httpx
+
 from ._policy import Policy
-from ._race import Refused
+from ._race import Refused, Unavailable
+from ._wire import page
 
 # The statuses with which a gateway, or a proxy in front of it, refuses a request.
 STATUSES = frozenset({400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505})
+
+# A shorter body is sent whole before a gateway can close the connection.
+LONG_UPLOAD_BYTES = 16 * 1024
+
+SERVICE_PAGE, MAX_SERVICE_BYTES = "/.well-known/byzantine/service", 64 * 1024
 
 
 class Refusal(Refused):
@@ -16,6 +25,23 @@ class Refusal(Refused):
     def __init__(self, message: str, status: int) -> None:
         super().__init__(message)
         self.status = status
+
+
+async def size_refusal(wire: httpx.AsyncBaseTransport, server: str, length: int) -> Refusal | None:
+    """Explains a broken upload by the gateway's limit.
+
+    A gateway that refuses a body may close while it is being sent, and httpx loses the response.
+    """
+    if length <= LONG_UPLOAD_BYTES:
+        return None
+    try:
+        response = await page(wire, server, SERVICE_PAGE, MAX_SERVICE_BYTES)
+        limit = json.loads(response.body)["maxBodyBytes"]
+    except (Unavailable, Refused, ValueError, KeyError, TypeError, RecursionError):
+        return None
+    if not isinstance(limit, int) or length <= limit:
+        return None
+    return Refusal(f"it closed the connection, and takes bodies of at most {limit} bytes", 413)
 
 
 def agreed(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> Refusal | None:

@@ -15,7 +15,7 @@ from ._policy import Policy
 from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
 from ._redirect import prepare_next
-from ._refusal import agreed, is_final
+from ._refusal import agreed, is_final, size_refusal
 from ._tree import Checkpoint
 from ._wire import exchange, page
 
@@ -120,7 +120,12 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         return receipt
 
     async def _ask(self, call: Call, server: str) -> Receipt:
-        response = await exchange(self._wire, server, call.request)
+        try:
+            response = await exchange(self._wire, server, call.request)
+        except Unavailable:
+            if refusal := await size_refusal(self._wire, server, len(call.request.body)):
+                raise refusal from None
+            raise
         path = linked_path(response.headers)
         return call.judge(server, response, await self._proof(server, path) if path else None)
 
