@@ -8,13 +8,12 @@ use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
 use crate::arguments::OutputFormat;
-use crate::client::{Client, ClientOptions, Failure, Key, fresh_key};
+use crate::client::{CallFailure, Client, ClientOptions, Key};
 use crate::error::CliError;
 use crate::explanation;
 use crate::http_client::{is_readable, parse_url};
 use crate::output;
 use crate::request::RequestOptions;
-use crate::verify::parse_key;
 
 /// Arguments of `byz call`.
 #[derive(Debug, Args)]
@@ -55,8 +54,17 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     let client = Client::new(&arguments.client, &urls)?;
     let (request, mut key) = request(&arguments, method, &urls[0])?;
     warn_of_readers(request.headers(), &urls);
+    if !arguments
+        .options
+        .fields()?
+        .contains_key(header::CONTENT_TYPE)
+    {
+        untyped_body(request.body())
+            .into_iter()
+            .for_each(|it| client.note(it));
+    }
     let verified = client.call(&request, &mut key).await;
-    let verified = verified.map_err(|failures| no_answer(&failures, &key.value))?;
+    let verified = verified.map_err(|failure| no_answer(&failure, &key.value, &client.policy))?;
     match arguments.output {
         OutputFormat::Json => {
             let mut document = explanation::proved_json(&(&verified).into(), &client.policy);
@@ -102,9 +110,14 @@ fn request(
     *request.uri_mut() = url.clone();
     let field = request.headers().get("idempotency-key");
     let field = field.map(|value| value.to_str().unwrap_or_default());
-    let key = arguments.options.key.as_deref().or(field).map(parse_key);
-    let (fresh, value) = (key.is_none(), key.transpose()?.unwrap_or_else(fresh_key));
-    Ok((request, Key { value, fresh }))
+    let given = |text: &str| {
+        Key::given(text).map_err(|_| CliError::Key {
+            key: text.to_owned(),
+        })
+    };
+    let key = arguments.options.key.as_deref().or(field).map(given);
+    let key = key.transpose()?.unwrap_or_else(Key::fresh);
+    Ok((request, key))
 }
 
 /// The proof protects the answer; nothing protects what a request carries over plain HTTP.
@@ -121,20 +134,54 @@ fn warn_of_readers(headers: &HeaderMap, urls: &[Uri]) {
     }
 }
 
-fn no_answer(failures: &[Failure], key: &IdempotencyKey) -> CliError {
-    let refused = failures.iter().any(|failure| failure.unverified);
-    let next = if refused {
-        "a gateway's answer is not what a quorum certified; call another gateway with the same \
-         key, and tell the operator"
-    } else {
-        "check the addresses and `byz status`; call again with the same --key, so that the request \
-         runs once at most"
+/// What to say about a body without a `Content-Type`: curl would send it as a form.
+fn untyped_body(body: &[u8]) -> Option<String> {
+    let error = serde_json::from_slice::<serde::de::IgnoredAny>(body).err()?;
+    let next = match body.trim_ascii_start().first()? {
+        b'{' | b'[' => format!("correct the JSON: {error}"),
+        _ => "name its type; curl would add -H 'Content-Type: application/x-www-form-urlencoded'"
+            .to_owned(),
     };
-    let attempts = format!("  {}\n  key: {}", Failure::list(failures), key.as_str());
+    Some(format!(
+        "the body is not JSON, so it is sent as application/octet-stream\n  next: {next}"
+    ))
+}
+
+fn no_answer(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> CliError {
     CliError::NoAnswer {
-        attempts,
-        next,
-        refused,
+        attempts: format!("  {failure}\n  key: {}", key.as_str()),
+        next: next_step(failure, key, policy),
+        refused: failure.is_unverified(),
+    }
+}
+
+fn next_step(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> String {
+    if let Some(refusal) = &failure.refusal {
+        return format!(
+            "the gateways refused the request with {}, which is not verified; correct what they name",
+            refusal.status
+        );
+    }
+    let spelled = if IdempotencyKey::parse(key.as_str()).as_ref() == Ok(key) {
+        key.as_str().to_owned()
+    } else {
+        key.to_string()
+    };
+    let word = shlex::try_quote(&spelled).unwrap_or_default();
+    let repeat = format!("the request may have run; repeat it with --key {word}");
+    match failure.foreign_origin() {
+        Some(origin) if origin.service() == policy.origin().service() => format!(
+            "{repeat}. The service was created anew, for example by --fresh: check --policy"
+        ),
+        Some(_) => format!("{repeat}. The policy is for another service: check --policy"),
+        None if failure.is_unverified() => format!(
+            "{repeat} at another gateway, and tell the operator that a response did not verify"
+        ),
+        None => {
+            "check the addresses and `byz status`; call again with the same --key, so that the \
+                 request runs once at most"
+                .to_owned()
+        }
     }
 }
 
@@ -149,6 +196,7 @@ fn headers(arguments: &CallArguments, body: &Bytes) -> Result<HeaderMap, CliErro
         };
         let fields = headers.entry(header::CONTENT_TYPE);
         fields.or_insert(HeaderValue::from_static(kind));
+        headers.insert(header::CONTENT_LENGTH, body.len().into());
     }
     let fields = headers.entry(header::ACCEPT);
     fields.or_insert(HeaderValue::from_static("*/*"));
@@ -204,6 +252,7 @@ fn same_target(first: &Uri, other: Uri) -> Result<Uri, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::fresh_key;
 
     fn words(text: &str) -> Result<(Method, Vec<Uri>), CliError> {
         let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
@@ -246,6 +295,18 @@ mod tests {
         ] {
             assert_eq!(is_readable(&url.parse().unwrap()), readable, "{url}");
         }
+    }
+
+    #[test]
+    fn a_body_that_is_not_json_is_noted() {
+        assert_eq!(untyped_body(br#"{"a":1}"#).or(untyped_body(b"")), None);
+        let form = untyped_body(b"a=1").unwrap();
+        assert!(
+            form.contains("application/octet-stream") && form.contains("x-www-form"),
+            "{form}"
+        );
+        let typo = untyped_body(br#"{item: "tea"}"#).unwrap();
+        assert!(typo.contains("line 1 column 2"), "{typo}");
     }
 
     #[test]

@@ -5,9 +5,12 @@
 
 mod attempt;
 mod continuity;
+mod failure;
 mod key;
 mod largest;
+mod refusal;
 
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -21,9 +24,12 @@ use crate::error::CliError;
 use crate::http_client::HttpClient;
 use crate::instant::now_ms;
 use crate::{files, output};
-pub(crate) use attempt::Failure;
+pub(crate) use failure::CallFailure;
+use failure::Failure;
 pub(crate) use key::{Key, fresh_key};
 use largest::Largest;
+pub(crate) use refusal::Refusal;
+use refusal::Tally;
 
 /// How often all gateways are tried before giving up.
 const ROUNDS: usize = 3;
@@ -87,31 +93,57 @@ impl Client {
             policy,
             options: options.clone(),
             http: HttpClient::of(addresses.iter())?,
-            gateways: addresses.iter().map(gateway).collect(),
+            gateways: distinct(addresses).map(gateway).collect(),
             calls: AtomicUsize::new(0),
         })
     }
 
-    /// The certified answer, or how each gateway failed in the last round.
+    /// The certified response, or how the gateways failed.
+    ///
+    /// A gateway that does not respond is noted at once, and once. One that refuses or does not
+    /// verify is noted only when another has served the request: until then the fault may be ours.
     pub(crate) async fn call(
         &self,
         request: &Request<Bytes>,
         key: &mut Key,
-    ) -> Result<Verified, Vec<Failure>> {
+    ) -> Result<Verified, CallFailure> {
         let gateways = self.in_turn();
-        let mut failures: Vec<Failure> = Vec::new();
-        for _ in 0..ROUNDS {
-            if let Some(pause) = failures.drain(..).map(|failure| failure.pause).max() {
+        let mut failures: Vec<(Uri, Failure)> = Vec::new();
+        'rounds: for _ in 0..ROUNDS {
+            if let Some(pause) = failures.iter().map(|(_, it)| it.pause).max() {
                 tokio::time::sleep(pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE)).await;
             }
-            for gateway in &gateways {
-                match self.attempt_under(gateway, request, key).await {
-                    Ok(answer) => return Ok(answer),
-                    Err(failure) => failures.push(self.noted(gateway, failure)),
+            let earlier = std::mem::take(&mut failures);
+            for (place, gateway) in gateways.iter().enumerate() {
+                let failure = match self.attempt_under(gateway, request, key).await {
+                    Ok(answer) => {
+                        self.blame(&failures, earlier.get(place..).unwrap_or_default());
+                        return Ok(answer);
+                    }
+                    Err(failure) => failure,
+                };
+                self.failed(gateway, &failure, earlier.get(place).map(|(_, it)| it));
+                failures.push((gateway.address.clone(), failure));
+                // A gateway that failed lately is not worth waiting for once the others refuse.
+                let others_failed = gateways[place + 1..].iter().all(|it| it.is_shunned());
+                if others_failed && self.tally(&failures).is_final() {
+                    break 'rounds;
                 }
             }
         }
-        Err(failures)
+        let refusal = self.tally(&failures).agreed();
+        Err(CallFailure { failures, refusal })
+    }
+
+    fn tally<'a>(&self, failures: &'a [(Uri, Failure)]) -> Tally<'a> {
+        Tally {
+            refusals: failures
+                .iter()
+                .filter_map(|(_, it)| it.refusal.as_deref())
+                .collect(),
+            gateways: self.gateways.len(),
+            faults: (self.policy.cosigners().len() - 1) / 3,
+        }
     }
 
     /// Each call starts one gateway further; those that failed lately come last.
@@ -122,14 +154,41 @@ impl Client {
         gateways
     }
 
-    fn noted(&self, gateway: &Gateway, mut failure: Failure) -> Failure {
-        gateway.shun();
-        failure.why = format!("{}: {}", gateway.address, failure.why);
-        if !self.options.quiet {
-            output::note(format_args!("byz:  {}", failure.why));
+    fn failed(&self, gateway: &Gateway, failure: &Failure, earlier: Option<&Failure>) {
+        if failure.refusal.is_none() {
+            gateway.shun();
         }
-        failure
+        if !failure.may_be_ours() && earlier.is_none_or(|it| it.why != failure.why) {
+            self.note(format_args!("{}: {}", gateway.address, failure.why));
+        }
     }
+
+    /// Another gateway has served the request, so these failures were the gateways' own.
+    fn blame(&self, this_round: &[(Uri, Failure)], earlier: &[(Uri, Failure)]) {
+        let failures = this_round.iter().chain(earlier);
+        for (address, failure) in failures.filter(|(_, it)| it.may_be_ours()) {
+            let gateway = self.gateways.iter().find(|it| it.address == *address);
+            gateway.into_iter().for_each(Gateway::shun);
+            self.note(format_args!("{address}: {}", failure.why));
+        }
+    }
+
+    /// Writes a line to standard error, unless `--quiet` was given.
+    pub(crate) fn note(&self, text: impl Display) {
+        if !self.options.quiet {
+            output::note(format_args!("byz:  {text}"));
+        }
+    }
+}
+
+/// A gateway that is named twice must not count twice.
+fn distinct(addresses: &[Uri]) -> impl Iterator<Item = &Uri> {
+    let first = |(place, address): &(usize, &Uri)| !addresses[..*place].contains(address);
+    addresses
+        .iter()
+        .enumerate()
+        .filter(first)
+        .map(|(_, address)| address)
 }
 
 impl Gateway {

@@ -93,7 +93,7 @@ pub(crate) enum CliError {
     #[error("no verified answer:\n{attempts}\n  next: {next}")]
     NoAnswer {
         attempts: String,
-        next: &'static str,
+        next: String,
         refused: bool,
     },
     #[error("{given} says nothing without {missing}\n  next: add {missing}, or remove {given}")]

@@ -10,13 +10,17 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use tokio::net::TcpStream;
+use tower::util::MapResponse;
 
 use crate::error::CliError;
+
+mod early_response;
 
 /// The longest response body, twice what a gateway lets pass.
 const MAX_BODY_BYTES: usize = 16 << 20;
@@ -24,9 +28,12 @@ const MAX_BODY_BYTES: usize = 16 << 20;
 /// The most header fields of a response. Its head may be as long as hyper's buffer, 408 KiB.
 const MAX_FIELDS: usize = 1100;
 
+type Wrap = fn(TokioIo<TcpStream>) -> TokioIo<early_response::Stream>;
+type Connector = HttpsConnector<MapResponse<HttpConnector, Wrap>>;
+
 /// A client that keeps connections.
 #[derive(Debug, Clone)]
-pub(crate) struct HttpClient(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
+pub(crate) struct HttpClient(Client<Connector, Full<Bytes>>);
 
 /// Why no response came; whether the request arrived is then unknown.
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +65,7 @@ impl HttpClient {
             .with_tls_config(tls.with_no_client_auth())
             .https_or_http()
             .enable_http1()
-            .wrap_connector(connector);
+            .wrap_connector(MapResponse::new(connector, early_response::wrap as Wrap));
         let mut builder = Client::builder(TokioExecutor::new());
         Self(builder.http1_max_headers(MAX_FIELDS).build(connector))
     }

@@ -17,7 +17,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::client::{Client, ClientOptions};
@@ -26,10 +26,16 @@ use crate::http_client::{is_readable, parse_url};
 use crate::output;
 use relay::Relay;
 
+mod capacity;
+mod outgoing;
 mod relay;
+mod unverified;
 
-/// Connections that are served at a time; further ones wait.
-const CONNECTIONS: usize = 256;
+/// The read buffer of a connection, and so the longest request head: twice what a gateway takes.
+const BUFFER_BYTES: usize = 128 * 1024;
+
+/// Connections that the kernel holds until they are accepted.
+const BACKLOG: u32 = 4096;
 
 /// The most header fields of a request, as at a gateway.
 const MAX_FIELDS: usize = 1024;
@@ -41,7 +47,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Each request goes to one gateway after the other, under one Idempotency-Key, until an answer
-verifies. If none does, the program gets a 502 that says why.
+verifies. If none does, the program gets the refusal that the gateways agree on, such as 413, or a
+502 that says why. Both have the field Byzantine-Verified: false.
 
 Example:
   byz proxy --policy policy http://127.0.0.1:15080 http://127.0.0.1:15090 &
@@ -60,7 +67,8 @@ pub(crate) struct ProxyArguments {
 pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliError> {
     let gateways: Result<Vec<_>, _> = arguments.gateways.iter().map(|it| gateway(it)).collect();
     let client = Client::new(&arguments.client, &gateways?)?;
-    let (listener, address) = listen(arguments.listen).await?;
+    let connections = capacity::connections(arguments.gateways.len());
+    let (listener, address) = listen(arguments.listen)?;
     let relay = Arc::new(Relay::new(client, address.port()));
     let (signals, open, mut tasks) = (Signals::new()?, GracefulShutdown::new(), JoinSet::new());
     let mut stop = std::pin::pin!(signals.first());
@@ -69,7 +77,7 @@ pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliEr
         tokio::select! {
             () = &mut stop => break,
             Some(_) = tasks.join_next() => {}
-            (stream, _) = accept(&listener, "a connection"), if tasks.len() < CONNECTIONS => {
+            (stream, _) = accept(&listener, "a connection"), if tasks.len() < connections => {
                 tasks.spawn(serve(Arc::clone(&relay), stream, open.watcher()));
             }
         }
@@ -94,7 +102,7 @@ fn gateway(text: &str) -> Result<Uri, CliError> {
     Ok(url)
 }
 
-async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), CliError> {
+fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), CliError> {
     let refused = |why: String| CliError::Option {
         option: "--listen",
         given: address.to_string(),
@@ -106,9 +114,20 @@ async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), CliErr
             "answers leave without proof, so a network could alter them".to_owned(),
         ));
     }
-    let bound = TcpListener::bind(address).await;
+    let bound = bind(address);
     let bound = bound.and_then(|listener| listener.local_addr().map(|at| (listener, at)));
     bound.map_err(|error| refused(error.to_string()))
+}
+
+fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// One connection's whole life; how it ends is the program's affair.
@@ -120,6 +139,7 @@ async fn serve(relay: Arc<Relay>, stream: TcpStream, watcher: Watcher) {
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT)
+        .max_buf_size(BUFFER_BYTES)
         .max_headers(MAX_FIELDS)
         .half_close(true)
         .serve_connection(TokioIo::new(stream), service);

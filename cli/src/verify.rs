@@ -143,7 +143,7 @@ impl OwnParts {
 }
 
 /// A key as `Idempotency-Key` carries it.
-pub(crate) fn parse_key(text: &str) -> Result<IdempotencyKey, CliError> {
+fn parse_key(text: &str) -> Result<IdempotencyKey, CliError> {
     IdempotencyKey::parse(text).map_err(|_| CliError::Key {
         key: text.to_owned(),
     })

@@ -1,6 +1,8 @@
 //! `byz proxy` and `byz call` hand on the answer to what was asked, in one log, and nothing else.
 
 mod between;
+mod passthrough;
+mod refusals;
 
 use std::fs;
 
@@ -36,6 +38,7 @@ async fn only_the_answer_to_what_was_asked_passes() {
     bad_gateways_are_passed_over(&service).await;
     a_taken_key_is_not_the_callers_mistake(&service).await;
     other_sites_are_refused(&service).await;
+    refusals::check(&service).await;
     forks_are_refused(&service);
     service.stop().await;
 }

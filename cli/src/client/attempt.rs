@@ -1,6 +1,5 @@
 //! One try at one gateway.
 
-use std::fmt::Display;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +8,8 @@ use byzantine_proof::{
 };
 use http::{Request, Response};
 
-use super::{Client, Gateway};
+use super::refusal::{Refusal, is_refusal};
+use super::{Client, Failure, Gateway, Key};
 use crate::http_client::{document, header};
 use crate::instant::max_age;
 use crate::request::borrowed;
@@ -17,57 +17,28 @@ use crate::request::borrowed;
 /// What a gateway's own error says at most in a report.
 const LONGEST_DETAIL: usize = 300;
 
-/// Why a try brought no verified answer.
-#[derive(Default)]
-pub(crate) struct Failure {
-    pub(super) why: String,
-    /// An answer came, and it is not what it claims to be.
-    pub(crate) unverified: bool,
-    /// What the gateway asked to wait.
-    pub(super) pause: Duration,
-}
-
-impl Failure {
-    pub(super) fn unanswered(why: impl Display) -> Self {
-        Self {
-            why: why.to_string(),
-            ..Self::default()
-        }
-    }
-
-    pub(super) fn unverified(why: impl Display) -> Self {
-        Self {
-            unverified: true,
-            ..Self::unanswered(why)
-        }
-    }
-
-    /// One below the other.
-    pub(crate) fn list(failures: &[Self]) -> String {
-        let lines: Vec<&str> = failures.iter().map(|it| it.why.as_str()).collect();
-        lines.join("\n  ")
-    }
-}
-
 impl Client {
     pub(super) async fn attempt(
         &self,
         gateway: &Gateway,
         request: &Request<Bytes>,
-        key: &IdempotencyKey,
+        key: &Key,
     ) -> Result<Verified, Failure> {
         let outgoing = addressed(request.clone(), gateway, key);
         let incoming = self.http.send(&outgoing, *self.options.timeout).await;
         let incoming = incoming.map_err(Failure::unanswered)?;
-        let mut result = self.verify(&outgoing, key, &incoming, None);
+        let mut result = self.verify(&outgoing, &key.value, &incoming, None);
         if let Err(VerifyError::NoProof { link: Some(link) }) = &result {
             let proof = self.fetch(gateway, link).await?;
             let proof = proof.ok_or_else(|| Failure::unanswered("its linked proof is gone"))?;
-            result = self.verify(&outgoing, key, &incoming, Some(&proof));
+            result = self.verify(&outgoing, &key.value, &incoming, Some(&proof));
         }
         let answer = result.map_err(|error| match error {
+            VerifyError::NoProof { link: None } if is_refusal(incoming.status()) => {
+                refused(&incoming)
+            }
             VerifyError::NoProof { link: None } if is_own_error(&incoming) => own_error(&incoming),
-            error => Failure::unverified(error),
+            error => error.into(),
         })?;
         self.follow(gateway, &answer).await.map(|()| answer)
     }
@@ -122,15 +93,12 @@ impl Client {
     }
 }
 
-fn addressed(
-    mut request: Request<Bytes>,
-    gateway: &Gateway,
-    key: &IdempotencyKey,
-) -> Request<Bytes> {
+fn addressed(mut request: Request<Bytes>, gateway: &Gateway, key: &Key) -> Request<Bytes> {
     let target = request.uri().path_and_query();
     *request.uri_mut() = gateway.url(&target.map_or("/".into(), ToString::to_string));
-    let key = key.to_string().parse().expect("a key is printable ASCII");
-    request.headers_mut().insert("idempotency-key", key);
+    request
+        .headers_mut()
+        .insert("idempotency-key", key.spelling.clone());
     request
 }
 
@@ -140,16 +108,39 @@ fn is_own_error(incoming: &Response<Bytes>) -> bool {
         && header(incoming, "content-type") == Some("application/problem+json")
 }
 
-fn own_error(incoming: &Response<Bytes>) -> Failure {
+/// The texts of a problem document, shortened; empty ones where it has none.
+fn problem_texts(incoming: &Response<Bytes>) -> [String; 4] {
     let document: serde_json::Value = document(incoming).unwrap_or_default();
-    let [title, detail, next] = ["title", "detail", "nextStep"].map(|name| {
+    ["type", "title", "detail", "nextStep"].map(|name| {
         let text = document[name].as_str().unwrap_or_default();
-        text.chars().take(LONGEST_DETAIL).collect::<String>()
-    });
+        text.chars().take(LONGEST_DETAIL).collect()
+    })
+}
+
+fn own_error(incoming: &Response<Bytes>) -> Failure {
+    let [_, title, detail, next] = problem_texts(incoming);
     let seconds = header(incoming, "retry-after").and_then(|value| value.parse().ok());
     Failure {
         why: format!("{} {title}: {detail} {next}", incoming.status().as_u16()),
-        unverified: false,
         pause: Duration::from_secs(seconds.unwrap_or(0)),
+        ..Failure::default()
     }
+}
+
+fn refused(incoming: &Response<Bytes>) -> Failure {
+    let status = incoming.status();
+    let [type_url, title, detail, next_step] = problem_texts(incoming);
+    let failure = if is_own_error(incoming) {
+        own_error(incoming)
+    } else {
+        Failure::unverified(format_args!("E_NO_PROOF: {status}"))
+    };
+    let refusal = Some(Box::new(Refusal {
+        status,
+        type_url,
+        title,
+        detail,
+        next_step,
+    }));
+    Failure { refusal, ..failure }
 }

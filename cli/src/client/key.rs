@@ -1,8 +1,8 @@
 //! The key of a call, which a lying gateway can take by having an altered request ordered under it.
 
 use bytes::Bytes;
-use byzantine_proof::{IdempotencyKey, LeafKind, Verified};
-use http::{Method, Request};
+use byzantine_proof::{IdempotencyKey, LeafKind, ProofError, Verified};
+use http::{HeaderValue, Method, Request};
 
 use super::{Client, Failure, Gateway};
 
@@ -12,7 +12,30 @@ const TAKEN: &str = "E_KEY_TAKEN: somebody who saw the request had another one r
 pub(crate) struct Key {
     pub(crate) value: IdempotencyKey,
     /// It was drawn for this call, so a certified 422 is not the caller's mistake.
-    pub(crate) fresh: bool,
+    fresh: bool,
+    /// The field value, which the app receives.
+    pub(super) spelling: HeaderValue,
+}
+
+impl Key {
+    pub(crate) fn fresh() -> Self {
+        let value = fresh_key();
+        let spelling = value.to_string().parse().expect("a key is printable ASCII");
+        Self {
+            value,
+            fresh: true,
+            spelling,
+        }
+    }
+
+    /// The caller's key, which is sent as it is spelled.
+    pub(crate) fn given(text: &str) -> Result<Self, ProofError> {
+        Ok(Self {
+            value: IdempotencyKey::parse(text)?,
+            fresh: false,
+            spelling: text.parse().map_err(|_| ProofError::IdempotencyKey)?,
+        })
+    }
 }
 
 impl Client {
@@ -23,11 +46,12 @@ impl Client {
         request: &Request<Bytes>,
         key: &mut Key,
     ) -> Result<Verified, Failure> {
-        let taken = |answer: &Verified| key.fresh && answer.leaf.kind == LeafKind::Reused;
-        let mut answer = self.attempt(gateway, request, &key.value).await?;
+        let fresh = key.fresh;
+        let taken = |answer: &Verified| fresh && answer.leaf.kind == LeafKind::Reused;
+        let mut answer = self.attempt(gateway, request, key).await?;
         if taken(&answer) && matches!(*request.method(), Method::GET | Method::HEAD) {
-            key.value = fresh_key();
-            answer = self.attempt(gateway, request, &key.value).await?;
+            *key = Key::fresh();
+            answer = self.attempt(gateway, request, key).await?;
         }
         if taken(&answer) {
             return Err(Failure::unverified(TAKEN));

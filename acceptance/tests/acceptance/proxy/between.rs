@@ -1,6 +1,7 @@
 //! What stands between a program and the gateways: `byz proxy`, and hops that meddle.
 
 use std::convert::Infallible;
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -29,9 +30,13 @@ pub(super) struct Proxy {
 
 impl Proxy {
     pub(super) async fn start(service: &Service, gateways: &[String]) -> Self {
+        Self::trusting(&service.policy_file(), gateways).await
+    }
+
+    pub(super) async fn trusting(policy: &Path, gateways: &[String]) -> Self {
         let mut command = Command::new(program("byz"));
         command.args(["proxy", "--quiet", "--listen", "127.0.0.1:0", "--policy"]);
-        command.arg(service.policy_file()).args(gateways);
+        command.arg(policy).args(gateways);
         let mut process = command
             .stdout(Stdio::piped())
             .kill_on_drop(true)
@@ -43,6 +48,18 @@ impl Proxy {
             url: line.replace("listening on ", ""),
             _process: process,
         }
+    }
+
+    /// Host and port.
+    pub(super) fn address(&self) -> &str {
+        self.url.trim_start_matches("http://")
+    }
+
+    /// Sends a request whose URI is a path and a query.
+    pub(super) async fn send(&self, request: http::request::Builder, body: Bytes) -> Received {
+        let url = format!("{}{}", self.url, request.uri_ref().expect("a valid URI"));
+        let request = request.uri(url).body(Full::new(body));
+        send(request.expect("the test's request is valid")).await
     }
 
     pub(super) fn post(

@@ -1,0 +1,97 @@
+//! Why an attempt, or a whole call, has no verified response.
+
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use byzantine_proof::{Origin, VerifyError};
+use http::Uri;
+
+use super::refusal::Refusal;
+
+/// Why one attempt at one gateway failed.
+#[derive(Default)]
+pub(super) struct Failure {
+    pub(super) why: String,
+    /// A response came, and it is not what it claims to be.
+    pub(super) unverified: bool,
+    /// What the gateway asked to wait.
+    pub(super) pause: Duration,
+    pub(super) refusal: Option<Box<Refusal>>,
+    /// The origin of a proof that is not for the policy's.
+    pub(super) foreign_origin: Option<Origin>,
+}
+
+impl Failure {
+    pub(super) fn unanswered(why: impl Display) -> Self {
+        Self {
+            why: why.to_string(),
+            ..Self::default()
+        }
+    }
+
+    /// Whether a wrong policy or request would explain it.
+    pub(super) fn may_be_ours(&self) -> bool {
+        self.unverified || self.refusal.is_some()
+    }
+
+    pub(super) fn unverified(why: impl Display) -> Self {
+        Self {
+            unverified: true,
+            ..Self::unanswered(why)
+        }
+    }
+}
+
+impl From<VerifyError> for Failure {
+    fn from(error: VerifyError) -> Self {
+        let failure = Self::unverified(&error);
+        let foreign_origin = match error {
+            VerifyError::Origin { proof, .. } => Some(proof),
+            _ => None,
+        };
+        Self {
+            foreign_origin,
+            ..failure
+        }
+    }
+}
+
+/// A call without a verified response.
+pub(crate) struct CallFailure {
+    /// How each gateway failed in the last round.
+    pub(super) failures: Vec<(Uri, Failure)>,
+    /// The refusal that the gateways agree on; it is not verified.
+    pub(crate) refusal: Option<Refusal>,
+}
+
+impl CallFailure {
+    /// Whether a response came that is not what it claims to be.
+    pub(crate) fn is_unverified(&self) -> bool {
+        self.failures.iter().any(|(_, it)| it.unverified)
+    }
+
+    /// The origin of the proofs, if all that came are for one other than the policy's.
+    pub(crate) fn foreign_origin(&self) -> Option<&Origin> {
+        let unverified = self.failures.iter().filter(|(_, it)| it.unverified);
+        let mut origins = unverified.map(|(_, it)| it.foreign_origin.as_ref());
+        let first = origins.next()??;
+        origins.all(|it| it == Some(first)).then_some(first)
+    }
+}
+
+/// Each reason once, after the gateways that it applies to.
+impl Display for CallFailure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut reasons: Vec<(String, &str)> = Vec::new();
+        for (gateway, failure) in &self.failures {
+            match reasons.iter_mut().find(|(_, why)| *why == failure.why) {
+                Some((gateways, _)) => *gateways = format!("{gateways}, {gateway}"),
+                None => reasons.push((gateway.to_string(), &failure.why)),
+            }
+        }
+        let lines = reasons
+            .iter()
+            .map(|(gateways, why)| format!("{gateways}: {why}"));
+        formatter.write_str(&lines.collect::<Vec<_>>().join("\n  "))
+    }
+}
