@@ -54,14 +54,12 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     let client = Client::new(&arguments.client, &urls)?;
     let (request, mut key) = request(&arguments, method, &urls[0])?;
     warn_of_readers(request.headers(), &urls);
-    if !arguments
+    let typed = arguments
         .options
         .fields()?
-        .contains_key(header::CONTENT_TYPE)
-    {
-        untyped_body(request.body())
-            .into_iter()
-            .for_each(|it| client.note(it));
+        .contains_key(header::CONTENT_TYPE);
+    if !typed && let Some(note) = untyped_body(request.body()) {
+        client.note(note);
     }
     let verified = client.call(&request, &mut key).await;
     let verified = verified.map_err(|failure| no_answer(&failure, &key.value, &client.policy))?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::FieldNames;
-use byzantine_sidecar::canonical::RequestRules;
+use byzantine_sidecar::canonical::{Hosts, RequestRules};
 use byzantine_sidecar::gateway::Pages;
 use byzantine_sidecar::gateway::reply::{self, Reply};
 use byzantine_sidecar::problem::{Problem, ProblemKind};
@@ -32,10 +32,12 @@ pub(super) struct Relay {
 
 impl Relay {
     pub(super) fn new(client: Client, port: u16) -> Self {
+        // The newest behavior version refuses least.
+        let hosts = Hosts::local(&[]).expect("an empty list has no invalid host");
         Self {
             client,
             pages: Pages::new(Vec::new(), vec![port]),
-            rules: RequestRules::new(FieldNames::default(), MAX_BODY_BYTES),
+            rules: RequestRules::new(FieldNames::default(), MAX_BODY_BYTES).version_2(hosts),
             requests: Semaphore::new(capacity::REQUESTS),
         }
     }

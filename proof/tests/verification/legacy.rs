@@ -143,13 +143,6 @@ pub(crate) fn edges() -> String {
     for (how, block) in misshapen(&block, 2) {
         add("E_FIELDS", &how, with_block(&block));
     }
-    let names = |count| {
-        (10..)
-            .take(count)
-            .map(|it| format!("a{it}"))
-            .collect::<Vec<_>>()
-            .join(" ")
-    };
     for (expect, names) in [
         ("E_REQUEST", "-"),
         ("E_REQUEST", "accept content-type"),
@@ -172,6 +165,12 @@ pub(crate) fn edges() -> String {
     let (about, vector) = covered_cookie(&leaf, &block);
     add("verified", about, vector);
     lines
+}
+
+/// So many distinct field names, ascending.
+fn names(count: usize) -> String {
+    let names: Vec<_> = (10..10 + count).map(|it| format!("a{it}")).collect();
+    names.join(" ")
 }
 
 fn covered_cookie(leaf: &str, block: &str) -> (&'static str, Vector) {

@@ -58,6 +58,7 @@ async fn the_app_sees_the_clients_address(proxy: &Proxy) {
     let fields = seen(&served(proxy, form).await);
     assert_eq!(fields["host"], proxy.address());
     assert_eq!(fields["x-forwarded-proto"], "http");
+    assert_eq!(fields["origin"], own);
     let fronted = Request::get("/")
         .header("x-forwarded-host", "localhost:8443")
         .header("x-forwarded-proto", "https");
