@@ -71,6 +71,17 @@ PUBLIC int timespec_get(struct timespec *out, int base) {
     return base == TIME_UTC && !wrap_clock_gettime(CLOCK_REALTIME, out) ? base : 0;
 }
 
+// A computation may be bounded by processor time instead of a monotonic clock.
+WRAP(clock_t, clock, void) {
+    note_other_clock();
+    return ORIGINAL(clock)();
+}
+
+WRAP(int, getrusage, int whose, void *usage) {
+    note_other_clock();
+    return ORIGINAL(getrusage)(whose, usage);
+}
+
 struct timespec real_deadline(const struct timespec *deadline) {
     struct moment *now = agreed();
     if (!now || deadline->tv_sec < NS_PER_S) return *deadline;

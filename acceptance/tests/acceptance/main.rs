@@ -2,6 +2,7 @@
 //! one program, since linking all of the sidecar nine times takes minutes.
 
 mod bad_input;
+mod clock;
 mod commands;
 mod crashes;
 mod damage;

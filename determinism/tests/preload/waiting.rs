@@ -8,7 +8,7 @@ use crate::replica::{Replica, in_parallel, numbers};
 crate::on_each_libc!(only_a_wait_moves_the_clock);
 
 /// A command, and by how many milliseconds it moves the clock.
-const CASES: [(Behavior, &str, u64); 20] = [
+const CASES: [(Behavior, &str, u64); 21] = [
     (Behavior::V2, "wait usleep 200", 2000),
     (Behavior::V2, "wait usleep 2500", 3000),
     (Behavior::V2, "wait nanosleep 200", 2000),
@@ -22,6 +22,7 @@ const CASES: [(Behavior, &str, u64); 20] = [
     (Behavior::V2, "wait spin 200", 200),
     (Behavior::V2, "wait yield 20", 20),
     (Behavior::V2, "work compute 5000", 0),
+    (Behavior::V2, "work processor 600", 0),
     (Behavior::V2, "work count 0", 0),
     (Behavior::V2, "work nanosleep 3000", 0),
     (Behavior::V2, "work idle 5000", 0),

@@ -64,6 +64,8 @@ void work(const char *how, long ms) {
     long end = now(CLOCK_MONOTONIC) + ms, began = now(CLOCK_REALTIME);
     if (is(how, "compute")) {
         while (now(CLOCK_MONOTONIC) < end) now(CLOCK_REALTIME);
+    } else if (is(how, "processor")) {
+        while (clock() < ms * (CLOCKS_PER_SEC / 1000)) now(CLOCK_REALTIME), time(NULL);
     } else if (is(how, "count")) {
         // More than a million readings, with a few microseconds of work between them.
         for (long i = 0; i < 1100000; i++, now(CLOCK_REALTIME))
