@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 14] = [
+const SOURCES: [&str; 15] = [
     "clock.c",
     "directories.c",
     "numbered.c",
@@ -17,6 +17,7 @@ const SOURCES: [&str; 14] = [
     "start.c",
     "status.c",
     "symbols.c",
+    "write_log.c",
     "writing.c",
 ];
 

@@ -25,6 +25,7 @@ mod shared_files;
 mod sidecar;
 mod supervisor;
 mod view;
+mod write_log;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

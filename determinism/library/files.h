@@ -23,6 +23,9 @@ void stamp_parent(int directory, const char *path);
 void watch(int file, FILE *stream);
 void watch_inherited(void);
 
+/// Records the path of a descriptor that was opened for writing, if `byz run` asks for that.
+void log_write(int file);
+
 /// Stops following a descriptor.
 void unwatch(int file);
 

@@ -55,7 +55,7 @@ static int after(struct opening opening, int file, FILE *stream) {
     if (opening.creates ||
         (is_empty && !kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) && S_ISREG(about.st_mode)))
         stamp_file(file);
-    if (opening.flags & (O_WRONLY | O_RDWR)) watch(file, stream);
+    if (opening.flags & (O_WRONLY | O_RDWR)) watch(file, stream), log_write(file);
     else unwatch(file);
     return file;
 }

@@ -13,6 +13,7 @@ use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
 use super::view::View;
+use super::write_log;
 use crate::error::CliError;
 use crate::files;
 
@@ -114,7 +115,9 @@ pub(super) fn guarded_in(
     values: &Values<'_>,
     provided: &[(String, String)],
 ) -> Result<Launch, CliError> {
-    let mut launch = guarded(command, values, view.directory(), provided)?;
+    let mut provided = provided.to_vec();
+    provided.push(write_log::create(view.directory())?);
+    let mut launch = guarded(command, values, view.directory(), &provided)?;
     for argument in &mut launch.arguments {
         *argument = view.translate_path(Path::new(argument));
     }

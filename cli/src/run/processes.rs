@@ -1,4 +1,4 @@
-//! What the processes of an app have open, according to `/proc`.
+//! What `/proc` shows of the processes of an app.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -9,48 +9,50 @@ use nix::unistd::{Pid, getpgid};
 /// The most descriptors of one process that are looked at.
 const MAX_DESCRIPTORS: usize = 1024;
 
-/// An open file or socket.
-pub(super) struct Descriptor {
-    /// `/proc/PID/fd/N`.
-    link: PathBuf,
-    /// A path, or a name such as `socket:[1234]`.
-    pub(super) target: PathBuf,
+/// An app's first process and the rest of its process group.
+pub(super) struct Processes {
+    first: Pid,
+    group: Pid,
 }
 
-/// The descriptors of the app whose `app.pid` is in `directory`, and of its process group.
-pub(super) fn descriptors(directory: &Path) -> Vec<Descriptor> {
-    let id = |text: &str| text.trim().parse().ok().map(Pid::from_raw);
-    let group_of = |text: &str| getpgid(Some(id(text)?)).ok();
-    let recorded = fs::read_to_string(directory.join("app.pid")).unwrap_or_default();
-    let Some(group) = group_of(&recorded) else {
-        return Vec::new();
-    };
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let members =
-        processes.filter(|entry| entry.file_name().to_str().and_then(group_of) == Some(group));
-    let tables = members.filter_map(|entry| fs::read_dir(entry.path().join("fd")).ok());
-    let links = tables.flat_map(|table| table.flatten().take(MAX_DESCRIPTORS));
-    let descriptor = |link: PathBuf| {
-        let target = fs::read_link(&link).ok()?;
-        Some(Descriptor { link, target })
-    };
-    links.filter_map(|link| descriptor(link.path())).collect()
-}
-
-impl Descriptor {
-    /// Whether it writes to the regular file that this process finds at the same path. A file in a
-    /// mounted view is a different one.
-    pub(super) fn writes_visible_file(&self) -> bool {
-        let is_same = || {
-            let (open, named) = (
-                fs::metadata(&self.link).ok()?,
-                fs::metadata(&self.target).ok()?,
-            );
-            Some(open.is_file() && (open.dev(), open.ino()) == (named.dev(), named.ino()))
-        };
-        // The permissions of the link show how the file was opened.
-        self.target.is_absolute()
-            && fs::symlink_metadata(&self.link).is_ok_and(|link| link.mode() & 0o200 != 0)
-            && is_same() == Some(true)
+impl Processes {
+    /// The running app whose `app.pid` is in `directory`.
+    pub(super) fn of(directory: &Path) -> Option<Self> {
+        let recorded = fs::read_to_string(directory.join("app.pid")).ok()?;
+        let first = Pid::from_raw(recorded.trim().parse().ok()?);
+        let group = getpgid(Some(first)).ok()?;
+        Some(Self { first, group })
     }
+
+    /// The regular files that are open for writing now, by the paths that the app sees.
+    pub(super) fn written_files(&self) -> Vec<PathBuf> {
+        let group_of = |name: &str| getpgid(Some(Pid::from_raw(name.parse().ok()?))).ok();
+        let all = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let members =
+            all.filter(|entry| entry.file_name().to_str().and_then(group_of) == Some(self.group));
+        let tables = members.filter_map(|entry| fs::read_dir(entry.path().join("fd")).ok());
+        let links = tables.flat_map(|table| table.flatten().take(MAX_DESCRIPTORS));
+        links
+            .filter_map(|link| written_file(&link.path()))
+            .collect()
+    }
+
+    /// Whether the app's `path` lies in the directory that this process finds there too. It does
+    /// not if a mount makes the directory private. The file itself need not exist any more.
+    pub(super) fn shares_directory_of(&self, path: &Path) -> bool {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+        let root = PathBuf::from(format!("/proc/{}/root", self.first));
+        path.parent().is_some_and(|parent| {
+            let inside = root.join(parent.strip_prefix("/").unwrap_or(parent));
+            identity(parent).is_some_and(|outside| identity(&inside) == Some(outside))
+        })
+    }
+}
+
+/// The path behind `/proc/PID/fd/N`, whose permissions show how the file was opened.
+fn written_file(link: &Path) -> Option<PathBuf> {
+    let target = fs::read_link(link).ok().filter(|path| path.is_absolute())?;
+    let writable = fs::symlink_metadata(link).ok()?.mode() & 0o200 != 0;
+    let file = writable.then(|| fs::metadata(link).ok())??;
+    (file.is_file() && file.nlink() > 0).then_some(target)
 }

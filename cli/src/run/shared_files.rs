@@ -1,4 +1,7 @@
 //! Finds files that the apps of several replicas write to.
+//!
+//! Files that stay open are found in `/proc`. Those that are opened briefly are found only if the
+//! preloaded library records them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -8,8 +11,9 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 
 use super::console::{Console, summary};
-use super::processes;
+use super::processes::Processes;
 use super::supervisor::Phase;
+use super::write_log;
 
 /// The time between two checks during a run.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -50,17 +54,20 @@ impl SharedFiles {
         }
         let mut shared = Vec::new();
         for (app, directory) in self.apps.iter().enumerate() {
-            let open = processes::descriptors(directory).into_iter();
-            for file in open.filter(processes::Descriptor::writes_visible_file) {
-                if *self.writers.entry(file.target.clone()).or_insert(app) != app {
-                    shared.push(file.target);
+            let Some(processes) = Processes::of(directory) else {
+                continue;
+            };
+            let mut written = processes.written_files();
+            written.extend(write_log::read(directory));
+            written.retain(|path| !is_ignored(path) && processes.shares_directory_of(path));
+            for path in written {
+                if *self.writers.entry(path.clone()).or_insert(app) != app {
+                    shared.push(path);
                 }
             }
         }
         shared.retain(|path| {
-            !is_ignored(path)
-                && self.reported.len() < MAX_REPORTED
-                && self.reported.insert(path.clone())
+            self.reported.len() < MAX_REPORTED && self.reported.insert(path.clone())
         });
         shared
     }
