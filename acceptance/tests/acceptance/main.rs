@@ -12,6 +12,7 @@ mod flips;
 mod keys;
 mod nondeterminism;
 mod parsing;
+mod projects;
 mod proxy;
 mod randomness;
 mod sidecars;
