@@ -9,6 +9,7 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use byzantine_consensus::limits::KEY_BYTES;
 use byzantine_consensus::{Answer, Request, Sequence};
 use byzantine_proof::{
     Digest, FieldBlock, LeafKind, RequestBase, RequestFields, ResponseLeaf, ServiceName,
@@ -230,7 +231,8 @@ impl Responder {
     }
 
     fn seal(&self, place: Place, request: &Request, base: &RequestBase, draft: Draft) -> Answer {
-        let key = request.key_hash();
+        let valid_key = self.rules.behavior() > Behavior::V1 || request.key.len() <= KEY_BYTES;
+        let key = request.key_hash().filter(|_| valid_key);
         let leaf = ResponseLeaf {
             service: self.service.clone(),
             sequence: place.sequence.0,
