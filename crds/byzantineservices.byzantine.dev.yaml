@@ -295,7 +295,9 @@ spec:
                         - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                       replay:
-                        description: What happens when a replayed write gives another response than the certified one.
+                        description: |-
+                          What happens when a replayed write gives another response than the certified one. The default is
+                          `Strict`, and `Report` for services of behavior version 1.
                         enum:
                         - Strict
                         - Report

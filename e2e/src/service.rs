@@ -3,11 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_acceptance::exchange::Http;
 use byzantine_proof::{Membership, Policy};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, eventually};
 use crate::door::Door;
+use crate::forward::Forward;
+
+const ADMIN_PORT: u16 = 15082;
 
 /// The image with liars and the switch.
 pub const TEST_SIDECAR: &str = "byzantine/sidecar-test:dev";
@@ -199,6 +203,22 @@ impl Service {
         let mut statuses = lists.into_iter().flatten().flatten();
         let status = statuses.find(|status| status["name"] == container);
         status.map_or(0, |status| status["restartCount"].as_u64().unwrap_or(0))
+    }
+
+    /// The status code and body of a page on a replica's administration port.
+    pub async fn admin_page(&self, replica: u64, path: &str) -> (u16, String) {
+        let pod = format!("pod/{}", self.pod(replica));
+        let forward = Forward::to(&self.namespace, &pod, ADMIN_PORT).expect("the pod runs");
+        let url = format!("http://127.0.0.1:{}{path}", forward.port());
+        let page = Http::default().get(&url, LIMIT).await;
+        let page = page.expect("the sidecar responds");
+        (page.status, page.text())
+    }
+
+    /// A replica's `/status`.
+    pub async fn replica_status(&self, replica: u64) -> Value {
+        let (_, text) = self.admin_page(replica, "/status").await;
+        serde_json::from_str(&text).expect("/status is JSON")
     }
 
     /// The resource's Events, as text.

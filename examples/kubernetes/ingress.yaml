@@ -1,7 +1,12 @@
 # The wallet of ../wallet/byzantineservice.yaml at https://wallet.example.org, for ingress-nginx and
 # cert-manager. Other controllers need the same three things under other names: room for the
 # proof's header, bodies passed on as they are, and no repetition of requests that are not safe.
-# ingress-nginx adds fields to requests, and no answer verifies unless the service drops them:
+#
+# Create the service with its public host, so that the app's redirects and links point there:
+#   spec.http.hosts: ["https://wallet.example.org"]
+#
+# New services drop the request fields that ingress-nginx adds. A service of behavior version 1
+# must name them, or no response verifies:
 #   spec.http.dropRequestHeaders: [x-scheme, x-original-forwarded-for, x-original-forwarded-host]
 apiVersion: networking.k8s.io/v1
 kind: Ingress

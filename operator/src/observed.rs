@@ -114,7 +114,9 @@ impl Observed {
 /// Why a sidecar's own app keeps it from being ready.
 fn app_trouble(report: &Report) -> Option<Trouble> {
     if report.app.replay_mismatch {
-        let detail = quoted(&report.app.detail);
+        // The sidecar's next step is written for `byz run`.
+        let cause = report.app.detail.split(" Next: ").next();
+        let detail = quoted(cause.unwrap_or_default());
         return Some(Trouble::ReplayMismatch { detail });
     }
     if report.misses_app() {

@@ -123,8 +123,9 @@ impl Trouble {
             }
             Self::Replaying { .. } => "wait; with spec.app.state.snapshotPath, replays are shorter",
             Self::ReplayMismatch { .. } => {
-                "restore the app version that gave the response and delete the pod, or accept the \
-                 difference with spec.app.state.replay: Report"
+                "restore the app version that gave the response, then delete the pod and, for a \
+                 Durable app, its app volume claim; or accept the difference with \
+                 spec.app.state.replay: Report"
             }
         }
     }

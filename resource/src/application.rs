@@ -158,7 +158,8 @@ pub struct State {
     pub replay: Option<Replay>,
 }
 
-/// What happens when a replayed write gives another response than the certified one.
+/// What happens when a replayed write gives another response than the certified one. The default is
+/// `Strict`, and `Report` for services of behavior version 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Replay {
     /// The replica stays unready and names the request.
