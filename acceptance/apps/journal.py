@@ -35,6 +35,9 @@ class Journal(BaseHTTPRequestHandler):
                 self.respond(200, {}, ("set-cookie", "b=1"), ("set-cookie", "a=Z\xfcrich"))
             case "/long-header":
                 self.respond(200, {}, ("x-long", "v" * int(self.path.partition("?")[2])))
+            case "/many-headers":
+                numbers = range(int(self.path.partition("?")[2]))
+                self.respond(200, {}, *((f"x{number}", "1") for number in numbers))
             case "/brotli":
                 self.respond(200, {}, ("content-encoding", "br"))
             case "/replica":

@@ -18,7 +18,7 @@ const STEPS: &str = "
     directions and documents: cargo xtask check
     lints: cargo clippy --locked --workspace --all-targets -- --deny warnings
     lints of the long tests: cargo clippy --locked --workspace --test acceptance --test abuse \
-     --test stories --test fixtures -- --deny warnings
+     --test stories --test fixtures --test releases -- --deny warnings
     licences, bans and sources: cargo deny --locked check --hide-inclusion-graph \
      licenses bans sources
     advisories: cargo deny --locked check advisories

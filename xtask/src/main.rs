@@ -12,6 +12,7 @@ mod documents;
 mod fuzz;
 mod images;
 mod nightly;
+mod releases;
 mod rules;
 mod stories;
 
@@ -27,6 +28,8 @@ Usage: cargo xtask CHORE
   acceptance [WORD]              the long tests, with real processes
   programs [NAME...]             programs that nobody changed: do replicas answer alike?
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
+  releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
+                                 (--programs DIR: use its byz and wallet from there)
   e2e [WORD]                     the stories on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
   kind up|load|down              a cluster of kind, with the images
@@ -50,6 +53,7 @@ fn main() -> ExitCode {
         Some("acceptance") => demo::acceptance(&rest),
         Some("programs") => demo::programs(&rest),
         Some("abuse") => demo::abuse(&rest),
+        Some("releases") => releases::run(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest),
         Some("kind") => cluster::kind(&rest),

@@ -16,6 +16,7 @@ const SEARCHES: &str = "
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
     unmodified programs: cargo xtask programs
+    upgrades and old clients: cargo xtask releases
     JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
     Python client: env BYZANTINE_FULL=1 bash clients/python/check -s
     mutants: cargo mutants --shard 0/20

@@ -1,0 +1,36 @@
+"""Sends requests with the Python client on PYTHONPATH, and prints the outcomes as JSON."""
+
+import json
+import sys
+from typing import Any
+
+import httpx
+
+import byzantine
+
+
+def send(client: httpx.Client, request: dict[str, Any]) -> dict[str, object]:
+    headers = dict(request["headers"])
+    if request["key"] is not None:
+        headers["idempotency-key"] = request["key"]
+    try:
+        response = client.request(
+            request["method"], request["target"], headers=headers, content=request["body"]
+        )
+    except httpx.HTTPError as error:
+        return {"Err": repr(error)}
+    # A stored cookie would make a retry another request.
+    client.cookies.clear()
+    return {"Ok": [response.status_code, response.text]}
+
+
+def main() -> None:
+    given = json.loads(sys.argv[1])
+    servers = given["servers"]
+    transport = byzantine.Transport(servers, byzantine.Policy.read(given["policy"]))
+    with httpx.Client(transport=transport, base_url=servers[0], follow_redirects=True) as client:
+        print(json.dumps([send(client, request) for request in given["requests"]]))
+
+
+if __name__ == "__main__":
+    main()

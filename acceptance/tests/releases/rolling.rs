@@ -1,0 +1,302 @@
+//! A service of the release gets today's sidecar, one replica at a time, under verified load.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use byzantine_acceptance::eventually::until;
+use byzantine_acceptance::exchange::Received;
+use byzantine_acceptance::programs::program;
+use byzantine_acceptance::wallet::Wallet;
+use byzantine_acceptance::{Call, Launch, Load, Service};
+use byzantine_proof::{Conditions, ReceivedResponse, ResponseLeaf, verify};
+use byzantine_sidecar::status::{ObservationKind, Status};
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use crate::pod::Pod;
+use crate::request::Request;
+use crate::{journal_app, released_byz};
+
+/// Between two requests of the load.
+const PAUSE: Duration = Duration::from_millis(50);
+
+const IN_FLIGHT: usize = 4;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_app_with_provided_determinism_is_upgraded() {
+    let app = journal_app();
+    let mut upgrade = Upgrade::start(Launch::command(&[&app]), vec![app.clone()]).await;
+    let (stop, stopped) = watch::channel(false);
+    let call = |number| Call::post("/entries", &json!(number), format!("load-{number}"));
+    let calls = (0..).map(call).take_while(move |_| !*stopped.borrow());
+    let client = upgrade.service.client();
+    let mut load = Load::steady(&client, calls, IN_FLIGHT, PAUSE);
+    upgrade.roll(&mut load, journal_requests).await;
+    stop.send(true).unwrap();
+    let acknowledged = load.finish().await;
+
+    let state = upgrade.finish("/entries").await;
+    let entries = state["entries"].as_array().unwrap();
+    for (call, response) in &acknowledged {
+        let entry = response.json();
+        assert_eq!(response.status(), 201, "{call:?}: {entry}");
+        assert_eq!(entries.iter().filter(|it| **it == entry).count(), 1);
+    }
+    assert!(client.liars().is_empty(), "{:?}", client.refusals());
+    println!(
+        "  {} verified writes, each in every app once",
+        acknowledged.len()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_durable_wallet_is_upgraded() {
+    let program = released_byz()
+        .with_file_name("wallet")
+        .display()
+        .to_string();
+    let app = vec![program, "--data".to_owned(), ".".to_owned()];
+    let mut upgrade = Upgrade::start(Launch::wallet(), app).await;
+    let client = upgrade.service.client();
+    let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
+    let (stop, stopped) = watch::channel(false);
+    let mut load = wallet.keep_paying(PAUSE, stopped);
+    let progress = load.progress();
+    upgrade.roll(&mut load, wallet_requests).await;
+    stop.send(true).unwrap();
+    wallet.finish(load).await;
+    wallet.check("upgraded").await;
+    wallet.repeat(20).await;
+    upgrade.finish("/balances").await;
+    assert!(client.liars().is_empty(), "{:?}", client.refusals());
+    println!(
+        "  {} verified payments, and the balances follow from them",
+        *progress.borrow()
+    );
+}
+
+fn journal_requests() -> Vec<Request> {
+    let write = || Request::new("POST", "/entries", 201);
+    vec![
+        write(),
+        write().body(&"long ".repeat(10_000)),
+        write()
+            .header("x-stainless-retry-count", "1")
+            .header("x-scheme", "https"),
+        write()
+            .header("x-forwarded-host", "localhost:8443")
+            .header("x-forwarded-proto", "https"),
+        write()
+            .header("referer", "http://localhost/")
+            .header("cache-control", "no-cache"),
+        Request::new("DELETE", "/entries?q={x}|[y]", 201),
+        Request::new("GET", "/echo", 200).header("accept", "text/event-stream"),
+        Request::new("HEAD", "/echo", 200),
+        Request::new("GET", "/empty", 204),
+        Request::new("GET", "/redirect", 303),
+        Request::new("GET", "/cookies", 200),
+        Request::new("GET", "/long-header?3700", 200),
+        Request::new("POST", "/long-header?5000", 502),
+        Request::new("POST", "/long-header?20000", 502),
+        Request::new("POST", "/long-header?70000", 502),
+        Request::new("POST", "/long-header?200000", 502),
+        Request::new("POST", "/many-headers?80", 200),
+        Request::new("POST", "/many-headers?300", 502),
+        Request::new("POST", "/brotli", 502),
+        Request::new("POST", "/replica", 502),
+    ]
+}
+
+fn wallet_requests() -> Vec<Request> {
+    vec![
+        Request::new("POST", "/payments", 400),
+        Request::new("POST", "/payments", 400).body(&" ".repeat(50_000)),
+        Request::new("GET", "/total", 200).header("x-stainless-retry-count", "1"),
+        Request::new("HEAD", "/balances", 200),
+        Request::new("GET", "/missing", 404),
+    ]
+}
+
+/// Requests that only behavior version 2 orders. A replica of the release could not execute them.
+fn refused_requests() -> Vec<Request> {
+    let read = |status| Request::new("GET", "/", status);
+    let many = (0..150).fold(read(431), |it, number| {
+        it.header(&format!("x{number}"), "1")
+    });
+    vec![
+        read(400).header("cookie", "city=Z\u{fc}rich"),
+        read(431).header("cookie", &"c".repeat(20_000)),
+        Request::new("GET", &format!("/{}", "t".repeat(9000)), 400),
+        many,
+    ]
+}
+
+struct Upgrade {
+    service: Service,
+    app: Vec<String>,
+    pods: Vec<Pod>,
+}
+
+impl Upgrade {
+    /// The release's `byz run` creates the service; from then on pods run it.
+    async fn start(launch: Launch, app: Vec<String>) -> Self {
+        let mut service = launch.run_by(&released_byz()).beside_others().start().await;
+        service.stop().await;
+        let mut pods = Vec::new();
+        for replica in service.replicas() {
+            pods.push(Pod::start(&service, replica, &released_byz(), &app).await);
+        }
+        for replica in service.replicas() {
+            service.ready(replica).await;
+        }
+        Self { service, app, pods }
+    }
+
+    /// Replaces the pods one at a time, and sends the requests to each mixture of releases.
+    async fn roll(&mut self, load: &mut Load, requests: fn() -> Vec<Request>) {
+        self.check(0, requests()).await;
+        for replica in self.service.replicas().rev() {
+            let index = usize::from(replica);
+            self.pods.remove(index).stop().await;
+            load.more(10).await;
+            let pod = Pod::start(&self.service, replica, &program("byz"), &self.app).await;
+            self.pods.insert(index, pod);
+            self.service.ready(replica).await;
+            assert_eq!(self.service.status(replica).await.unwrap().behavior, 1);
+            load.more(10).await;
+            self.check(4 - replica, requests()).await;
+        }
+    }
+
+    async fn check(&self, upgraded: u8, requests: Vec<Request>) {
+        let count = requests.len();
+        for (number, request) in (0..).zip(requests) {
+            // Quoted and bare keys alternate.
+            let quote = if number % 3 == 0 { "\"" } else { "" };
+            let request = request.key(&format!("{quote}odd-{upgraded}-{number}{quote}"));
+            self.same_at_every_gateway(&request, number).await;
+        }
+        let reused = Request::new("POST", "/other", 422).key(&format!("odd-{upgraded}-0"));
+        self.same_at_every_gateway(&reused, upgraded).await;
+        let expiry = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap()
+            .as_millis()
+            - 60_000;
+        let expired = Request::new("POST", "/other", 408).key(&format!("until-{expiry}-a"));
+        self.same_at_every_gateway(&expired, upgraded).await;
+        for request in refused_requests() {
+            for replica in self.service.replicas() {
+                let received = request.send(&self.service.gateway(replica)).await;
+                let ordered = received.header("byzantine-proof").is_some();
+                let refused = (400..500).contains(&received.status) && !ordered;
+                assert!(refused, "{request} at {replica}: {}", received.text());
+            }
+        }
+        for replica in self.service.replicas() {
+            assert_agrees(&self.service.status(replica).await.unwrap());
+        }
+        println!(
+            "  {upgraded} of 4 upgraded: {} unusual requests agree",
+            count + 2
+        );
+    }
+
+    /// The first gateway has the request ordered; the others must recognize it as a retry.
+    async fn same_at_every_gateway(&self, request: &Request, first: u8) {
+        let mut leaves = Vec::new();
+        for offset in self.service.replicas() {
+            let replica = (first + offset) % 4;
+            let received = request.send(&self.service.gateway(replica)).await;
+            let context = format!("{request} at {replica}: {:.500}", received.text());
+            assert_eq!(received.status, request.status, "{context}");
+            // Any other disagreement would end in a 502, too.
+            let differs = received.text().contains("replicas-differ");
+            assert_eq!(differs, request.target == "/replica", "{context}");
+            leaves.push(
+                self.verified_leaf(&received, replica)
+                    .await
+                    .expect(&context),
+            );
+        }
+        assert!(
+            leaves.iter().all(|it| *it == leaves[0]),
+            "{request}: {leaves:#?}"
+        );
+    }
+
+    async fn verified_leaf(
+        &self,
+        received: &Received,
+        replica: u8,
+    ) -> Result<ResponseLeaf, String> {
+        let link = received
+            .header("link")
+            .and_then(|it| it[1..].split_once('>'));
+        let mut proof = None;
+        if let Some((target, _)) = link {
+            let gateway = self.service.gateway(replica);
+            proof = Some(Request::new("GET", target, 200).send(&gateway).await.text());
+        }
+        let conditions = Conditions {
+            proof: proof.as_deref(),
+            ..Conditions::default()
+        };
+        let headers = received.headers.iter();
+        let headers: Vec<_> = headers.map(|(name, it)| (&**name, &**it)).collect();
+        let response = ReceivedResponse {
+            status: received.status,
+            headers: &headers,
+            body: &received.body,
+        };
+        let verified = verify(&self.service.policy(), &response, &conditions);
+        verified
+            .map(|it| it.leaf)
+            .map_err(|error| error.to_string())
+    }
+
+    /// Asks every app directly for its state, which must be the same, and stops the pods.
+    async fn finish(self, target: &str) -> Value {
+        let positions = async || {
+            let mut positions = Vec::new();
+            for replica in self.service.replicas() {
+                let status = self.service.status(replica).await.unwrap();
+                assert_agrees(&status);
+                positions.push((status.ledger_root, status.executed_sequence));
+            }
+            positions
+        };
+        until("equal ledgers", positions, |all| {
+            all.iter().all(|it| *it == all[0])
+        })
+        .await;
+        let mut states = Vec::new();
+        for pod in &self.pods {
+            let origin = format!("http://{}", pod.app_address);
+            states.push(Request::new("GET", target, 200).send(&origin).await.body);
+        }
+        assert!(
+            states.iter().all(|it| *it == states[0]),
+            "the apps' states differ"
+        );
+        for pod in self.pods {
+            pod.stop().await;
+        }
+        serde_json::from_slice(&states[0]).unwrap()
+    }
+}
+
+/// No replica was outvoted or refused, and no replay differed.
+fn assert_agrees(status: &Status) {
+    use ObservationKind::{BadSignature, Equivocation, InvalidMessage, WrongAnswer};
+    let faults = [BadSignature, Equivocation, InvalidMessage, WrongAnswer];
+    let faulty = status
+        .observations
+        .iter()
+        .any(|it| faults.contains(&it.kind));
+    let diverged = status
+        .divergences
+        .iter()
+        .any(|it| it.request != "POST /replica");
+    let replayed = status.app.replay_differences.is_none() && !status.app.diverged;
+    assert!(replayed && !faulty && !diverged, "{status:#?}");
+}
