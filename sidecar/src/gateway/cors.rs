@@ -6,10 +6,21 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, reque
 
 use super::reply::{self, Reply};
 
-/// What pages may read besides the safelisted fields.
-const EXPOSED: HeaderValue = HeaderValue::from_static(
-    "Byzantine-Proof, Link, Idempotency-Key, Unencoded-Digest, Repr-Digest, Retry-After",
-);
+/// The gateway's own fields, which pages may always read.
+const EXPOSED: &str =
+    "Byzantine-Proof, Link, Idempotency-Key, Unencoded-Digest, Repr-Digest, Retry-After";
+
+/// Fields that browsers show without being told to, and the one that they never show.
+const NOT_LISTED: [HeaderName; 8] = [
+    header::CACHE_CONTROL,
+    header::CONTENT_LANGUAGE,
+    header::CONTENT_LENGTH,
+    header::CONTENT_TYPE,
+    header::EXPIRES,
+    header::LAST_MODIFIED,
+    header::PRAGMA,
+    header::SET_COOKIE,
+];
 
 /// How long a browser may remember a preflight, in seconds.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("600");
@@ -18,18 +29,21 @@ const MAX_AGE: HeaderValue = HeaderValue::from_static("600");
 #[derive(Debug, Clone, Default)]
 pub(super) struct Cors {
     origins: Vec<String>,
+    /// The pages that the service's gateways serve. They need no credentials.
+    own: Vec<String>,
 }
 
 impl Cors {
-    /// `origins`: `spec.http.cors.allowOrigins`; `*` allows all.
+    /// `origins`: `spec.http.cors.allowOrigins`; `*` allows all, without credentials.
     pub(super) fn new(origins: Vec<String>) -> Self {
-        Self { origins }
+        let own = Vec::new();
+        Self { origins, own }
     }
 
     /// Also allows the pages of the service's own gateways on these loopback ports.
     pub(super) fn among(mut self, ports: &[u16]) -> Self {
         let own = |port| ["127.0.0.1", "localhost"].map(|host| format!("http://{host}:{port}"));
-        self.origins.extend(ports.iter().flat_map(own));
+        self.own.extend(ports.iter().flat_map(own));
         self
     }
 
@@ -54,17 +68,30 @@ impl Cors {
 
     /// Adds what lets a page of an allowed origin read the response.
     pub(super) fn apply(&self, request: &HeaderMap, response: &mut HeaderMap) {
-        if self.origins.is_empty() {
-            return;
+        if let Some(origin) = self.allowed(request) {
+            response.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed(response));
+            if self.allows_credentials(&origin) {
+                let allowed = HeaderValue::from_static("true");
+                response.insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, allowed);
+            } else {
+                // The app's fields are still there on an unordered path.
+                response.remove(header::ACCESS_CONTROL_ALLOW_CREDENTIALS);
+            }
+            response.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         }
-        if !self.allows_all() {
+        if self.depends_on_origin() {
             response.append(header::VARY, HeaderValue::from_static("origin"));
         }
-        if let Some(origin) = self.allowed(request) {
-            let exposed: HeaderName = header::ACCESS_CONTROL_EXPOSE_HEADERS;
-            response.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-            response.insert(exposed, EXPOSED);
-        }
+    }
+
+    fn depends_on_origin(&self) -> bool {
+        let named = self.origins.iter().any(|origin| origin != "*");
+        named || (!self.own.is_empty() && !self.allows_all())
+    }
+
+    /// Only named origins get credentials. Any site can send `null`, from a sandboxed frame.
+    fn allows_credentials(&self, origin: &HeaderValue) -> bool {
+        origin != "*" && origin != "null" && is_listed(&self.origins, origin)
     }
 
     fn allows_all(&self) -> bool {
@@ -74,15 +101,30 @@ impl Cors {
     /// The value of `Access-Control-Allow-Origin` for a request.
     fn allowed(&self, request: &HeaderMap) -> Option<HeaderValue> {
         let origin = request.get(header::ORIGIN)?;
-        if self.allows_all() {
+        if self.allows_all() && !self.allows_credentials(origin) {
             return Some(HeaderValue::from_static("*"));
         }
-        let listed = self
-            .origins
-            .iter()
-            .any(|listed| listed.as_bytes() == origin.as_bytes());
+        let listed = is_listed(&self.origins, origin) || is_listed(&self.own, origin);
         listed.then(|| origin.clone())
     }
+}
+
+fn is_listed(origins: &[String], origin: &HeaderValue) -> bool {
+    origins.iter().any(|listed| origin == listed)
+}
+
+/// The value of `Access-Control-Expose-Headers`. It lists names, because browsers do not treat `*`
+/// as a wildcard in a request with credentials.
+fn exposed(response: &HeaderMap) -> HeaderValue {
+    let is_own = |name: &str| EXPOSED.split(", ").any(|it| it.eq_ignore_ascii_case(name));
+    let others = response
+        .keys()
+        .filter(|name| !NOT_LISTED.contains(name))
+        .map(HeaderName::as_str)
+        .filter(|name| !is_own(name) && !name.starts_with("access-control-"));
+    let names: Vec<&str> = std::iter::once(EXPOSED).chain(others).collect();
+    // Field names are tokens, so their list is a valid value.
+    HeaderValue::from_str(&names.join(", ")).unwrap_or(HeaderValue::from_static(EXPOSED))
 }
 
 #[cfg(test)]
@@ -126,6 +168,26 @@ mod tests {
                 .is_none()
         );
         assert!(cors.preflight(&head("PUT", "https://a.example")).is_none());
+    }
+
+    #[test]
+    fn only_named_origins_may_send_credentials() {
+        let listed = ["*", "null", "https://a.example"].map(str::to_owned);
+        let cors = Cors::new(listed.into()).among(&[80]);
+        for (origin, allowed, credentials) in [
+            ("https://a.example", "https://a.example", true),
+            ("https://b.example", "*", false),
+            ("http://localhost:80", "*", false),
+            ("null", "*", false),
+            ("*", "*", false),
+        ] {
+            let mut headers = HeaderMap::new();
+            cors.apply(&head("GET", origin).headers, &mut headers);
+            assert_eq!(headers["access-control-allow-origin"], allowed);
+            let granted = headers.contains_key("access-control-allow-credentials");
+            assert_eq!(granted, credentials, "{origin}");
+            assert_eq!(headers["vary"], "origin");
+        }
     }
 
     #[test]

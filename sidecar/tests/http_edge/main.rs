@@ -4,6 +4,7 @@
 
 mod app;
 mod clients;
+mod cors;
 mod executing;
 mod heads;
 mod hostile;
