@@ -533,7 +533,7 @@ mod tests {
             headers("x\r\nevil", b"1"),
             headers("x", b"1\r\nevil: 2"),
             headers("X", b"1"),
-            headers(&"x".repeat(MAX_NAME_BYTES), b"1"),
+            headers(&"x".repeat(1024), b"1"),
             Request {
                 headers: vec![("x".to_owned(), b"1".to_vec()); 2],
                 ..good.clone()

@@ -11,7 +11,7 @@ pub(super) fn check(bytes: &[u8]) {
         return;
     };
     let head = &bytes[..length];
-    let mut fields = [httparse::EMPTY_HEADER; FIELDS];
+    let mut fields = vec![httparse::EMPTY_HEADER; FIELDS];
     let mut parsed = httparse::Request::new(&mut fields);
     let read = parsed.parse(head);
     assert_eq!(read, Ok(httparse::Status::Complete(length)));
