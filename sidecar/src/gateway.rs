@@ -3,12 +3,17 @@
 //! Every request but those for the gateway itself is put into canonical form, ordered, and
 //! answered with what a quorum certified. Errors of the gateway's own are problem documents.
 
+mod admission;
 mod body;
 mod budget;
 mod cors;
 mod digests;
 mod framing;
 mod head;
+mod http1;
+mod http2;
+mod http2_body;
+mod http2_response;
 mod pages;
 pub mod reply;
 mod screened;
@@ -21,13 +26,14 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::Request;
+use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_proof::{IdempotencyKey, ReplicaId};
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue, Method, StatusCode, Version, header};
+use http::{HeaderMap, HeaderValue, Method, Version, header};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::Incoming;
@@ -38,13 +44,14 @@ use crate::canonical::RequestRules;
 use crate::config::ProofTransport;
 use crate::idempotency::check_end;
 use crate::interposer::Interposer;
-use crate::limits::client_bytes;
+use crate::limits::REQUEST_OVERHEAD;
 use crate::places::{Visitor, Work};
 use crate::problem::{Problem, ProblemKind};
 use crate::submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
-use budget::{Budget, Charge};
+use admission::{Admission, Pools, overloaded, until_sent};
+use budget::Charge;
 use cors::Cors;
 use digests::WantedDigests;
 use framing::Framing;
@@ -54,8 +61,8 @@ use unordered::Unordered;
 use violation::{REFUSED_METHOD, Violation};
 use well_known::About;
 
-/// What a request takes besides its body: its head may be so long, and so may its answer's.
-const REQUEST_BYTES: usize = 16 * 1024;
+/// A response's fields exist as certified, in the proof, parsed, and in the write buffer.
+const FIELD_COPIES: usize = 4;
 
 /// Questions about proofs and the tree that are looked up at a time; others wait.
 const LOOKUPS: usize = 4;
@@ -106,11 +113,14 @@ pub struct Gateway {
     telemetry: Arc<Telemetry>,
     about: Arc<About>,
     unordered: Option<Unordered>,
-    memory: Arc<Budget>,
+    memory: Pools,
     lookups: Semaphore,
     stopping: AtomicBool,
     health: Option<tokio::sync::watch::Receiver<AppHealth>>,
 }
+
+/// The body of an HTTP/1.1 or an HTTP/2 request.
+type RequestBody = Either<Incoming, http2_body::Http2Body>;
 
 /// A body of our own, or one that is streamed from the app.
 type ReplyBody = Either<Full<Bytes>, StreamedBody>;
@@ -120,15 +130,15 @@ type StreamedBody = UnsyncBoxBody<Bytes, hyper::Error>;
 /// What becomes of a request.
 enum Served {
     Whole(Reply),
-    Streamed(http::Response<Incoming>, Work),
+    Streamed(http::Response<Incoming>, (Work, Charge)),
 }
 
 impl Gateway {
     /// A gateway that serves nobody yet.
     pub fn new(parts: GatewayParts) -> Self {
         let hosts = parts.rules.hosts().cloned();
-        let memory = client_bytes(parts.rules.max_body_bytes());
         let max_body_bytes = parts.rules.max_body_bytes();
+        let memory = Pools::new(parts.rules.max_body_bytes());
         Self {
             driver: parts.driver,
             rules: parts.rules,
@@ -146,7 +156,7 @@ impl Gateway {
             telemetry: parts.telemetry,
             unordered: None,
             health: None,
-            memory: Budget::new(memory),
+            memory,
             lookups: Semaphore::new(LOOKUPS),
             stopping: AtomicBool::new(false),
         }
@@ -179,27 +189,27 @@ impl Gateway {
         server::serve(Arc::new(self), listener, stop, drain).await;
     }
 
-    /// From now on requests on open connections get 503.
-    fn refuse_new(&self) {
+    /// From now on, each HTTP/1.1 response closes its connection.
+    fn close_after_responses(&self) {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Answers one request.
+    /// Counts the 503 of a request that was not admitted.
+    fn count_overload(&self) {
+        self.telemetry.metrics().http_request(503, Duration::ZERO);
+    }
+
+    /// Answers one admitted request.
     async fn handle(
         &self,
-        request: hyper::Request<Incoming>,
+        request: hyper::Request<RequestBody>,
         visitor: &Visitor,
+        admission: Arc<Admission>,
     ) -> http::Response<ReplyBody> {
-        let started = Instant::now();
+        let started = admission.arrived;
         visitor.expect_silence(0);
         let (head, body) = request.into_parts();
-        let charge = self.memory.charge(visitor.address(), REQUEST_BYTES);
-        let Some(mut charge) = charge else {
-            self.telemetry
-                .metrics()
-                .http_request(503, started.elapsed());
-            return no_room();
-        };
+        let mut charge = self.memory.responses.open(visitor);
         let response = match self.respond(&head, body, visitor, &mut charge).await {
             Served::Whole(mut reply) => {
                 self.add_fields(&head, reply.headers_mut());
@@ -208,11 +218,13 @@ impl Gateway {
                 }
                 let reply = self.interposer.client_response(reply);
                 visitor.expect_silence(reply.body().len());
-                reply.map(|content| Either::Left(Full::new(charge.until_sent(content))))
+                let kept = (admission, charge);
+                reply.map(|content| Either::Left(Full::new(until_sent(content, kept))))
             }
-            Served::Streamed(mut response, work) => {
+            Served::Streamed(mut response, kept) => {
+                admission.release();
                 self.add_fields(&head, response.headers_mut());
-                response.map(|body| Either::Right(lasting(body, (work, charge))))
+                response.map(|body| Either::Right(lasting(body, kept)))
             }
         };
         self.telemetry
@@ -233,7 +245,7 @@ impl Gateway {
     async fn respond(
         &self,
         head: &Parts,
-        body: Incoming,
+        body: RequestBody,
         visitor: &Visitor,
         charge: &mut Charge,
     ) -> Served {
@@ -249,7 +261,8 @@ impl Gateway {
         if is_well_known(head.uri.path()) {
             return Served::Whole(self.well_known(head).await);
         }
-        let request = match self.accept(head, body, charge).await {
+        let mut upload = self.memory.bodies.open(visitor);
+        let request = match self.accept(head, body, &mut upload).await {
             Ok(request) => request,
             Err(problem) => return Served::Whole(reply::problem(&problem)),
         };
@@ -259,12 +272,24 @@ impl Gateway {
             .as_ref()
             .filter(|paths| paths.serves(&request.target))
         {
-            Some(unordered) => match unordered.pass(&request, &self.rules).await {
-                Ok(response) => Served::Streamed(response, work),
+            Some(unordered) => match self.pass(unordered, &request, visitor).await {
+                Ok((response, charge)) => Served::Streamed(response, (work, charge)),
                 Err(problem) => Served::Whole(reply::problem(&problem)),
             },
-            None => Served::Whole(self.order(head, request, charge).await),
+            None => Served::Whole(self.order(head, request, upload, charge).await),
         }
+    }
+
+    /// Sends a request on an unordered path to the app.
+    async fn pass(
+        &self,
+        unordered: &Unordered,
+        request: &Request,
+        visitor: &Visitor,
+    ) -> Result<(http::Response<Incoming>, Charge), Problem> {
+        let charge = self.memory.streamed.charge(visitor, REQUEST_OVERHEAD).await;
+        let charge = charge.map_err(|_| overloaded())?;
+        Ok((unordered.pass(request, &self.rules).await?, charge))
     }
 
     async fn well_known(&self, head: &Parts) -> Reply {
@@ -285,12 +310,9 @@ impl Gateway {
     async fn accept(
         &self,
         head: &Parts,
-        body: Incoming,
+        body: RequestBody,
         charge: &mut Charge,
     ) -> Result<Request, Problem> {
-        if self.stopping.load(Ordering::Acquire) {
-            return Err(not_accepted(NotAccepted::ShuttingDown));
-        }
         if self
             .health
             .as_ref()
@@ -307,9 +329,11 @@ impl Gateway {
     }
 
     /// What waits to be sent takes memory: it is charged for before it is read from the disk.
-    fn reply(&self, certified: &Proved, asked: &Asked, charge: &mut Charge) -> Reply {
+    async fn reply(&self, certified: &Proved, asked: &Asked, charge: &mut Charge) -> Reply {
         let length = usize::try_from(certified.content_length()).unwrap_or(usize::MAX);
-        if !charge.set(REQUEST_BYTES.saturating_add(length)) {
+        let bytes = length.saturating_add(FIELD_COPIES * certified.answer.fields.len());
+        // Admission covers a small response.
+        if bytes > INLINE_BYTES && charge.grow(bytes, bytes).await.is_err() {
             return refusal(&unsent(), asked);
         }
         match self.driver.content(&certified.answer) {
@@ -319,7 +343,13 @@ impl Gateway {
     }
 
     /// Has a request ordered and answers it.
-    async fn order(&self, head: &Parts, request: Request, charge: &mut Charge) -> Reply {
+    async fn order(
+        &self,
+        head: &Parts,
+        request: Request,
+        upload: Charge,
+        charge: &mut Charge,
+    ) -> Reply {
         let Ok(key) = IdempotencyKey::new(&request.key) else {
             return reply::problem(&not_accepted(NotAccepted::Invalid));
         };
@@ -328,8 +358,11 @@ impl Gateway {
             key,
             digests: WantedDigests::of(&head.headers),
         };
-        match self.driver.submit(request, charge.address()).await {
-            Ok(certified) => self.reply(&certified, &asked, charge),
+        let submitted = self.driver.submit(request, upload.address()).await;
+        // Held until now, which also bounds the bodies that wait on the disk.
+        drop(upload);
+        match submitted {
+            Ok(certified) => self.reply(&certified, &asked, charge).await,
             Err(SubmitError::NotAccepted(why)) => refusal(&not_accepted(why), &asked),
             Err(SubmitError::Undecided) => refusal(&undecided(), &asked),
             Err(why @ (SubmitError::Gone | SubmitError::NotKept)) => refusal(&gone(why), &asked),
@@ -344,16 +377,6 @@ fn lasting(body: Incoming, kept: impl Send + 'static) -> StreamedBody {
         frame
     });
     body.boxed_unsync()
-}
-
-/// For a request when there is no room to say more: a body could wait here as long as its client
-/// likes.
-fn no_room() -> http::Response<ReplyBody> {
-    let mut response = http::Response::new(Either::Left(Full::default()));
-    *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-    let headers = response.headers_mut();
-    headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_SECONDS));
-    response
 }
 
 /// A problem with the key under which the request is to be sent again.

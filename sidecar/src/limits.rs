@@ -1,28 +1,58 @@
 //! What of a sidecar's memory clients and peers can fill, in one place. `docs/limits.md` is made from
 //! this and from the limits of the agreement, and adds them up.
 
+use std::time::Duration;
+
 use byzantine_consensus::limits::WINDOW;
 
 /// The most connections of clients; fewer where the system gives fewer descriptors.
-pub(crate) const CLIENT_CONNECTIONS: usize = 512;
+pub(crate) const CLIENT_CONNECTIONS: usize = 16_384;
+
+/// How many of them may use HTTP/2.
+pub(crate) const HTTP2_CONNECTIONS: usize = 512;
 
 /// The most concurrent requests on one HTTP/2 connection.
 pub(crate) const CLIENT_STREAMS: u32 = 16;
 
-/// What clients' requests and unread answers may take; one address has half of it at most.
-const CLIENT_BYTES: usize = 8 << 20;
+/// What a request in progress takes besides its head: buffers, a small body and a small response.
+pub(crate) const REQUEST_OVERHEAD: usize = 32 << 10;
+
+/// The pool for what was read of requests that wait for admission.
+pub(crate) const QUEUED_BYTES: usize = 16 << 20;
+
+/// The pool for requests in progress. One address's half holds more than a gateway has in flight.
+pub(crate) const ADMITTED_BYTES: usize = 24 << 20;
+
+/// The pool for the additional read buffers of requests with large bodies.
+pub(crate) const UPLOAD_BUFFER_BYTES: usize = 8 << 20;
+
+/// The pool for responses that are streamed from the app.
+pub(crate) const STREAMED_BYTES: usize = 16 << 20;
+
+/// The pool for large request bodies; large responses have another of the same size.
+const BODY_BYTES: usize = 12 << 20;
 
 /// The same where longer bodies than usual are allowed: two of them fit into an address's half.
-pub(crate) const fn client_bytes(longest_body: usize) -> usize {
-    if 4 * longest_body > CLIENT_BYTES {
+pub(crate) const fn body_bytes(longest_body: usize) -> usize {
+    if 4 * longest_body > BODY_BYTES {
         4 * longest_body
     } else {
-        CLIENT_BYTES
+        BODY_BYTES
     }
 }
 
-/// What requests may take that wait to be sent to the other replicas.
-pub(crate) const WAITING_BYTES: usize = 2 << 20;
+/// How long a request may wait for one pool.
+pub(crate) const MEMORY_WAIT: Duration = Duration::from_mins(1);
+
+/// The same for streamed responses, which may never end.
+pub(crate) const STREAMED_WAIT: Duration = Duration::from_secs(5);
+
+/// How long an admitted request may wait to be sent to the other replicas: half the lifetime of a
+/// key that the gateway generates.
+pub(crate) const DISPATCH_WAIT: Duration = Duration::from_secs(30);
+
+/// What queued requests may take after their clients have gone.
+pub(crate) const ABANDONED_BYTES: usize = 2 << 20;
 
 /// What may wait to be written to one peer, besides one frame of any length.
 pub(crate) const LINK_BYTES: usize = 3 << 20;
@@ -51,22 +81,22 @@ mod tests {
     use std::path::Path;
 
     use byzantine_consensus::limits::{
-        BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES,
-        LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES, SEQUENCES, UNCERTIFIED_BYTES_AT_MOST,
-        frame_bytes,
+        BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, EXTENDED_FIELD_BYTES, EXTENDED_REQUEST_BYTES,
+        GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES,
+        SEQUENCES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
     };
 
     use super::*;
 
-    /// What a sidecar may use.
-    const SIDECAR_BYTES: usize = 150_000_000;
+    /// The memory limit that a sidecar is given.
+    const SIDECAR_BYTES: usize = 256 << 20;
 
     /// Idle, as measured: the program, and what its libraries need.
     const PROGRAM_BYTES: usize = 15_000_000;
 
-    /// A connection, and each request on it until it is refused or charged for, as measured.
-    const CONNECTION_BYTES: usize = 12_000;
-    const STREAM_BYTES: usize = 2_700;
+    /// An idle or waiting connection, and what HTTP/2 adds to it, as measured.
+    const CONNECTION_BYTES: usize = 2_000;
+    const HTTP2_BYTES: usize = 24_000;
 
     /// The usual service: four replicas, and the longest body.
     const REPLICAS: usize = 4;
@@ -80,25 +110,34 @@ mod tests {
     }
 
     fn of_clients() -> Vec<Row> {
-        let streams = usize::try_from(CLIENT_STREAMS).unwrap() * STREAM_BYTES;
+        let evicted = "the address with the most connections loses the one that was idle longest";
+        let pool = |what: &str, bytes| (what.to_owned(), bytes, "more wait");
         vec![
             ("the program, idle".into(), PROGRAM_BYTES, ""),
             (
-                format!(
-                    "{CLIENT_CONNECTIONS} connections of clients, {CLIENT_STREAMS} requests on each"
-                ),
-                CLIENT_CONNECTIONS * (CONNECTION_BYTES + streams),
-                "the address with most connections loses the one that was silent longest",
+                format!("{CLIENT_CONNECTIONS} client connections"),
+                CLIENT_CONNECTIONS * CONNECTION_BYTES,
+                evicted,
             ),
             (
-                "clients' requests and unread answers".into(),
-                client_bytes(BODY),
-                "503 with `Retry-After`; one address alone gets half",
+                format!("{HTTP2_CONNECTIONS} of them with HTTP/2, {CLIENT_STREAMS} streams each"),
+                HTTP2_CONNECTIONS * HTTP2_BYTES,
+                evicted,
             ),
             (
-                "requests that wait to be ordered".into(),
-                WAITING_BYTES,
-                "503 with `Retry-After`",
+                "pool: requests that wait for admission".into(),
+                QUEUED_BYTES,
+                "HTTP/1.1 requests wait unread; HTTP/2 requests get 503",
+            ),
+            pool("pool: requests in progress", ADMITTED_BYTES),
+            pool("pool: read buffers of uploads", UPLOAD_BUFFER_BYTES),
+            pool("pool: large request bodies", body_bytes(BODY)),
+            pool("pool: large responses", body_bytes(BODY)),
+            pool("pool: responses on unordered paths", STREAMED_BYTES),
+            (
+                "queued requests whose clients have gone".into(),
+                ABANDONED_BYTES,
+                "they are dropped",
             ),
         ]
     }
@@ -180,7 +219,42 @@ mod tests {
             megabytes(sum)
         )
         .unwrap();
-        page + &others()
+        page + &long_fields() + &backpressure() + &others()
+    }
+
+    fn long_fields() -> String {
+        let longer = extended_frame_bytes(REPLICAS, BODY) - frame_bytes(REPLICAS, BODY);
+        let more = 2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
+        format!(
+            "With behavior version 2, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
+             answers and peers grow by {:.0} MB in total. Give the sidecars of such a service 320Mi.\n\n",
+            megabytes(more)
+        )
+    }
+
+    fn backpressure() -> String {
+        let share = |pool: usize| pool / 2 / REQUEST_OVERHEAD;
+        format!(
+            "## Backpressure\n\n\
+             A request that does not fit into a pool waits, and the gateway does not read the rest of it meanwhile. Waiting does\n\
+             not count against the timeouts for a head, a body or a response. Addresses take turns. One address, such as an\n\
+             ingress, may use as much of a pool as remains free for all others: half, if it is alone.\n\n\
+             | what | limit | then |\n|---|---|---|\n\
+             | requests in progress, from one address | up to {}; fewer with large heads | others wait |\n\
+             | of those, with a chunked body or one above {INLINE_BYTES} bytes | {} | others wait; small requests pass them |\n\
+             | open responses on unordered paths, to one address | {} | others wait {} seconds, then 503 |\n\
+             | the wait for any other pool | {} seconds | 503 with `Retry-After` |\n\
+             | the wait to be sent to the other replicas | {} seconds | 503 with `Retry-After`; the request has not run |\n\n\
+             A sidecar raises its open-files limit to the hard limit and keeps up to 768 descriptors for itself. If the rest is\n\
+             less than {CLIENT_CONNECTIONS}, it logs how many connections it serves. The listen backlog is 8192, or `net.core.somaxconn`\n\
+             if that is lower. An HTTP/2 connection can hold about 0.2 MB outside the pools while a head is incomplete.\n\n",
+            share(ADMITTED_BYTES),
+            share(UPLOAD_BUFFER_BYTES),
+            share(STREAMED_BYTES),
+            STREAMED_WAIT.as_secs(),
+            MEMORY_WAIT.as_secs(),
+            DISPATCH_WAIT.as_secs(),
+        )
     }
 
     fn others() -> String {
@@ -188,13 +262,20 @@ mod tests {
             "## Requests\n\n| what | limit | then |\n|---|---|---|\n\
              | a request's or an answer's body | `http.maxBodyBytes`, {BLOB_BYTES} at most | 413; a certified 502 |\n\
              | a request's head | 64 KiB, 1,024 fields; with behavior version 1, 16 KiB, 100 forwarded fields and 1 KiB of their names | 431 |\n\
-             | an encoded request, long bodies apart | {REQUEST_BYTES} bytes | refused |\n\
+             | an encoded request, long bodies apart | {EXTENDED_REQUEST_BYTES} bytes; with behavior version 1, {REQUEST_BYTES} | refused |\n\
+             | a response's fields, with behavior version 2 | {EXTENDED_FIELD_BYTES} bytes | a certified 502 |\n\
              | requests of one gateway in flight | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
              | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\
              | the end that a key names | `http.keyRetention` ahead | 400; once it has passed a certified 408, ten minutes later 410 |\n\
+             | a head on its way | 10 seconds | 408 |\n\
              | a body on its way | 30 seconds | 408 |\n\
              | a silent connection | 75 seconds | closed |\n\
              | an app's answer | `app.timeout` | a certified 502; others wait until it comes |\n\n\
+             ## Stopping\n\n\
+             On SIGTERM a gateway closes its port and its idle connections, and finishes the requests that have reached it.\n\
+             Requests that are still not admitted after 7.5 seconds get 503. The replica keeps voting while other replicas that\n\
+             are stopping have requests to finish, and leaves 18 seconds after the signal at the latest. A replica that stops\n\
+             alone waits only for its own clients.\n\n\
              ## Disk\n\nWith less than an eighth of the disk free (at least 40 MB, at most 256 MB) a replica's gateway \
              refuses new requests with 503, drops what\n`storage.ledger.keepBodies` lets it drop, and goes on by \
              itself when there is room. With less than a quarter of that the replica stands still.\n"

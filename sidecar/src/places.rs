@@ -27,6 +27,7 @@ type Shared = Arc<Mutex<Taken>>;
 #[derive(Default)]
 struct Taken {
     next: u64,
+    count: usize,
     connections: BTreeMap<IpAddr, BTreeMap<u64, Connection>>,
 }
 
@@ -55,7 +56,7 @@ impl Places {
     pub(crate) fn take(&self, address: IpAddr) -> Option<Place> {
         let address = client(address);
         let mut taken = lock(&self.taken);
-        if taken.count() >= self.most {
+        if taken.count >= self.most {
             let (address, number) = taken.dispensable(address)?;
             taken.remove(address, number);
         }
@@ -82,20 +83,19 @@ impl Places {
 
     fn end_silent_at(&self, now: Instant) {
         let silent = |connection: &Connection| connection.working == 0 && connection.until <= now;
-        lock(&self.taken).connections.retain(|_, connections| {
+        let mut taken = lock(&self.taken);
+        taken.connections.retain(|_, connections| {
             connections.retain(|_, connection| !silent(connection));
             !connections.is_empty()
         });
+        taken.count = taken.connections.values().map(BTreeMap::len).sum();
     }
 }
 
 impl Taken {
-    fn count(&self) -> usize {
-        self.connections.values().map(BTreeMap::len).sum()
-    }
-
     fn add(&mut self, address: IpAddr, connection: Connection) -> u64 {
         self.next += 1;
+        self.count += 1;
         let connections = self.connections.entry(address).or_default();
         connections.insert(self.next, connection);
         self.next
@@ -103,7 +103,7 @@ impl Taken {
 
     fn remove(&mut self, address: IpAddr, number: u64) {
         if let Some(connections) = self.connections.get_mut(&address) {
-            connections.remove(&number);
+            self.count -= usize::from(connections.remove(&number).is_some());
             if connections.is_empty() {
                 self.connections.remove(&address);
             }

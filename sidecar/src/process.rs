@@ -3,6 +3,8 @@
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::stat::{Mode, umask};
 
+use crate::limits::{REQUEST_OVERHEAD, STREAMED_BYTES};
+
 /// Descriptors that clients' connections leave free: a process with none can neither write nor reach
 /// app and peers. Administration (64), peers (64 handshakes and 44 links), app (16), journal,
 /// ledger and logs (20) use 208 at most.
@@ -24,6 +26,16 @@ pub(crate) fn prepare() {
 pub(crate) fn connections_for_clients(most: usize) -> usize {
     // Unreadable limits are those of a small system.
     let (soft, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
-    let free = usize::try_from(soft.saturating_sub(RESERVED)).unwrap_or(most);
-    free.clamp(1, most)
+    let free = usize::try_from(soft.saturating_sub(RESERVED)).unwrap_or(usize::MAX);
+    // A request on an unordered path has a second connection, to the app.
+    let to_app = (STREAMED_BYTES / REQUEST_OVERHEAD).min(free / 3);
+    let connections = (free - to_app).clamp(1, most);
+    if connections < most {
+        tracing::info!(
+            open_files = soft,
+            connections,
+            "the open-files limit restricts client connections; raise it to serve more"
+        );
+    }
+    connections
 }

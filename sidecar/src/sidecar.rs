@@ -75,7 +75,7 @@ pub async fn run_until(
     let (credentials, admin) = match &config.enrolment {
         None => (given(&config)?, None),
         Some(settings) => {
-            let listener = bind(config.listen.admin, "administration").await?;
+            let listener = bind(config.listen.admin, "administration")?;
             let enrolled = tokio::select! {
                 enrolled = enrolled(&config, settings, &listener) => enrolled?,
                 () = &mut stop => return Ok(()),
@@ -87,7 +87,7 @@ pub async fn run_until(
     let foundation = Foundation::lay(config, behavior, credentials, lock)?;
     // Reading a long ledger takes time, in which clients had better be refused than kept waiting.
     let stores = foundation.stores()?;
-    let listeners = Listeners::bind(&foundation.config, admin).await?;
+    let listeners = Listeners::bind(&foundation.config, admin)?;
     let running = foundation.start(stores, listeners, inputs, Arc::from(interposer))?;
     running.until(stop).await
 }
@@ -480,7 +480,8 @@ impl Foundation {
 }
 
 impl Running {
-    /// Serves until `stop` resolves; then the gateway finishes, then the driver.
+    /// Serves until `stop` resolves; then the gateway finishes, then the driver, which also waits
+    /// for other replicas that are stopping.
     async fn until(
         self,
         stop: impl Future<Output = ()> + Send + 'static,

@@ -17,6 +17,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use crate::blobs::BlobStore;
 use crate::ledger::{Ledger, LedgerError};
+use crate::limits::DISPATCH_WAIT;
 use crate::room::RoomWatch;
 use crate::status::{ReplayDifferences, ReplayProgress};
 use crate::tasks::beside;
@@ -27,6 +28,9 @@ const SUBMISSION_QUEUE: usize = 256;
 
 /// Answers that are read from the ledger at a time.
 const LOOKUPS: usize = 2;
+
+/// Long bodies that are written at a time. Each takes a thread and a file descriptor.
+const WRITES: usize = 4;
 
 /// An answer with everything a client needs to check it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -96,6 +100,9 @@ pub struct Submission {
     pub length: usize,
     /// Where the answer goes; dropped without one when the driver stops.
     pub reply: oneshot::Sender<Reply>,
+    /// Signaled when the request leaves the queue for the other replicas. If that fails, the client
+    /// has been told that it was not accepted, and it must not be sent.
+    pub dispatched: oneshot::Sender<()>,
 }
 
 /// What a client is told; `None` where the ledger has the answer.
@@ -109,13 +116,14 @@ pub struct Driver {
     blobs: Arc<BlobStore>,
     room: Arc<RoomWatch>,
     lookups: Arc<Semaphore>,
+    writes: Arc<Semaphore>,
     submissions: mpsc::Sender<Submission>,
     timeout: Duration,
 }
 
 impl Driver {
     /// The gateway's end of a new driver, and the driver's.
-    /// `timeout` is how long [`Driver::submit`] waits.
+    /// `timeout` is how long [`Driver::submit`] waits once the request has left the queue.
     pub fn channel(
         membership: Arc<Membership>,
         ledger: Arc<Ledger>,
@@ -129,6 +137,7 @@ impl Driver {
             blobs,
             room,
             lookups: Arc::new(Semaphore::new(LOOKUPS)),
+            writes: Arc::new(Semaphore::new(WRITES)),
             submissions,
             timeout,
         };
@@ -151,6 +160,7 @@ impl Driver {
             return self.remembered(key_hash, id, no_room).await;
         }
         let (reply, answer) = oneshot::channel();
+        let (dispatched, dispatch) = oneshot::channel();
         let submission = Submission {
             request,
             id,
@@ -158,10 +168,10 @@ impl Driver {
             client,
             length,
             reply,
+            dispatched,
         };
-        self.submissions
-            .try_send(submission)
-            .map_err(|error| SubmitError::NotAccepted(refusal(&error)))?;
+        let queued = self.queue(submission, dispatch).await;
+        queued.map_err(SubmitError::NotAccepted)?;
         match tokio::time::timeout(self.timeout, answer).await {
             Ok(Ok(Ok(Some(certified)))) => Ok(certified),
             Ok(Ok(Ok(None))) => self.remembered(key_hash, id, SubmitError::Undecided).await,
@@ -171,11 +181,34 @@ impl Driver {
         }
     }
 
+    /// Waits until the driver has sent the request to the other replicas, or has replied itself.
+    async fn queue(
+        &self,
+        submission: Submission,
+        mut dispatch: oneshot::Receiver<()>,
+    ) -> Result<(), NotAccepted> {
+        let queued = async {
+            let sent = self.submissions.send(submission).await;
+            sent.map_err(|_| NotAccepted::ShuttingDown)?;
+            // An error means that there is a reply already, or that the driver has stopped.
+            let _ = (&mut dispatch).await;
+            Ok(())
+        };
+        if let Ok(queued) = tokio::time::timeout(DISPATCH_WAIT, queued).await {
+            return queued;
+        }
+        // After this the driver either has sent the request or never will.
+        dispatch.close();
+        dispatch.try_recv().map_err(|_| NotAccepted::QueueFull)
+    }
+
     /// Puts a long body on disk, if there is one; `false` where that is not possible.
     async fn keep(&self, long: Option<(Blob, Bytes)>) -> bool {
         let Some((blob, bytes)) = long else {
             return true;
         };
+        // Nobody closes the semaphore.
+        let _permit = self.writes.acquire().await;
         let blobs = Arc::clone(&self.blobs);
         let kept = tokio::task::spawn_blocking(move || blobs.keep(&blob, &bytes)).await;
         let told = |error| tracing::warn!(%error, "the long body of a request cannot be kept");
@@ -244,13 +277,6 @@ fn set_apart(request: Request) -> (Request, Option<(Blob, Bytes)>) {
     let body = Body::of(bytes.clone());
     let long = body.blob().map(|blob| (blob, bytes));
     (Request { body, ..request }, long)
-}
-
-fn refusal<T>(error: &mpsc::error::TrySendError<T>) -> NotAccepted {
-    match error {
-        mpsc::error::TrySendError::Full(_) => NotAccepted::QueueFull,
-        mpsc::error::TrySendError::Closed(_) => NotAccepted::ShuttingDown,
-    }
 }
 
 /// The executor's two ends.

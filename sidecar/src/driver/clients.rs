@@ -10,14 +10,15 @@ use byzantine_consensus::{Answer, Blob, Dropped, Request, RequestId, Settled};
 use tokio::sync::oneshot;
 
 use super::queue::{Queue, Share};
-use crate::limits::WAITING_BYTES;
+use crate::limits::{ABANDONED_BYTES, ADMITTED_BYTES};
 use crate::submission::{NotAccepted, Proved, Reply, Submission, SubmitError};
 
-/// Requests that may wait until fewer are in flight.
+/// Requests that may wait until fewer are in flight. The gateway admits fewer than these limits.
 const WAITING: usize = 4096;
+const WAITING_BYTES: usize = ADMITTED_BYTES;
 
 /// Clients that may wait for one request.
-const REPLIES: usize = 64;
+const REPLIES: usize = 1024;
 
 type ReplySender = oneshot::Sender<Reply>;
 
@@ -27,6 +28,8 @@ pub(super) struct Clients {
     pending: BTreeMap<RequestId, Pending>,
     waiting: Queue,
     waiting_bytes: usize,
+    /// Bytes that were queued since abandoned requests were last removed.
+    unswept_bytes: usize,
     in_flight: usize,
     in_flight_bytes: usize,
 }
@@ -34,6 +37,8 @@ pub(super) struct Clients {
 #[derive(Debug)]
 struct Pending {
     replies: Vec<ReplySender>,
+    /// Of the clients whose request still waits here.
+    dispatched: Vec<oneshot::Sender<()>>,
     length: usize,
     stage: Stage,
 }
@@ -41,6 +46,26 @@ struct Pending {
 impl Pending {
     fn is_awaited(&self) -> bool {
         self.replies.iter().any(|reply| !reply.is_closed())
+    }
+
+    /// Adds a client that sent the same request.
+    fn join(&mut self, reply: ReplySender, dispatched: oneshot::Sender<()>) {
+        self.replies.retain(|reply| !reply.is_closed());
+        self.dispatched.retain(|dispatched| !dispatched.is_closed());
+        if self.replies.len() >= REPLIES {
+            return refuse(reply, NotAccepted::QueueFull);
+        }
+        self.replies.push(reply);
+        self.dispatched.push(dispatched);
+        if matches!(self.stage, Stage::InFlight(_)) {
+            self.dispatch();
+        }
+    }
+
+    /// Tells the clients that their request is being sent; false if all of them have given up.
+    fn dispatch(&mut self) -> bool {
+        let told = self.dispatched.drain(..).map(|client| client.send(()));
+        told.flatten().count() > 0
     }
 }
 
@@ -59,22 +84,21 @@ impl Clients {
             client,
             length,
             reply,
+            dispatched,
             ..
         } = submission;
-        if self.is_full() {
+        if self.is_full() || self.unswept_bytes >= ABANDONED_BYTES {
             self.drop_unawaited();
         }
         if let Some(pending) = self.pending.get_mut(&id) {
-            if pending.replies.len() < REPLIES {
-                pending.replies.push(reply);
-            } else {
-                refuse(reply, NotAccepted::QueueFull);
-            }
+            pending.join(reply, dispatched);
         } else if !self.is_full() {
             self.waiting.push(client, id, request.body.length());
             self.waiting_bytes += length;
+            self.unswept_bytes += length;
             let pending = Pending {
                 replies: vec![reply],
+                dispatched: vec![dispatched],
                 length,
                 stage: Stage::Waiting(request),
             };
@@ -90,6 +114,7 @@ impl Clients {
 
     /// Those that nobody waits for any more were never sent: they make room.
     fn drop_unawaited(&mut self) {
+        self.unswept_bytes = 0;
         let (pending, bytes) = (&mut self.pending, &mut self.waiting_bytes);
         self.waiting.retain(|id| {
             let waiting = pending
@@ -125,8 +150,9 @@ impl Clients {
             .get_mut(id)
             .filter(|it| matches!(it.stage, Stage::Waiting(_)))?;
         self.waiting_bytes -= pending.length;
+        let wanted = pending.dispatch();
         match std::mem::replace(&mut pending.stage, Stage::InFlight(share)) {
-            Stage::Waiting(request) if pending.is_awaited() => {
+            Stage::Waiting(request) if wanted => {
                 self.in_flight_bytes += pending.length;
                 self.in_flight += 1;
                 Some(request)
@@ -221,7 +247,17 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    type Replied = oneshot::Receiver<Reply>;
+    /// What a client waits on.
+    struct Replied {
+        answer: oneshot::Receiver<Reply>,
+        dispatch: oneshot::Receiver<()>,
+    }
+
+    impl Replied {
+        fn try_recv(&mut self) -> Result<Reply, oneshot::error::TryRecvError> {
+            self.answer.try_recv()
+        }
+    }
 
     fn submission(key: &str, body: usize) -> (Submission, Replied) {
         let request = Request {
@@ -232,7 +268,9 @@ mod tests {
             key: key.to_owned(),
         };
         let (reply, answer) = oneshot::channel();
+        let (dispatched, dispatch) = oneshot::channel();
         let submission = Submission {
+            dispatched,
             id: request.id(),
             key_hash: request.key_hash().unwrap(),
             client: std::net::Ipv4Addr::LOCALHOST.into(),
@@ -240,7 +278,7 @@ mod tests {
             request,
             reply,
         };
-        (submission, answer)
+        (submission, Replied { answer, dispatch })
     }
 
     /// A long body, as long as it does not lie apart.
@@ -289,6 +327,18 @@ mod tests {
     }
 
     #[test]
+    fn a_client_learns_when_its_request_is_sent_and_can_withdraw_it_until_then() {
+        let mut clients = Clients::default();
+        let mut replies = fill(&mut clients, 2, 0);
+        assert!(replies[0].dispatch.try_recv().is_err());
+        replies[1].dispatch.close();
+        assert_eq!(clients.take_ready().len(), 1);
+        assert_eq!(replies[0].dispatch.try_recv(), Ok(()));
+        let mut repeated = fill(&mut clients, 1, 0);
+        assert_eq!(repeated[0].dispatch.try_recv(), Ok(()));
+    }
+
+    #[test]
     fn what_nobody_waits_for_is_never_sent() {
         let mut clients = Clients::default();
         drop(fill(&mut clients, 3, 0));
@@ -332,7 +382,10 @@ mod tests {
     #[test]
     fn those_whose_clients_have_gone_make_room() {
         let mut clients = Clients::default();
-        drop(fill(&mut clients, WAITING_BYTES / BODY + 1, BODY));
+        let count = ABANDONED_BYTES.div_ceil(submission("100", BODY).0.length);
+        let replies = fill(&mut clients, count, BODY);
+        assert_eq!(clients.waiting(), count);
+        drop(replies);
         let (submission, mut reply) = submission("new", 0);
         clients.accept(submission);
         assert!(reply.try_recv().is_err(), "it waits");

@@ -1,8 +1,8 @@
 //! Whose request is sent next. Clients take turns, by address; and none has more in flight than a
 //! share of bytes, so that a few large requests of one do not keep the small ones of others waiting.
 //!
-//! How long an answer will be is not known before: it is taken to be as long as the longest that the
-//! client has got lately.
+//! How long an answer will be is not known before: it is estimated from the client's recent responses.
+//! One address may be an ingress, so a single large response must not serialize all its requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -15,6 +15,13 @@ const SHARE_BYTES: u64 = 1 << 20;
 
 /// After this long without one, the longest answer counts half.
 const LATELY: Duration = Duration::from_secs(10);
+
+/// About this many of the latest responses make up the average.
+const AVERAGED: u64 = 8;
+
+/// A response is expected to be at least this fraction of the longest recent one. That bounds a burst
+/// of large responses from a client that lowers its average with small ones.
+const LONGEST_FRACTION: u64 = 32;
 
 /// Addresses that are remembered though nothing of theirs is here.
 const REMEMBERED: usize = 4096;
@@ -32,6 +39,7 @@ pub(super) struct Queue {
 struct Client {
     waiting: VecDeque<(RequestId, u64)>,
     in_flight: u64,
+    average: u64,
     longest: u64,
     since: Instant,
 }
@@ -48,6 +56,7 @@ impl Client {
         Self {
             waiting: VecDeque::new(),
             in_flight: 0,
+            average: 0,
             longest: 0,
             since: now,
         }
@@ -56,7 +65,7 @@ impl Client {
     /// What its next request counts for, if it may be sent.
     fn next(&self) -> Option<u64> {
         let (_, length) = self.waiting.front()?;
-        let bytes = length + self.longest;
+        let bytes = length + self.average.max(self.longest / LONGEST_FRACTION);
         let fits = self.in_flight == 0 || self.in_flight + bytes <= SHARE_BYTES;
         fits.then_some(bytes)
     }
@@ -110,6 +119,7 @@ impl Queue {
             return;
         };
         client.in_flight -= share.bytes;
+        client.average = (client.average * (AVERAGED - 1) + length) / AVERAGED;
         if length >= client.longest {
             (client.longest, client.since) = (length, now);
         } else if now.saturating_duration_since(client.since) > LATELY {
@@ -157,6 +167,27 @@ mod tests {
         queue.pop().map(|(request, _)| request)
     }
 
+    /// Completes one request for each response length.
+    fn respond(queue: &mut Queue, lengths: &[u64], now: Instant) {
+        for length in lengths {
+            queue.push(RUDE, request(0), 1);
+            let (_, share) = queue.pop().unwrap();
+            queue.end_at(share, *length, now);
+        }
+    }
+
+    #[test]
+    fn one_large_response_among_small_ones_leaves_many_requests_in_flight() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        respond(&mut queue, &[SHARE_BYTES], now);
+        respond(&mut queue, &[100; 100], now);
+        for number in 0..100 {
+            queue.push(RUDE, request(number), 0);
+        }
+        let sent = std::iter::from_fn(|| next(&mut queue)).count();
+        assert_eq!(sent as u64, LONGEST_FRACTION);
+    }
+
     #[test]
     fn clients_take_turns() {
         let mut queue = Queue::default();
@@ -172,9 +203,7 @@ mod tests {
     #[test]
     fn who_gets_long_answers_has_few_in_flight() {
         let (mut queue, now) = (Queue::default(), Instant::now());
-        queue.push(RUDE, request(0), 1);
-        let (_, share) = queue.pop().unwrap();
-        queue.end_at(share, SHARE_BYTES / 2, now);
+        respond(&mut queue, &[SHARE_BYTES / 2; 16], now);
         for number in 1..5 {
             queue.push(RUDE, request(number), 0);
         }

@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use byzantine_consensus::limits::INLINE_BYTES;
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Body as _;
+use tokio::time::{Instant, timeout_at};
 
+use super::RequestBody;
+use super::admission::{deadline, overloaded};
 use super::budget::Charge;
 use crate::problem::{Problem, ProblemKind};
 
-/// How long a body may take to arrive.
+/// How long a body may take to arrive, not counting waits for memory.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long what nobody wants is read, so that the client gets to read the refusal.
@@ -18,19 +22,18 @@ const DISCARD_TIMEOUT: Duration = Duration::from_secs(3);
 /// How much of it is read.
 const MAX_DISCARDED: usize = 16 * 1024 * 1024;
 
-/// The whole body, each byte charged for when it arrives.
+/// The whole body. Bytes beyond what admission covers are charged as they arrive, and reading
+/// pauses while there is no memory for them.
 pub(super) async fn read(
-    mut body: Incoming,
+    mut body: RequestBody,
     limit: usize,
     charge: &mut Charge,
 ) -> Result<Bytes, Problem> {
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    if announced <= limit {
-        match tokio::time::timeout(BODY_TIMEOUT, collect(&mut body, limit, charge)).await {
-            Ok(Some(read)) => return read,
-            Ok(None) => {}
-            Err(_) => return Err(slow()),
-        }
+    if announced <= limit
+        && let Some(read) = collect(&mut body, limit, charge).await.transpose()
+    {
+        return read;
     }
     // Too slow a client only does without the explanation.
     let _ = tokio::time::timeout(DISCARD_TIMEOUT, discard(&mut body)).await;
@@ -40,31 +43,37 @@ pub(super) async fn read(
 
 /// `None` when there are more than `limit` bytes.
 async fn collect(
-    body: &mut Incoming,
+    body: &mut RequestBody,
     limit: usize,
     charge: &mut Charge,
-) -> Option<Result<Bytes, Problem>> {
-    let mut content = BytesMut::new();
-    while let Some(frame) = body.frame().await {
-        let frame = match frame {
-            Ok(frame) => frame,
-            Err(error) => return Some(Err(broken(&error))),
+) -> Result<Option<Bytes>, Problem> {
+    let announced = body.size_hint().exact();
+    let announced = announced.and_then(|length| usize::try_from(length).ok());
+    let (started, mut content) = (Instant::now(), BytesMut::new());
+    loop {
+        let frame = timeout_at(deadline(started, BODY_TIMEOUT, charge), body.frame()).await;
+        let Some(frame) = frame.map_err(|_| slow())? else {
+            return Ok(Some(content.freeze()));
         };
+        let frame = frame.map_err(|error| broken(&*error))?;
         let Some(data) = frame.data_ref() else {
             continue;
         };
         if data.len() > limit - content.len() {
-            return None;
+            return Ok(None);
         }
-        if !charge.add(data.len()) {
-            return Some(Err(no_room()));
+        let covered = content.len().max(INLINE_BYTES);
+        let uncovered = (content.len() + data.len()).saturating_sub(covered);
+        if uncovered > 0 {
+            let remaining = announced.unwrap_or(limit).saturating_sub(covered);
+            let grown = charge.grow(uncovered, remaining).await;
+            grown.map_err(|_| overloaded())?;
         }
         content.extend_from_slice(data);
     }
-    Some(Ok(content.freeze()))
 }
 
-async fn discard(body: &mut Incoming) {
+async fn discard(body: &mut RequestBody) {
     let mut discarded = 0;
     while let Some(Ok(frame)) = body.frame().await {
         discarded += frame.data_ref().map_or(0, Bytes::len);
@@ -72,13 +81,6 @@ async fn discard(body: &mut Incoming) {
             return;
         }
     }
-}
-
-/// For a request while its client's address has as much in memory as is left for all others.
-pub(super) fn no_room() -> Problem {
-    let detail = "It will not run on this gateway's account: requests from your address, and \
-                  answers on their way there, fill the memory that it may have here.";
-    Problem::new(ProblemKind::NotAccepted, detail).retry_after(1)
 }
 
 fn slow() -> Problem {
@@ -89,8 +91,10 @@ fn slow() -> Problem {
     Problem::new(ProblemKind::SlowRequest, detail)
 }
 
-fn broken(error: &hyper::Error) -> Problem {
-    let cause = std::error::Error::source(error).map_or_else(String::new, |it| format!(": {it}"));
+fn broken(error: &dyn std::error::Error) -> Problem {
+    let cause = error
+        .source()
+        .map_or_else(String::new, |it| format!(": {it}"));
     let detail = format!("The body did not arrive whole: {error}{cause}");
     Problem::new(ProblemKind::MalformedRequest, detail)
 }

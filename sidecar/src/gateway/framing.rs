@@ -66,6 +66,15 @@ impl Framing {
         matches!(self.state, State::Start | State::Head { .. })
     }
 
+    /// Directly after a head: the length of its body; `None` if that is chunked.
+    pub(super) const fn body_bytes(&self) -> Option<u64> {
+        match self.state {
+            State::Data { left, .. } => Some(left),
+            State::ChunkLine => None,
+            _ => Some(0),
+        }
+    }
+
     /// Whether the connection speaks HTTP/2.
     pub(super) fn is_opaque(&self) -> bool {
         self.state == State::Opaque

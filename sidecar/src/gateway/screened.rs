@@ -1,22 +1,21 @@
-//! A connection whose bytes are screened before the HTTP parser sees them, with the time limits
-//! that the parser cannot keep.
+//! A connection whose bytes are screened before the HTTP parser sees them.
+//!
+//! For HTTP/1.1 the parser reads one request and then the end of the stream. Heads are read with
+//! [`Screened::fill`] and [`Screened::next`], before there is a parser.
 
+use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
-use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, Sleep};
 
+use super::admission::RequestSize;
 use super::framing::Framing;
 use super::violation::Violation;
 
-/// From the first byte of a head, or the start of the connection, to the head's end.
-pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Bytes read from the socket at a time.
-const READ_BYTES: usize = 8 * 1024;
+pub(super) const READ_BYTES: usize = 8 * 1024;
 
 /// What is read and thrown away behind a refused request, lest closing resets the connection
 /// before the client has read why.
@@ -30,19 +29,25 @@ pub(super) struct Screened<S> {
     cleared: usize,
     refused: bool,
     discarded: usize,
-    head_timeout: Duration,
-    timer: Pin<Box<Sleep>>,
-    /// Between requests no time runs here: the connection has its place for so long.
-    timing: bool,
+    /// The parser was told that the stream has ended, but only its request has.
+    paused: bool,
     /// The client does not read what it asked for, so no more of what it asks is read either.
     unread: bool,
     /// Who wants to read meanwhile.
     reader: Option<Waker>,
 }
 
+/// What a connection continues with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    /// An HTTP/1.1 request, or the stand-in for a refused one.
+    Request(RequestSize),
+    Http2,
+}
+
 impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
-    /// Screens a fresh connection, each of whose heads may take `head_timeout`.
-    pub(super) fn new(stream: S, head_timeout: Duration) -> Self {
+    /// Screens a fresh connection.
+    pub(super) fn new(stream: S) -> Self {
         Self {
             stream,
             framing: Framing::new(),
@@ -50,12 +55,70 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
             cleared: 0,
             refused: false,
             discarded: 0,
-            head_timeout,
-            timer: Box::pin(tokio::time::sleep(head_timeout)),
-            timing: true,
+            paused: false,
             unread: false,
             reader: None,
         }
+    }
+
+    /// The stream behind the screen.
+    pub(super) const fn inner(&self) -> &S {
+        &self.stream
+    }
+
+    /// The memory of what was read and has not reached the parser.
+    pub(super) const fn held_bytes(&self) -> usize {
+        self.held.capacity()
+    }
+
+    /// Reads up to [`READ_BYTES`] more; false at the end of the stream.
+    pub(super) async fn fill(&mut self) -> io::Result<bool> {
+        poll_fn(|context| self.poll_fill(context)).await
+    }
+
+    /// Between requests: what the held bytes begin with; `None` while the head is incomplete.
+    pub(super) fn next(&mut self) -> Option<Next> {
+        match self.framing.step(&self.held) {
+            Ok(0) => return None,
+            Ok(count) => self.cleared = count,
+            Err(violation) => return Some(self.refuse(violation)),
+        }
+        if self.framing.is_opaque() {
+            return Some(Next::Http2);
+        }
+        Some(self.request(self.framing.body_bytes()))
+    }
+
+    /// Puts the refusal in the place of what is held.
+    pub(super) fn refuse(&mut self, violation: Violation) -> Next {
+        self.held = violation.request();
+        self.cleared = self.held.len();
+        self.refused = true;
+        self.request(Some(0))
+    }
+
+    /// After the parser has ended: whether the connection can carry another request.
+    pub(super) fn resume(&mut self) -> bool {
+        std::mem::take(&mut self.paused)
+    }
+
+    /// Throws away input until the client closes the connection.
+    pub(super) async fn discard_all(&mut self) -> io::Result<()> {
+        loop {
+            self.held = Vec::new();
+            if !self.fill().await? {
+                return Ok(());
+            }
+        }
+    }
+
+    fn request(&self, body_bytes: Option<u64>) -> Next {
+        let lines = self.held[..self.cleared].split(|byte| *byte == b'\n');
+        Next::Request(RequestSize {
+            head_bytes: self.cleared,
+            fields: lines.count(),
+            body_bytes,
+        })
     }
 
     /// Hands out cleared bytes.
@@ -70,69 +133,32 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
         }
     }
 
-    /// Looks at what is held; whether something may be handed out now.
+    /// Looks at what is held of a body; whether something may be handed out now.
     fn screen(&mut self) -> io::Result<bool> {
         if self.held.is_empty() {
             return Ok(false);
         }
-        let in_head = self.framing.expects_head();
-        match self.framing.step(&self.held) {
-            Ok(count) => {
-                self.cleared = count;
-                self.timing &= count == 0;
-            }
-            Err(violation) if in_head => self.refuse(violation),
-            // The head has passed: its handler learns of it as a broken body.
-            Err(violation) => {
-                self.refused = true;
-                return Err(io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    violation.detail(),
-                ));
-            }
-        }
+        // The head has passed: its handler learns of a violation as a broken body.
+        self.cleared = self.framing.step(&self.held).map_err(|violation| {
+            self.refused = true;
+            io::Error::new(io::ErrorKind::InvalidData, violation.detail())
+        })?;
         Ok(self.cleared > 0)
     }
 
-    /// Puts the refusal in the place of what is held.
-    fn refuse(&mut self, violation: Violation) {
-        self.held = violation.request();
-        self.cleared = self.held.len();
-        self.refused = true;
-    }
-
-    /// Reads more; `Ready(false)` at the end of the stream or of the time.
+    /// Reads more; `Ready(false)` at the end of the stream.
     fn poll_fill(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
         let mut space = [0; READ_BYTES];
         let mut buffer = ReadBuf::new(&mut space);
-        if Pin::new(&mut self.stream)
-            .poll_read(context, &mut buffer)?
-            .is_pending()
-        {
-            return self.poll_timer(context).map(Ok);
+        ready!(Pin::new(&mut self.stream).poll_read(context, &mut buffer))?;
+        let read = buffer.filled();
+        if self.held.capacity() - self.held.len() < read.len() {
+            // Grows geometrically, but never by more than was charged for one read.
+            let step = self.held.len().min(READ_BYTES);
+            self.held.reserve_exact(step.max(read.len()));
         }
-        let first = self.held.is_empty();
-        self.held.extend_from_slice(buffer.filled());
-        if first && self.framing.expects_head() && !self.timing {
-            self.timer
-                .as_mut()
-                .reset(Instant::now() + self.head_timeout);
-            self.timing = true;
-        }
-        Poll::Ready(Ok(!buffer.filled().is_empty()))
-    }
-
-    /// Waits for the head's time to run out; bodies and answers are timed by the gateway.
-    fn poll_timer(&mut self, context: &mut Context<'_>) -> Poll<bool> {
-        if !self.timing {
-            return Poll::Pending;
-        }
-        ready!(self.timer.as_mut().poll(context));
-        if self.held.is_empty() {
-            return Poll::Ready(false);
-        }
-        self.refuse(Violation::Slow);
-        Poll::Ready(true)
+        self.held.extend_from_slice(read);
+        Poll::Ready(Ok(!read.is_empty()))
     }
 
     /// Notes whether the client reads.
@@ -178,6 +204,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Screened<S> {
                 this.discard(context);
                 return Poll::Ready(Ok(()));
             }
+            if this.framing.expects_head() {
+                this.paused = true;
+                return Poll::Ready(Ok(()));
+            }
             if this.screen()? {
                 continue;
             }
@@ -203,6 +233,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Screened<S> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.paused {
+            return Poll::Ready(Ok(()));
+        }
         Pin::new(&mut self.stream).poll_shutdown(context)
     }
 
@@ -222,51 +255,65 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Screened<S> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 
     use super::*;
 
-    fn screened<S: AsyncRead + AsyncWrite + Unpin>(stream: S) -> Screened<S> {
-        Screened::new(stream, Duration::from_millis(20))
+    /// Reads the next head.
+    async fn advance(server: &mut Screened<DuplexStream>) -> Next {
+        loop {
+            if let Some(next) = server.next() {
+                return next;
+            }
+            assert!(server.fill().await.unwrap());
+        }
+    }
+
+    /// What the parser sees of the next request.
+    async fn seen(server: &mut Screened<DuplexStream>) -> Vec<u8> {
+        advance(server).await;
+        let mut seen = Vec::new();
+        server.read_to_end(&mut seen).await.unwrap();
+        seen
     }
 
     #[tokio::test]
-    async fn good_bytes_pass_and_bad_ones_become_a_refusal() {
+    async fn good_requests_pass_one_by_one_and_bad_ones_become_a_refusal() {
         let (mut client, server) = duplex(1024);
-        let good = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n";
-        client.write_all(good).await.unwrap();
-        client
-            .write_all(b"GET / HTTP/1.1\nhost: a\n\n")
-            .await
-            .unwrap();
-        let mut seen = Vec::new();
-        screened(server).read_to_end(&mut seen).await.unwrap();
-        assert_eq!(&seen[..good.len()], good);
-        assert_eq!(&seen[good.len()..], Violation::LineEnding.request());
+        let good = b"POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\nab";
+        let bytes = [&good[..], good, b"GET / HTTP/1.1\nhost: a\n\n"].concat();
+        client.write_all(&bytes).await.unwrap();
+        let mut server = Screened::new(server);
+        for _ in 0..2 {
+            assert_eq!(seen(&mut server).await, good);
+            server.shutdown().await.unwrap();
+            assert!(server.resume());
+            server.write_all(b"still open").await.unwrap();
+        }
+        assert_eq!(seen(&mut server).await, Violation::LineEnding.request());
+        assert!(!server.resume());
     }
 
     #[tokio::test]
-    async fn slow_heads_are_refused_and_silent_connections_closed() {
-        let (mut client, server) = duplex(1024);
-        client.write_all(b"GET / HTT").await.unwrap();
-        let mut seen = Vec::new();
-        screened(server).read_to_end(&mut seen).await.unwrap();
-        assert_eq!(seen, Violation::Slow.request());
-        let (_client, server) = duplex(1024);
-        seen.clear();
-        screened(server).read_to_end(&mut seen).await.unwrap();
-        assert!(seen.is_empty());
+    async fn nothing_is_held_between_requests() {
+        let (mut client, server) = duplex(1 << 17);
+        let head = format!("GET / HTTP/1.0\r\nx: {}\r\n\r\n", "x".repeat(60_000));
+        client.write_all(head.as_bytes()).await.unwrap();
+        let mut server = Screened::new(server);
+        assert_eq!(seen(&mut server).await, head.as_bytes());
+        assert_eq!(server.held_bytes(), 0);
     }
 
     #[tokio::test]
     async fn who_does_not_read_is_not_read() {
         let (mut client, server) = duplex(64);
-        let mut server = screened(server);
+        let mut server = Screened::new(server);
         client
             .write_all(b"GET / HTTP/1.1\r\nhost: a\r\n\r\n")
             .await
             .unwrap();
-        let full = std::future::poll_fn(|context| {
+        advance(&mut server).await;
+        let full = poll_fn(|context| {
             while Pin::new(&mut server).poll_write(context, b"x").is_ready() {}
             Poll::Ready(Pin::new(&mut server).poll_read(context, &mut ReadBuf::new(&mut [0; 64])))
         });
@@ -283,7 +330,9 @@ mod tests {
         client.write_all(head).await.unwrap();
         client.write_all(b"+1\r\n").await.unwrap();
         let mut seen = Vec::new();
-        let error = screened(server).read_to_end(&mut seen).await.unwrap_err();
+        let mut server = Screened::new(server);
+        advance(&mut server).await;
+        let error = server.read_to_end(&mut seen).await.unwrap_err();
         assert_eq!(
             (error.kind(), &seen[..]),
             (io::ErrorKind::InvalidData, &head[..])

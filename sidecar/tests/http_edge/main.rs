@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "the whole binary is a test")]
 
 mod app;
+mod backpressure;
 mod clients;
 mod cors;
 mod executing;
