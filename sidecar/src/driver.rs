@@ -6,6 +6,7 @@
 mod apart;
 mod clients;
 mod comparison;
+mod departure;
 mod following;
 mod history;
 mod inbox;
@@ -23,7 +24,8 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::PIPELINE;
 use byzantine_consensus::{
-    Ask, Authority, Config, Event, Frame, Members, Record, Recovered, Replica, Time, UnixMillis,
+    Ask, Authority, Config, Event, Frame, Members, Recipients, Record, Recovered, Replica, Time,
+    UnixMillis,
 };
 use byzantine_proof::ReplicaId;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
@@ -34,6 +36,7 @@ use crate::submission::{NotAccepted, Submission};
 use crate::telemetry::unix_milliseconds;
 use crate::transfer::Delivered;
 use clients::refuse;
+use departure::{Departure, Progress};
 use inbox::Inputs;
 use peer_health::PeerHealth;
 use retention::Upkeep;
@@ -45,9 +48,6 @@ pub use journal::{JournalLog, Opening};
 pub use retention::{Replays, Retained};
 pub use snapshot::Snapshot;
 pub use world::WorldParts;
-
-/// How long accepted requests may take to finish once the driver shall stop.
-const SHUTDOWN_GRACE: Duration = Duration::from_secs(8);
 
 /// How long a primary that shall stop stays to help the next view begin.
 const HANDOVER_TIMEOUT: Duration = Duration::from_millis(250);
@@ -117,6 +117,9 @@ struct Driver {
     started: Instant,
     /// When the driver was told to stop.
     stopping: Option<Instant>,
+    departure: Departure,
+    /// When the core was told of the stop, at which a primary gives up its view.
+    leaving: Option<Instant>,
 }
 
 impl Driver {
@@ -141,6 +144,7 @@ impl Driver {
         Self {
             world: Surroundings::new(parts.world, &config, members),
             health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
+            departure: Departure::new(config.membership.f()),
             config,
             authority,
             replica,
@@ -156,6 +160,7 @@ impl Driver {
             upkeep,
             started,
             stopping: None,
+            leaving: None,
         }
     }
 
@@ -165,6 +170,7 @@ impl Driver {
         while !self.is_done() && self.await_room().await? {
             let inputs = self.inbox.wait(self.wake(), self.stopping.is_some()).await;
             self.take(inputs)?;
+            self.depart();
             if !self.events.is_empty() || Instant::now() >= self.next_turn() {
                 self.turn()?;
             }
@@ -211,7 +217,8 @@ impl Driver {
     /// When there is something to do without any input; `None` for now.
     fn wake(&self) -> Option<Instant> {
         let publication = self.unpublished.map(|since| since + SNAPSHOT_INTERVAL);
-        let earliest = publication.into_iter().chain([self.next_turn()]).min();
+        let others = [publication, self.departure.next_check(Instant::now())];
+        let earliest = others.into_iter().flatten().chain([self.next_turn()]).min();
         earliest.filter(|_| !self.world.clients.has_more())
     }
 
@@ -226,16 +233,44 @@ impl Driver {
         reached.is_none_or(|reached| own.executed + PIPELINE < own.committed.max(*reached))
     }
 
+    /// Tells the peers how far the stop has come, and the core once they need this replica no more.
+    fn depart(&mut self) {
+        let now = Instant::now();
+        if !self.departure.has_begun() {
+            return;
+        }
+        let progress = if self.stopping.is_some() && self.world.clients.awaited() == 0 {
+            Progress::Drained
+        } else {
+            Progress::Draining
+        };
+        if let Some(message) = self.departure.announce(progress, now) {
+            self.world.queue(Recipients::All, &Frame::State(message));
+        }
+        if self.stopping.is_some() && self.leaving.is_none() && !self.is_needed(now) {
+            self.leaving = Some(now);
+            self.events.push(Event::ShuttingDown);
+        }
+    }
+
+    /// Whether requests that other gateways accepted depend on this replica.
+    fn is_needed(&self, now: Instant) -> bool {
+        let (standing, links) = (self.replica.standing(), &self.world.parts.peers);
+        let busy = standing.waiting > 0 || standing.certified < standing.committed;
+        let peers = self.world.others.iter().copied();
+        let connected = peers.filter(|peer| links.is_connected(*peer));
+        self.departure.is_needed(connected, busy, now)
+    }
+
     fn is_done(&self) -> bool {
-        let Some(waited) = self.stopping.map(|since| since.elapsed()) else {
+        let Some(waited) = self.leaving.map(|since| since.elapsed()) else {
             return false;
         };
-        let standing = self.replica.standing();
+        let (standing, now) = (self.replica.standing(), Instant::now());
         let hands_over =
             standing.primary == self.config.replica || (standing.changing && !standing.sits_out);
-        let finished =
-            self.world.clients.awaited() == 0 && (!hands_over || waited >= HANDOVER_TIMEOUT);
-        finished || waited >= SHUTDOWN_GRACE
+        let finished = self.world.clients.awaited() == 0 && !self.is_needed(now);
+        (finished || self.departure.is_overdue(now)) && (!hands_over || waited >= HANDOVER_TIMEOUT)
     }
 
     /// Makes the next turn's events of what came.
@@ -243,10 +278,12 @@ impl Driver {
         for command in inputs.commands {
             self.on_command(command)?;
         }
+        if inputs.drain || inputs.stop {
+            self.departure.begin(Instant::now());
+        }
         if inputs.stop {
             tracing::info!("finishing what was accepted");
             self.stopping = Some(Instant::now());
-            self.events.push(Event::ShuttingDown);
         }
         for (sequence, outcomes) in inputs.outcomes {
             self.events.push(Event::Ran { sequence, outcomes });
@@ -277,6 +314,7 @@ impl Driver {
         match frame {
             Frame::Ask(Ask::Blobs(names)) => self.world.owe_blobs(from, names),
             Frame::Blob(bytes) => self.world.take_blob(from, &bytes),
+            Frame::State(message) if self.departure.hear(from, &message, Instant::now()) => {}
             // What finds no room is asked for again.
             Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
             frame => {

@@ -486,6 +486,13 @@ impl Running {
         self,
         stop: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), SidecarError> {
+        let draining = self.stop_driver.clone();
+        let stop = async move {
+            stop.await;
+            // The channel has room for this one message, unless the driver has failed.
+            let _ = draining.try_send(());
+            drop(draining);
+        };
         let gateway = self.gateway.serve(self.http, stop, DRAIN);
         tokio::pin!(gateway);
         let (mut driver, mut executor) = (self.driver, self.executor);

@@ -17,5 +17,6 @@ mod proxy;
 mod randomness;
 mod sidecars;
 mod state;
+mod stopping;
 mod third_party;
 mod unmodified;

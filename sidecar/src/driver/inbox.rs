@@ -29,7 +29,8 @@ pub struct Inbox {
     pub outcomes: mpsc::Receiver<(Sequence, Vec<Outcome>)>,
     /// What the state transfer wants done.
     pub commands: mpsc::Receiver<Command>,
-    /// Closed when the driver shall finish what it accepted and stop.
+    /// Gets a message when the gateway begins to drain. Closed when the driver shall finish what it
+    /// accepted and stop.
     pub stop: mpsc::Receiver<()>,
 }
 
@@ -40,13 +41,14 @@ pub(super) struct Inputs {
     pub(super) submissions: Vec<Submission>,
     pub(super) outcomes: Vec<(Sequence, Vec<Outcome>)>,
     pub(super) commands: Vec<Command>,
+    pub(super) drain: bool,
     pub(super) stop: bool,
 }
 
 impl Inputs {
     fn is_empty(&self) -> bool {
         let quiet = self.peers.is_empty() && self.submissions.is_empty();
-        quiet && self.outcomes.is_empty() && self.commands.is_empty() && !self.stop
+        quiet && self.outcomes.is_empty() && self.commands.is_empty() && !self.drain && !self.stop
     }
 }
 
@@ -79,7 +81,9 @@ impl Inbox {
         inputs.outcomes = drain(&mut self.outcomes, context, OUTCOME_SHARE);
         inputs.commands = drain(&mut self.commands, context, COMMAND_SHARE);
         // Told once; afterwards the closed channel would be ready for ever.
-        inputs.stop = !stopping && self.stop.poll_recv(context).is_ready();
+        if !stopping && let Poll::Ready(message) = self.stop.poll_recv(context) {
+            (inputs.drain, inputs.stop) = (message.is_some(), message.is_none());
+        }
         inputs
     }
 }

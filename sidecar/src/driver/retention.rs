@@ -107,7 +107,7 @@ impl Driver {
             }
             tracing::warn!("no room on the disk: this replica stands still until there is some");
             self.publish();
-            if timeout(TIDY_INTERVAL, self.inbox.stop.recv()).await.is_ok() {
+            if timeout(TIDY_INTERVAL, self.inbox.stop.recv()).await == Ok(None) {
                 return Ok(false);
             }
         }
