@@ -29,6 +29,7 @@ pub mod programs;
 pub mod raw;
 pub mod service;
 pub mod size;
+pub mod traffic;
 pub mod unmodified;
 pub mod wallet;
 

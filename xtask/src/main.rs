@@ -11,6 +11,7 @@ mod directions;
 mod documents;
 mod fuzz;
 mod images;
+mod ingress;
 mod nightly;
 mod releases;
 mod rules;
@@ -30,6 +31,7 @@ Usage: cargo xtask CHORE
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
   releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
                                  (--programs DIR: use its byz and wallet from there)
+  ingress [OPTIONS]              benchmark: thousands of connections from one address
   e2e [WORD]                     the stories on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
   kind up|load|down              a cluster of kind, with the images
@@ -54,6 +56,7 @@ fn main() -> ExitCode {
         Some("programs") => demo::programs(&rest),
         Some("abuse") => demo::abuse(&rest),
         Some("releases") => releases::run(&rest),
+        Some("ingress") => ingress::run(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest),
         Some("kind") => cluster::kind(&rest),

@@ -14,6 +14,7 @@ const SEARCHES: &str = "
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
     byz as it is shipped: cargo build --locked --release --package byz
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
+    many connections: cargo xtask ingress
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
     unmodified programs: cargo xtask programs
     upgrades and old clients: cargo xtask releases

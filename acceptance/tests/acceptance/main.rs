@@ -9,6 +9,7 @@ mod damage;
 mod failover;
 mod faults;
 mod flips;
+mod ingress;
 mod keys;
 mod nondeterminism;
 mod parsing;
