@@ -1,54 +1,80 @@
-//! `byz doctor`: what makes a program's answers differ between replicas.
+//! `byz doctor`: predicts what would go wrong with a program under `byz run`.
 //!
-//! Two instances get the same requests, one later than the other and with another process id, port
-//! and directory: as two replicas would. That is done twice: with the clock and random numbers that
-//! the program finds, and with those that `byz run` provides.
+//! `examination` runs instances of the program as replicas would be run, and records what they do.
+//! `diagnosis` turns that record into findings (clients would get an error or a wrong response) and
+//! warnings (they might), and `report` prints it.
 
+mod agreed;
+mod call;
 mod comparison;
 mod diagnosis;
+mod examination;
 mod exchange;
 mod finding;
+mod host;
 mod instances;
+mod linkage;
+mod outside;
+mod report;
+mod settings;
+mod warning;
+mod written;
 
 use std::process::ExitCode;
 
-use byzantine_resource::Determinism;
 use clap::Args;
 
 use crate::arguments::OutputFormat;
 use crate::error::CliError;
 use crate::output;
-use crate::run::{Template, own_program_directory};
-use comparison::Comparison;
+use crate::run::{Base, ProjectArguments, remove};
 use diagnosis::Diagnosis;
-use instances::ask_two;
+use settings::Settings;
 
 pub(crate) use exchange::Exchange;
+
+/// The exit code of a process that was interrupted, as a shell reports it.
+const INTERRUPTED: i32 = 130;
 
 /// Arguments of `byz doctor`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The program is started twice and gets the same requests both times, the second time more than a
-second later: first as it is, then with the agreed time and randomness that `byz run` gives to apps
-with their state in memory. What differs between the answers would differ between replicas, too.
-What is the same here may still differ under load, on another machine, or for other requests: name
-the ones that matter with --request.
+Two instances of the program get the same requests, first as they are, then with the agreed time
+and randomness that `byz run` provides. One is then restarted and gets the requests again. The
+report shows statuses, responses that differ, shared files, a rejected host, work done after the
+response, event streams and static binaries. It covers only the requests that were sent: name the
+ones that matter with --request, a write first and then a read of its result.
 
 Examples:
   byz doctor -- ./my-service --port {port}
-  byz doctor --request 'GET /accounts' --request 'POST /accounts {\"name\":\"a\"}' -- ./my-service
+  byz doctor --request 'POST /accounts {\"name\":\"a\"}' --request 'GET /accounts' -- ./my-service
 
-Exit codes: 0 nothing differed with the agreed time and randomness, 1 something did, 2 wrong use.")]
+Exit codes: 0 nothing found or warnings only, 1 a response differed or a request failed, 2 wrong
+use.")]
 pub(crate) struct DoctorArguments {
     /// A request to send: METHOD PATH [BODY]; may be repeated; GET / if not given
     #[arg(long = "request", value_name = "REQUEST")]
     requests: Vec<String>,
-    /// Its health path, asked as well
+    /// A header field for every request, such as 'Accept: application/json'; may be repeated
+    #[arg(short = 'H', long = "header", value_name = "NAME: VALUE")]
+    headers: Vec<String>,
+    /// The Host that the app receives
+    #[arg(long, value_name = "HOST[:PORT]", default_value = exchange::GATEWAY)]
+    host: String,
+    /// Its health path: compared like a request, and also probed between requests
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
     /// A response header to leave out, as spec.http.dropResponseHeaders does; may be repeated
     #[arg(long, value_name = "NAME")]
     drop_response_header: Vec<String>,
+    /// How long to watch for background work after each response
+    #[arg(long, value_name = "DURATION", default_value = "500ms")]
+    pause: humantime::Duration,
+    /// How long a response may take, as spec.app.timeout
+    #[arg(long, value_name = "DURATION", default_value = "30s")]
+    timeout: humantime::Duration,
+    #[command(flatten)]
+    project: ProjectArguments,
     /// text or json
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
@@ -58,37 +84,30 @@ pub(crate) struct DoctorArguments {
 }
 
 pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliError> {
-    let template = Template::new(&arguments.command, &own_program_directory())?;
-    let exchanges = exchanges(&arguments)?;
-    let comparison = Comparison::new(&arguments.drop_response_header);
-    let mut found = Vec::new();
-    for determinism in [Determinism::Own, Determinism::Provided] {
-        let [first, second] = ask_two(&template, determinism, &exchanges).await?;
-        found.push(comparison.findings(&exchanges, &first, &second));
-    }
-    let provided = found.pop().unwrap_or_default();
-    let diagnosis = Diagnosis {
-        own: found.pop().unwrap_or_default(),
-        provided,
-        requests: exchanges.iter().map(ToString::to_string).collect(),
+    let settings = Settings::new(&arguments)?;
+    let directory = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
+    let examining = std::pin::pin!(async {
+        let base = Base::record(&arguments.project, directory.path(), &settings.template)?;
+        examination::examine(&settings, &base, directory.path()).await
+    });
+    let examined = tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => None,
+        examined = examining => Some(examined),
     };
+    // A view can contain read-only directories, which `TempDir` would leave behind.
+    if let Err(error) = remove(directory.path()) {
+        output::warn(error);
+    }
+    let Some(examination) = examined.transpose()? else {
+        // Dropping the instances would kill their guards and orphan the apps. On exit the guards'
+        // input ends, and they stop the apps.
+        std::process::exit(INTERRUPTED)
+    };
+    let diagnosis = Diagnosis::new(&settings, &examination);
     match arguments.output {
-        OutputFormat::Json => output::print_json(&diagnosis.to_json()),
-        OutputFormat::Text => output::print(&diagnosis),
+        OutputFormat::Json => output::print_json(&report::json(&diagnosis)),
+        OutputFormat::Text => output::print(report::text(&diagnosis)),
     }
-    Ok(ExitCode::from(u8::from(!diagnosis.provided.is_empty())))
-}
-
-fn exchanges(arguments: &DoctorArguments) -> Result<Vec<Exchange>, CliError> {
-    let mut texts = arguments.requests.clone();
-    if texts.is_empty() {
-        texts.push("GET /".to_owned());
-    }
-    texts.extend(
-        arguments
-            .health_path
-            .iter()
-            .map(|path| format!("GET {path}")),
-    );
-    texts.iter().map(|text| Exchange::parse(text)).collect()
+    Ok(ExitCode::from(u8::from(!diagnosis.findings.is_empty())))
 }

@@ -50,8 +50,7 @@ pub(crate) use instance::Instance;
 pub(crate) use plan::{gateway_port, own_program_directory};
 pub(crate) use shared_files::SharedFiles;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
-#[allow(unused_imports, reason = "for `byz doctor`")]
-pub(crate) use view::{Base, ProjectArguments, View};
+pub(crate) use view::{Base, ProjectArguments, View, remove};
 
 /// Arguments of `byz run`.
 #[derive(Debug, Args)]

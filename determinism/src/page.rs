@@ -118,6 +118,24 @@ impl Page {
         self.file.write_all_at(&self.sent.to_ne_bytes(), SENT)
     }
 
+    /// Whether the library saw the program read the last request. If not, the program has its own
+    /// clock and randomness.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn is_request_read(&self) -> io::Result<bool> {
+        Ok(number(&self.file, REQUESTS[1] + MOMENT as u64)? == self.sent)
+    }
+
+    /// How many blocks of random bytes the program has drawn since the last request began.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn random_blocks(&self) -> io::Result<u64> {
+        let place = REQUESTS[usize::from(self.sent % 2 == 1)];
+        number(&self.file, place + SAID as u64)
+    }
+
     fn moment(&self, time: u64, key: &Key) -> [u8; MOMENT] {
         let stands = u64::try_from(self.stands.as_millis()).unwrap_or(u64::MAX / 2);
         let mut moment = [0; MOMENT];

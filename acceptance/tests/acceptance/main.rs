@@ -6,6 +6,7 @@ mod clock;
 mod commands;
 mod crashes;
 mod damage;
+mod doctor;
 mod failover;
 mod faults;
 mod flips;

@@ -1,72 +1,156 @@
-//! What was found, on one screen.
+//! From observations to findings and warnings, each under its most likely cause.
 
-use std::fmt;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 
-use serde_json::{Value, json};
+use byzantine_sidecar::config;
 
-use super::finding::Finding;
-use super::instances::ROUNDS;
+use super::call::Outcome;
+use super::comparison::Comparison;
+use super::examination::{Examination, Pair};
+use super::finding::{Finding, Kind};
+use super::instances::Series;
+use super::settings::Settings;
+use super::warning::Warning;
 
-/// How a program's instances differed.
+/// What was found.
 pub(super) struct Diagnosis {
-    pub(super) requests: Vec<String>,
-    /// With the clock and random numbers that it found.
+    pub(super) host: String,
+    /// Each request with its outcome in every round.
+    pub(super) statuses: Vec<(String, Vec<String>)>,
+    /// Between instances with their own clock and random numbers.
     pub(super) own: Vec<Finding>,
-    /// With those that `byz run` provides.
+    /// Between instances with the agreed ones.
     pub(super) provided: Vec<Finding>,
+    /// Between an instance and its replay, if there was one.
+    pub(super) replayed: Option<Vec<Finding>>,
+    /// All that would fail under `byz run`.
+    pub(super) findings: Vec<Finding>,
+    pub(super) warnings: Vec<Warning>,
+    /// What the app left in its private directory.
+    pub(super) files: Vec<PathBuf>,
 }
 
 impl Diagnosis {
-    pub(super) fn to_json(&self) -> Value {
-        let findings = |found: &[Finding]| found.iter().map(Finding::to_json).collect::<Value>();
-        json!({
-            "deterministic": self.provided.is_empty(), "requests": self.requests,
-            "findings": findings(&self.provided), "unchanged": findings(&self.own),
-        })
-    }
-}
-
-impl fmt::Display for Diagnosis {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(
-            formatter,
-            "asked      {}, {ROUNDS} times",
-            self.requests.join(", ")
-        )?;
-        writeln!(formatter, "unchanged  {}", places(&self.own))?;
-        writeln!(
-            formatter,
-            "with agreed time and randomness  {}",
-            places(&self.provided)
-        )?;
-        for finding in &self.provided {
-            writeln!(formatter, "  - {finding}")?;
+    pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
+        let (exchanges, pair) = (&settings.exchanges, &examination.provided);
+        let rejections = pair.rejections.iter();
+        let rejected =
+            rejections.map(|(index, why)| Finding::rejected_host(&exchanges[*index], why));
+        let mut findings: Vec<Finding> = rejected.collect();
+        // Error pages often hold memory addresses, which say nothing about the app.
+        let compare = |kind, outcomes| {
+            let mut found = settings.comparison.findings(kind, exchanges, outcomes);
+            found.retain(|finding| !has_request(&findings, finding));
+            found
+        };
+        let own = compare(Kind::Difference, examination.own.outcomes());
+        let provided = compare(Kind::Difference, pair.outcomes());
+        let [replayed, paused] = [&examination.replay, &examination.paused_replay].map(|replay| {
+            let outcomes = [pair.outcomes()[0], &replay.as_ref()?.outcomes];
+            Some(compare(Kind::Restart, outcomes))
+        });
+        let hurried = examination.replay.as_ref().map(|replay| {
+            compare(
+                Kind::WorkAfterResponse,
+                [pair.outcomes()[0], &replay.outcomes],
+            )
+        });
+        findings.extend(with_likely_cause(&provided, examination));
+        // What differs in a replay with the original pauses is due to the restart itself.
+        for found in [paused, hurried] {
+            let mut found = found.unwrap_or_default();
+            found.retain(|finding| !has_request(&findings, finding));
+            findings.extend(found);
         }
-        write!(formatter, "next       {}", self.next())
-    }
-}
-
-impl Diagnosis {
-    fn next(&self) -> &'static str {
-        match (self.own.is_empty(), self.provided.is_empty()) {
-            (_, false) => "mend what is named above, or try `byz run` and see `byz status`",
-            (true, true) => {
-                "run it with `byz run`; this is no proof, so name more requests with --request, \
-                 above all those that change something"
-            }
-            (false, true) => {
-                "run it with `byz run`, which provides both where the state is in memory; for other \
-                 kinds of state say --determinism provided"
-            }
+        Self {
+            host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
+            statuses: statuses(settings, &pair.series[0]),
+            own,
+            provided,
+            replayed,
+            findings,
+            warnings: warnings(settings, examination),
+            files: pair.written.clone(),
         }
     }
 }
 
-/// `equal`, or each place once, with the request that showed it.
-fn places(found: &[Finding]) -> String {
-    if found.is_empty() {
-        return "equal".to_owned();
+fn has_request(findings: &[Finding], finding: &Finding) -> bool {
+    findings
+        .iter()
+        .any(|known| known.request == finding.request)
+}
+
+/// Puts a cause that was observed before the advice, which is guessed from the differing values.
+fn with_likely_cause(found: &[Finding], examination: &Examination) -> Vec<Finding> {
+    let pair = &examination.provided;
+    let [first, second] = &pair.series;
+    let cause = if !pair.shared.is_empty() || !examination.own.shared.is_empty() {
+        "a file that the instances share"
+    } else if pair.unreached.is_some() {
+        "that the app has its own clock and random numbers"
+    } else if !first.late.is_disjoint(&second.late) {
+        "work after a response"
+    } else {
+        return found.to_vec();
+    };
+    let mut found = found.to_vec();
+    for finding in found.iter_mut().filter(|one| one.is_difference()) {
+        let guess = &finding.advice;
+        finding.advice = format!("the likely cause is {cause} (see the warnings). If not: {guess}");
     }
-    let places: Vec<_> = found.iter().map(Finding::place).collect();
-    format!("differs in {}", places.join(", "))
+    found
+}
+
+fn statuses(settings: &Settings, series: &Series) -> Vec<(String, Vec<String>)> {
+    let exchanges = settings.exchanges.iter().enumerate();
+    let statuses = exchanges.map(|(index, exchange)| {
+        let outcomes = series.of(index, settings.exchanges.len());
+        let labels = outcomes.map(|outcome| outcome.label().to_owned());
+        (exchange.to_string(), labels.collect())
+    });
+    statuses.collect()
+}
+
+fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
+    let pair = &examination.provided;
+    let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
+    // A file that is created once is written by the first pair only.
+    let shared = &pair.shared | &examination.own.shared;
+    warnings.extend(shared.iter().map(|path| Warning::shared_file(path)));
+    let left = pair
+        .left_outside
+        .iter()
+        .chain(&examination.own.left_outside);
+    let left: BTreeSet<_> = left.filter(|path| !shared.contains(*path)).collect();
+    warnings.extend(left.into_iter().map(|path| Warning::outside_file(path)));
+    // What only one instance did is more likely a delay on a busy machine.
+    let late = pair.series[0].late.intersection(&pair.series[1].late);
+    let exchanges = &settings.exchanges;
+    warnings.extend(late.map(|(index, what)| Warning::late_work(&exchanges[*index], what)));
+    warnings.extend(response_warnings(settings, pair));
+    warnings
+}
+
+/// Responses that are equal everywhere but of no use.
+fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
+    let defaults = Comparison::new(&[], config::Http::default().max_body_bytes);
+    let exchanges = settings.exchanges.iter().enumerate();
+    let accepted = exchanges.filter(|(index, _)| !pair.rejections.contains_key(index));
+    let warnings = accepted.filter_map(|(index, exchange)| {
+        let outcomes = pair.series[0].of(index, settings.exchanges.len());
+        let responses: Vec<_> = outcomes.filter_map(Outcome::response).collect();
+        let best = responses.iter().map(|response| response.status).min()?;
+        if settings.health.as_ref() == Some(exchange) && !best.is_success() {
+            return Some(Warning::unhealthy(exchange, best.as_u16()));
+        }
+        if best.as_u16() >= 400 {
+            return Some(Warning::error_status(exchange, best.as_u16()));
+        }
+        let mut responses = responses.into_iter();
+        let why = responses.find_map(|response| defaults.refusal(exchange, response))?;
+        Some(Warning::refused(exchange, &why))
+    });
+    warnings.collect()
 }

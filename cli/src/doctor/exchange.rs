@@ -4,11 +4,14 @@ use std::fmt;
 
 use bytes::Bytes;
 use byzantine_proof::Digest;
-use http::{Request, header};
+use http::{HeaderMap, HeaderValue, Request, Uri, header};
 
 use crate::client::fresh_key;
 use crate::error::CliError;
 use crate::http_client::parse_url;
+
+/// The `Host` of a client of the first gateway of `byz run`.
+pub(super) const GATEWAY: &str = "127.0.0.1:15080";
 
 /// The agreed time that the first request gets, in milliseconds; each next one is a second later.
 const FIRST_TIME_MS: u64 = 1_700_000_000_000;
@@ -75,24 +78,56 @@ impl Exchange {
             .expect("method and URL were checked"))
     }
 
-    /// What a sidecar sends to its app as call number `ordinal`.
+    /// What a sidecar sends to the app at `address` as call number `ordinal`.
     ///
     /// # Errors
     /// [`CliError::Url`].
     pub(crate) fn stamped(&self, address: &str, ordinal: u64) -> Result<Request<Bytes>, CliError> {
-        let mut request = self.request(address, ordinal)?;
-        for (name, value) in [
-            ("host", "app.default".to_owned()),
+        let host = HeaderValue::from_static(GATEWAY);
+        Ok(self.stamp(self.request(address, ordinal)?, ordinal, host))
+    }
+
+    /// The same for a connection that is already open, with the user's `host` and `fields`.
+    pub(super) fn customized(
+        &self,
+        ordinal: u64,
+        host: &HeaderValue,
+        fields: &HeaderMap,
+    ) -> Result<Request<Bytes>, CliError> {
+        let mut request = self.request("http://app", ordinal)?;
+        let target = request.uri().path_and_query().cloned();
+        *request.uri_mut() = target.map(Uri::from).unwrap_or_default();
+        request.headers_mut().extend(fields.clone());
+        Ok(self.stamp(request, ordinal, host.clone()))
+    }
+
+    fn stamp(
+        &self,
+        mut request: Request<Bytes>,
+        ordinal: u64,
+        host: HeaderValue,
+    ) -> Request<Bytes> {
+        let mut own = std::mem::take(request.headers_mut());
+        let mut stamps = vec![
+            // The preloaded library recognises a request by this first field.
+            ("byzantine-time", time(ordinal).to_string()),
+            ("x-forwarded-proto", "http".to_owned()),
             ("accept-encoding", "identity".to_owned()),
             ("idempotency-key", format!("\"{ordinal}\"")),
-            ("byzantine-time", time(ordinal).to_string()),
             ("byzantine-seed", seed(ordinal).to_string()),
             ("byzantine-ordinal", ordinal.to_string()),
-        ] {
-            let value = value.parse().expect("these are printable");
-            request.headers_mut().insert(name, value);
+        ];
+        if matches!(self.method.as_str(), "POST" | "PUT" | "PATCH") {
+            stamps.push(("content-length", request.body().len().to_string()));
         }
-        Ok(request)
+        let headers = request.headers_mut();
+        for (name, value) in stamps {
+            own.remove(name);
+            headers.insert(name, value.parse().expect("these are printable"));
+        }
+        headers.insert(header::HOST, host);
+        headers.extend(own);
+        request
     }
 }
 

@@ -1,53 +1,105 @@
-//! A place where answers differ, and what to do about it.
+//! Something that would give clients an error or a wrong response, and what to do about it.
 
 use std::fmt;
 
 use byzantine_sidecar::status::Differs;
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::comparison::Answered;
+use super::call::Outcome;
 use super::exchange::Exchange;
+use super::host::Rejection;
 
-/// A difference between two instances.
-#[derive(Debug)]
+/// The classes of findings. Their names are part of the JSON output.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Kind {
+    /// Two instances respond differently.
+    Difference,
+    /// A restarted instance responds differently to the same requests.
+    Restart,
+    /// The response depends on the pause before the request.
+    WorkAfterResponse,
+    RejectedHost,
+    EventStream,
+    DroppedConnection,
+    NoResponse,
+}
+
+/// A failure of one request.
+#[derive(Debug, Clone)]
 pub(super) struct Finding {
-    request: String,
-    pub(super) differs: Differs,
-    advice: &'static str,
+    pub(super) kind: Kind,
+    pub(super) request: String,
+    differs: Differs,
+    message: String,
+    pub(super) advice: String,
 }
 
 impl Finding {
-    pub(super) fn new(exchange: &Exchange, differs: Differs) -> Self {
-        Self {
-            request: exchange.to_string(),
-            advice: advice(&differs),
-            differs,
-        }
-    }
-
-    /// One of the two has not answered, or neither.
-    pub(super) fn unanswered(exchange: &Exchange, answers: [&Answered; 2]) -> Self {
-        let [ours, theirs] = answers.map(|answer| match answer {
-            Ok(answer) => answer.status().to_string(),
-            Err(why) => why.clone(),
-        });
-        let differs = Differs {
-            part: "status".to_owned(),
-            name: None,
-            pointer: None,
-            ours,
-            theirs,
+    /// A place where two responses differ; `kind` says which two.
+    pub(super) fn difference(kind: Kind, exchange: &Exchange, differs: Differs) -> Self {
+        let ([first, second], advice) = match kind {
+            Kind::Restart => (["at first", "after a restart"], AFTER_RESTART),
+            Kind::WorkAfterResponse => (
+                ["with a pause between requests", "without one"],
+                FINISH_FIRST,
+            ),
+            _ => (["in one instance", "in the other"], advice(&differs)),
         };
+        let (place, Differs { ours, theirs, .. }) = (differs.place(), &differs);
         Self {
+            kind,
             request: exchange.to_string(),
+            message: format!("{place} is {ours} {first} and {theirs} {second}"),
+            advice: advice.to_owned(),
             differs,
-            advice: "see why the app does not answer: start it by hand",
         }
     }
 
-    /// Whether it names the same place, whatever stands there.
+    /// The first of two outcomes that is not a complete response, if there is one.
+    pub(super) fn failure(exchange: &Exchange, outcomes: [&Outcome; 2]) -> Option<Self> {
+        let (kind, message, advice) = outcomes.into_iter().find_map(explain)?;
+        Some(Self {
+            kind,
+            request: exchange.to_string(),
+            differs: statuses(outcomes.map(ToString::to_string)),
+            message,
+            advice: advice.to_owned(),
+        })
+    }
+
+    pub(super) fn rejected_host(exchange: &Exchange, rejection: &Rejection) -> Self {
+        let status = rejection.status.to_string();
+        Self {
+            kind: Kind::RejectedHost,
+            request: exchange.to_string(),
+            differs: statuses([status.clone(), status]),
+            message: rejection.to_string(),
+            advice: rejection.advice(),
+        }
+    }
+
+    /// Whether it compares two complete responses.
+    pub(super) fn is_difference(&self) -> bool {
+        matches!(
+            self.kind,
+            Kind::Difference | Kind::Restart | Kind::WorkAfterResponse
+        )
+    }
+
+    /// Whether it names the same place, whatever the values are. Byte ranges in one content move
+    /// from round to round, and count as one place.
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.request == other.request && self.differs.place() == other.differs.place()
+        let are_ranges = self.is_byte_range() && other.is_byte_range();
+        self.request == other.request
+            && self.is_difference() == other.is_difference()
+            && (are_ranges || self.differs.place() == other.differs.place())
+    }
+
+    fn is_byte_range(&self) -> bool {
+        let pointer = self.differs.pointer.as_ref();
+        pointer.is_some_and(|pointer| pointer.starts_with("bytes "))
     }
 
     /// `/id of POST /orders`.
@@ -60,22 +112,62 @@ impl Finding {
         json!({
             "request": self.request, "where": differs.place(), "pointer": differs.pointer,
             "header": differs.name, "first": differs.ours, "second": differs.theirs,
-            "advice": self.advice,
+            "advice": self.advice, "kind": self.kind, "message": self.message,
         })
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Differs { ours, theirs, .. } = &self.differs;
-        write!(
-            formatter,
-            "{}: {} is {ours} in one instance and {theirs} in the other\n    next: {}",
-            self.request,
-            self.differs.place(),
-            self.advice
-        )
+        write!(formatter, "{}: {}", self.request, self.message)
     }
+}
+
+const AFTER_RESTART: &str = "a restarted replica gets all requests again and must give the same \
+    responses: keep all state in memory or under the working directory, which is reset, and keep \
+    the process id and the time since start-up out of responses";
+
+/// The advice for work that continues after the response.
+pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \
+    tasks (such as FastAPI's BackgroundTasks) and timers race with the next request, and a replay \
+    after a restart does not wait for them";
+
+fn statuses([ours, theirs]: [String; 2]) -> Differs {
+    Differs {
+        part: "status".to_owned(),
+        name: None,
+        pointer: None,
+        ours,
+        theirs,
+    }
+}
+
+fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
+    Some(match outcome {
+        Outcome::Response(_) => return None,
+        Outcome::EventStream => (
+            Kind::EventStream,
+            "the app opens an event stream; clients will get 405 instead".to_owned(),
+            "only complete responses can be certified: let clients poll, or leave it as it is if \
+             they accept the 405, as MCP clients do",
+        ),
+        Outcome::Dropped(cause) => (
+            Kind::DroppedConnection,
+            format!("the app sent no complete response ({cause}); clients will get 502"),
+            "run the app by hand and send this request: its handler probably throws or exits",
+        ),
+        Outcome::TimedOut(_) => (
+            Kind::NoResponse,
+            format!("{outcome}; every other client would wait that long too"),
+            "replicas run one request at a time, so a handler must not wait for another request \
+             or stream without end; if it is only slow, raise --timeout and spec.app.timeout",
+        ),
+        Outcome::Unreachable(_) => (
+            Kind::NoResponse,
+            format!("the app no longer listens: {outcome}"),
+            "run the app by hand and send the same requests: it probably exits",
+        ),
+    })
 }
 
 fn advice(differs: &Differs) -> &'static str {
@@ -93,8 +185,8 @@ fn advice(differs: &Differs) -> &'static str {
         "the values are equal: write the members in a fixed order (sorted keys, an ordered map), \
          with fixed spacing"
     } else {
-        "make it depend on the requests only: not on process id, port, directory, address, or the \
-         order of a hash table"
+        "make it depend on the requests only: not on process id, port, directory, address, the \
+         order of a hash table, or a file or database outside the working directory"
     }
 }
 

@@ -1,97 +1,230 @@
-//! Two instances of a program, asked the same one after the other.
+//! One running instance of the program, and a series of requests to it.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use byzantine_determinism::{Page, Secret, Start};
+use bytes::Bytes;
 use byzantine_resource::Determinism;
+use http::{HeaderValue, Request, header};
+use tokio::time::{Instant, sleep};
 
-use super::comparison::Answered;
-use super::exchange::{Exchange, seed, time};
+use super::agreed::Agreed;
+use super::call::{Outcome, call};
+use super::exchange::Exchange;
+use super::settings::Settings;
+use super::written::Listing;
 use crate::error::CliError;
-use crate::http_client::HttpClient;
-use crate::run::{Instance, TEMPORARY, Template, provided};
-
-/// Longer than the second that most clocks show.
-const PAUSE: Duration = Duration::from_millis(1100);
-
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+use crate::run::{Instance, View};
 
 /// Every request is sent so often to each instance: what is random may be equal once.
 pub(super) const ROUNDS: usize = 3;
 
-/// Asks both. The second is another process in another directory, more than a second later.
-pub(super) async fn ask_two(
-    template: &Template,
-    determinism: Determinism,
-    exchanges: &[Exchange],
-) -> Result<[Vec<Answered>; 2], CliError> {
-    let directory = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
-    let place = |number: usize| directory.path().join(number.to_string());
-    let first = ask(template, determinism, 0, &place(0), exchanges).await?;
-    tokio::time::sleep(PAUSE).await;
-    let second = ask(template, determinism, 1, &place(1), exchanges).await?;
-    Ok([first, second])
+/// What an app does this soon after a response, such as writing an access log, is not reported.
+const GRACE: Duration = Duration::from_millis(40);
+
+/// How long a health path may fail after the app has begun to listen, and how often it is tried.
+const HEALTHY_WITHIN: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How much of the end of the app's output is read.
+const LOG_BYTES: u64 = 256 << 10;
+
+/// How a series of requests is spaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// As in a replay, or under load.
+    BackToBack,
+    /// With a pause after each response, during which the app is watched.
+    Paused,
 }
 
-/// The answers of one instance: all requests, and again.
-async fn ask(
-    template: &Template,
-    determinism: Determinism,
-    number: usize,
-    place: &Path,
-    exchanges: &[Exchange],
-) -> Result<Vec<Answered>, CliError> {
-    std::fs::create_dir_all(place).map_err(|source| CliError::Runtime { source })?;
-    let mut inputs = match determinism {
-        Determinism::Own => None,
-        Determinism::Provided => Some(Inputs::lay_out(place)?),
-    };
-    let variables = inputs.iter().flat_map(|inputs| inputs.variables.clone());
-    let variables: Vec<_> = variables.collect();
-    let instance = Instance::start(template, number, place, &variables).await?;
-    let address = format!("http://127.0.0.1:{}", instance.port());
-    let (client, mut answers) = (HttpClient::new(), Vec::new());
-    let sent = exchanges.iter().cycle().take(ROUNDS * exchanges.len());
-    for (ordinal, exchange) in (1..).zip(sent) {
-        let request = exchange.stamped(&address, ordinal)?;
-        inputs
-            .as_mut()
-            .map_or(Ok(()), |inputs| inputs.begin(ordinal))?;
-        let answer = client.send(&request, ANSWER_TIMEOUT).await;
-        answers.push(answer.map_err(|error| error.to_string()));
-    }
-    instance.stop().await;
-    Ok(answers)
+/// Something that an app did after it had responded.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Activity {
+    Wrote(PathBuf),
+    DrewRandomNumbers,
 }
 
-/// The time and randomness of one instance, as a sidecar would provide them.
-struct Inputs {
-    secret: Secret,
-    page: Page,
-    variables: Vec<(String, String)>,
+/// What one instance did with [`ROUNDS`] rounds of all requests.
+#[derive(Debug, Default)]
+pub(super) struct Series {
+    /// In the order sent; shorter if the instance got stuck or ended.
+    pub(super) outcomes: Vec<Outcome>,
+    /// With the index of the request that it followed.
+    pub(super) late: BTreeSet<(usize, Activity)>,
 }
 
-impl Inputs {
-    fn lay_out(place: &Path) -> Result<Self, CliError> {
-        let failed = |source| CliError::Runtime { source };
-        let (library, page) = (place.join("libbyzantine.so"), place.join("page"));
-        // It guards nothing here, but must be the same for both.
-        let secret = Secret::new([0; 32]);
-        let (time, key) = (time(0), secret.start_key());
-        byzantine_determinism::install(&library).map_err(failed)?;
-        std::fs::create_dir_all(place.join(TEMPORARY)).map_err(failed)?;
-        Ok(Self {
-            page: Page::open(&page, &Start::Agreed { time, key }, ANSWER_TIMEOUT)
-                .map_err(failed)?,
-            variables: provided(&library, &page, &[]),
-            secret,
-        })
+impl Series {
+    pub(super) fn is_complete(&self) -> bool {
+        !self.outcomes.last().is_some_and(Outcome::is_final)
     }
 
-    fn begin(&mut self, ordinal: u64) -> Result<(), CliError> {
-        let key = self.secret.key(seed(ordinal).as_bytes());
-        let begun = self.page.begin(time(ordinal), &key);
-        begun.map_err(|source| CliError::Runtime { source })
+    /// The outcomes of one of `count` requests, round by round.
+    pub(super) fn of(&self, index: usize, count: usize) -> impl Iterator<Item = &Outcome> {
+        self.outcomes.iter().skip(index).step_by(count)
     }
+}
+
+/// An instance, treated as the app of a replica. It must be stopped, not dropped.
+pub(super) struct Subject<'a> {
+    settings: &'a Settings,
+    instance: Instance,
+    view: &'a View,
+    agreed: Option<Agreed>,
+    at_start: Listing,
+    /// The number of the last request.
+    ordinal: u64,
+}
+
+impl<'a> Subject<'a> {
+    /// Starts replica `number` in `view`. What an earlier instance left there is reset.
+    pub(super) async fn start(
+        settings: &'a Settings,
+        determinism: Determinism,
+        number: usize,
+        view: &'a View,
+    ) -> Result<Self, CliError> {
+        let place = view.directory();
+        std::fs::create_dir_all(place).map_err(runtime)?;
+        view.reset()?;
+        let agreed = match determinism {
+            Determinism::Own => None,
+            Determinism::Provided => {
+                Some(Agreed::lay_out(place, settings.timeout).map_err(runtime)?)
+            }
+        };
+        let at_start = listing(view);
+        let variables = agreed.as_ref().map_or(&[][..], Agreed::variables);
+        let instance = Instance::start_in(&settings.template, number, view, variables).await?;
+        let subject = Self {
+            settings,
+            instance,
+            view,
+            agreed,
+            at_start,
+            ordinal: 0,
+        };
+        subject.wait_until_healthy().await;
+        Ok(subject)
+    }
+
+    /// Sends all requests, [`ROUNDS`] times. With `probed`, the health path is probed between them.
+    pub(super) async fn series(&mut self, pace: Pace, probed: bool) -> Result<Series, CliError> {
+        let settings = self.settings;
+        let exchanges = settings.exchanges.iter().enumerate().cycle();
+        let mut series = Series::default();
+        for (index, exchange) in exchanges.take(ROUNDS * settings.exchanges.len()) {
+            let outcome = self.send(exchange, &settings.host).await?;
+            series.outcomes.push(outcome);
+            if !series.is_complete() {
+                break;
+            }
+            if pace == Pace::Paused {
+                let late = self.watch().await.into_iter();
+                series.late.extend(late.map(|activity| (index, activity)));
+            }
+            if probed {
+                self.probe().await;
+            }
+        }
+        Ok(series)
+    }
+
+    /// Sends one request as the next in the order.
+    pub(super) async fn send(
+        &mut self,
+        exchange: &Exchange,
+        host: &HeaderValue,
+    ) -> Result<Outcome, CliError> {
+        self.ordinal += 1;
+        let request = exchange.customized(self.ordinal, host, &self.settings.fields)?;
+        if let Some(agreed) = &mut self.agreed {
+            agreed.begin(self.ordinal).map_err(runtime)?;
+        }
+        Ok(call(self.port(), request, self.settings.timeout).await)
+    }
+
+    pub(super) fn port(&self) -> u16 {
+        self.instance.port()
+    }
+
+    /// Whether the preloaded library saw the last request arrive.
+    pub(super) fn uses_library(&self) -> bool {
+        let agreed = self.agreed.as_ref();
+        agreed.is_some_and(|agreed| agreed.page().is_request_read().unwrap_or(false))
+    }
+
+    /// The files in its private directory that it has created, changed or removed.
+    pub(super) fn written(&self) -> Vec<PathBuf> {
+        listing(self.view).changed_since(&self.at_start)
+    }
+
+    /// The end of its output; empty if that cannot be read.
+    pub(super) fn log(&self) -> String {
+        let mut bytes = Vec::new();
+        let _ = std::fs::File::open(self.view.directory().join("app.log")).and_then(|mut file| {
+            let start = file.metadata()?.len().saturating_sub(LOG_BYTES);
+            file.seek(SeekFrom::Start(start))?;
+            file.take(LOG_BYTES).read_to_end(&mut bytes)
+        });
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    pub(super) async fn stop(self) {
+        self.instance.stop().await;
+    }
+
+    /// What the app does during one pause.
+    async fn watch(&self) -> Vec<Activity> {
+        sleep(GRACE.min(self.settings.pause)).await;
+        let (drawn, files) = (self.drawn(), listing(self.view));
+        sleep(self.settings.pause.saturating_sub(GRACE)).await;
+        let written = listing(self.view).changed_since(&files).into_iter();
+        let drew = (self.drawn() != drawn).then_some(Activity::DrewRandomNumbers);
+        written.map(Activity::Wrote).chain(drew).collect()
+    }
+
+    fn drawn(&self) -> Option<u64> {
+        self.agreed.as_ref()?.page().random_blocks().ok()
+    }
+
+    /// A health path that keeps failing shows in the statuses of the series.
+    async fn wait_until_healthy(&self) {
+        let deadline = Instant::now() + HEALTHY_WITHIN;
+        while !self.probe().await && Instant::now() < deadline {
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    /// Probes the health path outside the order, as a sidecar does. Without one nothing is sent,
+    /// and the app counts as healthy.
+    async fn probe(&self) -> bool {
+        let Some(health) = &self.settings.health else {
+            return true;
+        };
+        let request = Request::get(&health.target).header(header::HOST, &self.settings.host);
+        let Ok(request) = request.body(Bytes::new()) else {
+            return false;
+        };
+        let outcome = call(self.port(), request, HEALTHY_WITHIN).await;
+        let response = outcome.response();
+        response.is_some_and(|response| response.status.is_success())
+    }
+}
+
+/// The app's private files, named as the user knows them.
+fn listing(view: &View) -> Listing {
+    let (working, data) = (view.working_directory(), view.data_directory());
+    let mut listing = Listing::default();
+    listing.add(&working, "");
+    if data != working {
+        listing.add(&data, "{data}");
+    }
+    listing
+}
+
+fn runtime(source: std::io::Error) -> CliError {
+    CliError::Runtime { source }
 }

@@ -57,7 +57,6 @@ impl Instance {
     }
 
     /// [`Instance::start`] in a view, which must have been reset or updated.
-    #[allow(dead_code, reason = "for `byz doctor`")]
     pub(crate) async fn start_in(
         template: &Template,
         number: usize,

@@ -30,7 +30,7 @@ use store::Placement;
 use tree::{Content, Tree};
 
 pub(crate) use base::Base;
-pub(super) use disk::remove;
+pub(crate) use disk::remove;
 pub(super) use mounts::Mounts;
 pub(crate) use project::ProjectArguments;
 

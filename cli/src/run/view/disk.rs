@@ -54,7 +54,7 @@ pub(super) fn set_time(path: &Path, (seconds, nanoseconds): (i64, i64)) -> io::R
 }
 
 /// Removes a file or a whole directory, if it exists, including read-only subdirectories.
-pub(in crate::run) fn remove(path: &Path) -> Result<(), CliError> {
+pub(crate) fn remove(path: &Path) -> Result<(), CliError> {
     let removed = match fs::symlink_metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(path).or_else(|_| {

@@ -1,0 +1,206 @@
+//! Runs the instances and records what they do.
+//!
+//! Two instances run side by side as two replicas would, with different process ids, ports and
+//! directories: once with their own clock and randomness, once with the agreed ones. The first is
+//! then restarted and gets the same requests without pauses, as in a replay.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_resource::Determinism;
+
+use super::call::Outcome;
+use super::finding::Kind;
+use super::host::{self, Rejection};
+use super::instances::{Pace, Series, Subject};
+use super::linkage::Unreached;
+use super::outside::Outside;
+use super::settings::Settings;
+use crate::error::CliError;
+use crate::output;
+use crate::run::{Base, SharedFiles, View};
+
+/// How far the second instance runs behind the first: longer than the second that most clocks show.
+const LAG: Duration = Duration::from_millis(1100);
+
+/// The time between two checks for shared files.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Everything that was observed.
+pub(super) struct Examination {
+    pub(super) own: Pair,
+    pub(super) provided: Pair,
+    /// Absent if an instance had got stuck or ended.
+    pub(super) replay: Option<Series>,
+    /// A second replay with the original pauses; only if the first gave other responses.
+    pub(super) paused_replay: Option<Series>,
+}
+
+/// What two instances did side by side.
+#[derive(Default)]
+pub(super) struct Pair {
+    pub(super) series: [Series; 2],
+    /// Files outside the private directories that both wrote to.
+    pub(super) shared: BTreeSet<PathBuf>,
+    /// Files that changed under the outside paths that the command names.
+    pub(super) left_outside: Vec<PathBuf>,
+    /// Files that the first wrote in its private directory.
+    pub(super) written: Vec<PathBuf>,
+    /// By index of the request.
+    pub(super) rejections: BTreeMap<usize, Rejection>,
+    pub(super) unreached: Option<Unreached>,
+}
+
+impl Pair {
+    pub(super) fn outcomes(&self) -> [&[Outcome]; 2] {
+        self.series.each_ref().map(|series| &series.outcomes[..])
+    }
+}
+
+/// Examines the program, with the instances' files under `directory`.
+pub(super) async fn examine(
+    settings: &Settings,
+    base: &Arc<Base>,
+    directory: &Path,
+) -> Result<Examination, CliError> {
+    let view = |name: &str| View::new(base, &directory.join(name));
+    let outside = Outside::named_in(settings.template.words(), base.project(), directory);
+    progress("comparing two instances as they are");
+    let own = pair(
+        settings,
+        Determinism::Own,
+        &["own-0", "own-1"].map(view),
+        &outside,
+    )
+    .await?;
+    progress("comparing two instances with agreed time and randomness");
+    let views = ["replica-0", "replica-1"].map(view);
+    let provided = pair(settings, Determinism::Provided, &views, &outside).await?;
+    let (mut replay, mut paused_replay) = (None, None);
+    if provided.series.iter().all(Series::is_complete) {
+        progress("restarting one and replaying the requests");
+        let replayed = restart(settings, &views[0], Pace::BackToBack).await?;
+        if differs_only_in_replay(settings, &provided, &replayed) {
+            progress("replaying again, with pauses");
+            paused_replay = Some(restart(settings, &views[0], Pace::Paused).await?);
+        }
+        replay = Some(replayed);
+    }
+    Ok(Examination {
+        own,
+        provided,
+        replay,
+        paused_replay,
+    })
+}
+
+async fn pair(
+    settings: &Settings,
+    determinism: Determinism,
+    views: &[View; 2],
+    outside: &Outside,
+) -> Result<Pair, CliError> {
+    let pace = match determinism {
+        Determinism::Own => Pace::BackToBack,
+        Determinism::Provided => Pace::Paused,
+    };
+    let directories = views.iter().map(|view| view.directory().to_owned());
+    let mut watcher = SharedFiles::new(directories.collect());
+    let before = outside.listing();
+    let mut first = Subject::start(settings, determinism, 0, &views[0]).await?;
+    let (mut second, mut shared) = (None, BTreeSet::new());
+    let ahead = async { (first.series(pace, false).await, outside.listing()) };
+    let mut by_first = Vec::new();
+    let behind = async {
+        tokio::time::sleep(LAG).await;
+        by_first = outside.listing().changed_since(&before);
+        let started = Subject::start(settings, determinism, 1, &views[1]).await?;
+        // Replicas are probed at different times, so only one of these is.
+        second.insert(started).series(pace, true).await
+    };
+    let both = Box::pin(async { tokio::join!(ahead, behind) });
+    let ((ours, after_first), theirs) = sampling(&mut watcher, &mut shared, both).await;
+    let after = outside.listing();
+    let by_second = after.changed_since(&after_first).into_iter();
+    shared.extend(by_second.filter(|path| by_first.binary_search(path).is_ok()));
+    let pair = match (ours, theirs) {
+        (Ok(ours), Ok(theirs)) => inspect(settings, determinism, &mut first, [ours, theirs]).await,
+        (Err(error), _) | (_, Err(error)) => Err(error),
+    };
+    first.stop().await;
+    if let Some(second) = second {
+        second.stop().await;
+    }
+    Ok(Pair {
+        shared,
+        left_outside: after.changed_since(&before),
+        ..pair?
+    })
+}
+
+/// Runs `work`, and collects the files that are shared meanwhile.
+async fn sampling<T>(
+    watcher: &mut SharedFiles,
+    shared: &mut BTreeSet<PathBuf>,
+    work: impl Future<Output = T>,
+) -> T {
+    let mut work = std::pin::pin!(work);
+    loop {
+        let result = tokio::time::timeout(SAMPLE_INTERVAL, &mut work).await;
+        shared.extend(watcher.check());
+        if let Ok(result) = result {
+            return result;
+        }
+    }
+}
+
+/// Collects what can only be learned from a running instance.
+async fn inspect(
+    settings: &Settings,
+    determinism: Determinism,
+    first: &mut Subject<'_>,
+    series: [Series; 2],
+) -> Result<Pair, CliError> {
+    let mut pair = Pair {
+        series,
+        written: first.written(),
+        ..Pair::default()
+    };
+    if determinism == Determinism::Own || !pair.series[0].is_complete() {
+        return Ok(pair);
+    }
+    if !first.uses_library() {
+        pair.unreached = Some(Unreached::of_listener(first.port()));
+    }
+    for (index, exchange) in settings.exchanges.iter().enumerate() {
+        let outcomes: Vec<_> = pair.series[0].of(index, settings.exchanges.len()).collect();
+        let rejection = host::rejection(first, exchange, &settings.host, &outcomes).await?;
+        pair.rejections.extend(rejection.map(|one| (index, one)));
+    }
+    Ok(pair)
+}
+
+async fn restart(settings: &Settings, view: &View, pace: Pace) -> Result<Series, CliError> {
+    let mut subject = Subject::start(settings, Determinism::Provided, 0, view).await?;
+    let series = subject.series(pace, false).await;
+    subject.stop().await;
+    series
+}
+
+/// Whether a request that two instances agree on got another response in the replay.
+fn differs_only_in_replay(settings: &Settings, pair: &Pair, replay: &Series) -> bool {
+    let [first, second] = pair.outcomes();
+    let (comparison, exchanges) = (&settings.comparison, &settings.exchanges);
+    let known = comparison.findings(Kind::Difference, exchanges, [first, second]);
+    let found = comparison.findings(Kind::Restart, exchanges, [first, &replay.outcomes]);
+    let mut found = found.iter();
+    found.any(|finding| known.iter().all(|other| other.request != finding.request))
+}
+
+fn progress(step: &str) {
+    if output::is_watched() {
+        output::note(format_args!("{step} ..."));
+    }
+}

@@ -1,0 +1,136 @@
+//! A diagnosis as text on one screen, or as JSON.
+
+use serde_json::{Value, json};
+
+use super::diagnosis::Diagnosis;
+use super::finding::{Finding, Kind};
+use super::instances::ROUNDS;
+
+/// The most items in one line of the text, and the most lines in one list. The JSON has all.
+const IN_A_LINE: usize = 6;
+const IN_A_LIST: usize = 20;
+
+pub(super) fn json(diagnosis: &Diagnosis) -> Value {
+    let findings = |found: &[Finding]| found.iter().map(Finding::to_json).collect::<Value>();
+    let statuses = diagnosis.statuses.iter();
+    let statuses = statuses.map(|(request, rounds)| json!({"request": request, "rounds": rounds}));
+    json!({
+        "deterministic": diagnosis.findings.is_empty(),
+        "requests": requests(diagnosis),
+        "findings": findings(&diagnosis.findings),
+        "unchanged": findings(&diagnosis.own),
+        "host": diagnosis.host,
+        "statuses": statuses.collect::<Value>(),
+        "replayed": diagnosis.replayed.as_deref().map(findings),
+        "warnings": diagnosis.warnings,
+        "files": files(diagnosis),
+    })
+}
+
+pub(super) fn text(diagnosis: &Diagnosis) -> String {
+    let (requests, host) = (requests(diagnosis).join(", "), &diagnosis.host);
+    let mut lines = vec![format!(
+        "asked      {requests}, {ROUNDS} times, as host {host}"
+    )];
+    let statuses = diagnosis.statuses.iter();
+    lines.extend(
+        statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
+    );
+    let replayed = diagnosis.replayed.as_deref().map(places);
+    lines.extend([
+        format!("unchanged  {}", places(&diagnosis.own)),
+        format!(
+            "with agreed time and randomness  {}",
+            places(&diagnosis.provided)
+        ),
+        format!(
+            "after a restart and replay       {}",
+            replayed.as_deref().unwrap_or("not tried")
+        ),
+    ]);
+    let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
+    if diagnosis.findings.iter().any(is_rejected) {
+        lines.push("           (responses that reject the host were not compared)".to_owned());
+    }
+    if !diagnosis.files.is_empty() {
+        let files = in_a_line(&files(diagnosis));
+        lines.push(format!(
+            "wrote      {files} (private to each replica, reset at a restart)"
+        ));
+    }
+    let findings = diagnosis.findings.iter();
+    let findings = findings.map(|finding| (finding.to_string(), finding.advice.as_str()));
+    lines.extend(list("problems", &findings.collect::<Vec<_>>()));
+    let warnings = diagnosis.warnings.iter();
+    let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
+    lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
+    lines.push(format!("next       {}", next(diagnosis)));
+    lines.join("\n")
+}
+
+fn requests(diagnosis: &Diagnosis) -> Vec<&str> {
+    let statuses = diagnosis.statuses.iter();
+    statuses.map(|(request, _)| request.as_str()).collect()
+}
+
+fn files(diagnosis: &Diagnosis) -> Vec<String> {
+    let files = diagnosis.files.iter();
+    files.map(|path| path.display().to_string()).collect()
+}
+
+/// `200`, or `201, then 409`.
+fn status(rounds: &[String]) -> String {
+    let mut changes = rounds.to_vec();
+    changes.dedup();
+    if changes.is_empty() {
+        return "not sent".to_owned();
+    }
+    changes.join(", then ")
+}
+
+/// `equal`, or each place once, with the request that showed it.
+fn places(found: &[Finding]) -> String {
+    let differences = found.iter().filter(|finding| finding.is_difference());
+    let places: Vec<_> = differences.map(Finding::place).collect();
+    match (places.is_empty(), found.is_empty()) {
+        (true, true) => "equal".to_owned(),
+        (true, false) => "incomplete: a request got no complete response".to_owned(),
+        (false, _) => format!("differs in {}", in_a_line(&places)),
+    }
+}
+
+fn in_a_line(items: &[String]) -> String {
+    let shown = items[..items.len().min(IN_A_LINE)].join(", ");
+    match items.len().saturating_sub(IN_A_LINE) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+/// Messages with their advice, which is printed once for neighbours that share it.
+fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
+    let mut lines = Vec::from_iter((!items.is_empty()).then(|| title.to_owned()));
+    let shown = &items[..items.len().min(IN_A_LIST)];
+    for group in shown.chunk_by(|one, other| one.1 == other.1) {
+        lines.extend(group.iter().map(|(message, _)| format!("  - {message}")));
+        lines.push(format!("    next: {}", group[0].1));
+    }
+    if let more @ 1.. = items.len() - shown.len() {
+        lines.push(format!("  and {more} more: --output json"));
+    }
+    lines
+}
+
+fn next(diagnosis: &Diagnosis) -> &'static str {
+    if !diagnosis.findings.is_empty() {
+        "fix the problems above and run `byz doctor` again"
+    } else if !diagnosis.warnings.is_empty() {
+        "no response differed, but check the warnings above before you rely on that"
+    } else if diagnosis.own.is_empty() {
+        "run it with `byz run`; this is no proof, so name more requests with --request, above all \
+         those that change something"
+    } else {
+        "run it with `byz run`, which provides both where the state is in memory; for other kinds \
+         of state say --determinism provided"
+    }
+}

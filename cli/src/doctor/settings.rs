@@ -1,0 +1,99 @@
+//! The checked arguments of `byz doctor`.
+
+use std::time::Duration;
+
+use byzantine_sidecar::config::MAX_BODY_LIMIT;
+use http::uri::Authority;
+use http::{HeaderMap, HeaderValue, header};
+
+use super::DoctorArguments;
+use super::comparison::Comparison;
+use super::exchange::Exchange;
+use crate::error::CliError;
+use crate::request::RequestOptions;
+use crate::run::{Template, own_program_directory};
+
+/// What to run, and what to send to it.
+pub(super) struct Settings {
+    pub(super) template: Template,
+    /// The user's requests, followed by one for the health path.
+    pub(super) exchanges: Vec<Exchange>,
+    pub(super) health: Option<Exchange>,
+    pub(super) host: HeaderValue,
+    pub(super) fields: HeaderMap,
+    pub(super) pause: Duration,
+    pub(super) timeout: Duration,
+    pub(super) comparison: Comparison,
+}
+
+impl Settings {
+    pub(super) fn new(arguments: &DoctorArguments) -> Result<Self, CliError> {
+        let template = Template::new(&arguments.command, &own_program_directory())?;
+        let health = arguments.health_path.as_ref();
+        let health = health.map(|path| Exchange::parse(&format!("GET {path}")));
+        let health = health.transpose()?;
+        let mut exchanges = exchanges(&arguments.requests)?;
+        exchanges.extend(health.clone());
+        let (host, fields) = (host(&arguments.host)?, fields(&arguments.headers)?);
+        for exchange in &exchanges {
+            exchange.customized(1, &host, &fields)?;
+        }
+        Ok(Self {
+            template,
+            exchanges,
+            health,
+            host,
+            fields,
+            pause: *arguments.pause,
+            timeout: timeout(arguments.timeout)?,
+            comparison: Comparison::new(&arguments.drop_response_header, MAX_BODY_LIMIT),
+        })
+    }
+}
+
+fn exchanges(texts: &[String]) -> Result<Vec<Exchange>, CliError> {
+    if texts.is_empty() {
+        return Ok(vec![Exchange::parse("GET /")?]);
+    }
+    texts.iter().map(|text| Exchange::parse(text)).collect()
+}
+
+fn host(text: &str) -> Result<HeaderValue, CliError> {
+    let is_host = text.parse::<Authority>().is_ok() && !text.contains('@');
+    let value = text.parse().ok().filter(|_| is_host);
+    value.ok_or_else(|| CliError::Option {
+        option: "--host",
+        given: text.to_owned(),
+        why: "it is not a host".to_owned(),
+        next: "write a name or address with an optional port, such as shop.example:8443".to_owned(),
+    })
+}
+
+fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {
+    let options = RequestOptions {
+        headers: headers.iter().map(Into::into).collect(),
+        ..RequestOptions::default()
+    };
+    let fields = options.fields()?;
+    if fields.contains_key(header::HOST) {
+        return Err(CliError::Option {
+            option: "--header",
+            given: "Host".to_owned(),
+            why: "the host has an option of its own".to_owned(),
+            next: "use --host".to_owned(),
+        });
+    }
+    Ok(fields)
+}
+
+fn timeout(given: humantime::Duration) -> Result<Duration, CliError> {
+    if given.is_zero() {
+        return Err(CliError::Option {
+            option: "--timeout",
+            given: given.to_string(),
+            why: "the timeout must be longer than zero".to_owned(),
+            next: "give a duration such as 30s".to_owned(),
+        });
+    }
+    Ok(*given)
+}

@@ -1,0 +1,134 @@
+//! Something that may cause trouble although no response differed because of it.
+
+use std::fmt;
+use std::path::Path;
+
+use serde::Serialize;
+
+use super::exchange::Exchange;
+use super::finding::FINISH_FIRST;
+use super::instances::Activity;
+use super::linkage::Unreached;
+
+/// The advice for state outside the private directory.
+const KEEP_PRIVATE: &str = "give each replica its own files: use a path under the \
+    working directory, or {data} in the command. A file elsewhere gets each write from every \
+    replica that uses it, and again at each restart";
+
+const USE_HEADERS: &str = "take the time from the request header Byzantine-Time and seed random \
+    numbers from Byzantine-Seed, or use neither; then run it with --determinism own";
+
+/// A warning, as it appears in the JSON output.
+#[derive(Debug, Serialize)]
+pub(super) struct Warning {
+    kind: &'static str,
+    request: Option<String>,
+    path: Option<String>,
+    message: String,
+    pub(super) advice: &'static str,
+}
+
+impl Warning {
+    pub(super) fn shared_file(path: &Path) -> Self {
+        let message = format!("all instances write to {}", path.display());
+        Self::new("shared-file", message, KEEP_PRIVATE).about(path)
+    }
+
+    pub(super) fn outside_file(path: &Path) -> Self {
+        let name = path.display();
+        let message = format!("the app left {name} behind, which a restart does not reset");
+        Self::new("outside-file", message, KEEP_PRIVATE).about(path)
+    }
+
+    pub(super) fn late_work(exchange: &Exchange, activity: &Activity) -> Self {
+        let warning = |what: &str| {
+            let message = format!("the app {what} after it has responded");
+            Self::new("work-after-response", message, FINISH_FIRST).of(exchange)
+        };
+        match activity {
+            Activity::Wrote(path) => warning(&format!("writes {}", path.display())).about(path),
+            Activity::DrewRandomNumbers => warning("draws random numbers"),
+        }
+    }
+
+    pub(super) fn unreached(cause: &Unreached) -> Self {
+        let (kind, program, why, advice) = match cause {
+            Unreached::Static(path) => ("static-binary", path, "is a static binary", USE_HEADERS),
+            Unreached::Bypassed(path) => (
+                "library-bypassed",
+                path,
+                "makes system calls without the C library, as Go programs do",
+                USE_HEADERS,
+            ),
+            Unreached::NotLoaded(path) => (
+                "library-not-loaded",
+                path,
+                "was started without the preloaded library",
+                "let the script or launcher that starts it pass on LD_PRELOAD and the variables \
+                 BYZANTINE_*; setuid programs ignore LD_PRELOAD",
+            ),
+            Unreached::Unknown => {
+                let message = "the preloaded library saw no request, so the app does not get the \
+                               agreed time and randomness";
+                return Self::new("library-not-loaded", message.to_owned(), USE_HEADERS);
+            }
+        };
+        let name = program.display();
+        let message = format!("{name} {why}, so it does not get the agreed time and randomness");
+        Self::new(kind, message, advice).about(program)
+    }
+
+    pub(super) fn error_status(exchange: &Exchange, status: u16) -> Self {
+        let advice = match status {
+            400 | 403 => {
+                "check the body and add headers with --header; if the app accepts only certain \
+                 hosts, try one with --host"
+            }
+            ..500 => "name requests that succeed with --request, and add headers with --header",
+            _ => "run the app by hand and send this request to see why it fails",
+        };
+        let message = format!("the status is {status}, so only an error response was compared");
+        Self::new("error-status", message, advice).of(exchange)
+    }
+
+    pub(super) fn unhealthy(exchange: &Exchange, status: u16) -> Self {
+        let message = format!("the health path returns {status}, so no replica would be ready");
+        let advice = "name a path that returns 2xx with --health-path, or leave the option out";
+        Self::new("unhealthy", message, advice).of(exchange)
+    }
+
+    pub(super) fn refused(exchange: &Exchange, why: &str) -> Self {
+        let message = format!("with default settings clients will get 502. {why}");
+        let advice = "change the response, or raise the limit if one is named";
+        Self::new("refused-response", message, advice).of(exchange)
+    }
+
+    fn new(kind: &'static str, message: String, advice: &'static str) -> Self {
+        Self {
+            kind,
+            request: None,
+            path: None,
+            message,
+            advice,
+        }
+    }
+
+    fn of(mut self, exchange: &Exchange) -> Self {
+        self.request = Some(exchange.to_string());
+        self
+    }
+
+    fn about(mut self, path: &Path) -> Self {
+        self.path = Some(path.display().to_string());
+        self
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(request) = &self.request {
+            write!(formatter, "{request}: ")?;
+        }
+        formatter.write_str(&self.message)
+    }
+}
