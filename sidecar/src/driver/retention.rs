@@ -107,7 +107,8 @@ impl Driver {
             }
             tracing::warn!("no room on the disk: this replica stands still until there is some");
             self.publish();
-            if timeout(TIDY_INTERVAL, self.inbox.stop.recv()).await == Ok(None) {
+            let closed = async { while self.inbox.stop.recv().await.is_some() {} };
+            if timeout(TIDY_INTERVAL, closed).await.is_ok() {
                 return Ok(false);
             }
         }
