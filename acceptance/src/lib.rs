@@ -22,6 +22,7 @@ pub mod hostile;
 pub mod installed;
 pub mod liar;
 pub mod load;
+pub mod message;
 pub mod metrics;
 pub mod network;
 pub mod ports;

@@ -180,7 +180,7 @@ impl RequestRules {
         let headers: Vec<(&str, &[u8])> = request
             .fields()
             .iter()
-            .map(|(name, value)| (name.as_str(), &value[..]))
+            .flat_map(|(name, value)| self.lines(name, value).map(|line| (name.as_str(), line)))
             .collect();
         let parts = RequestParts {
             method: &request.method,
@@ -270,6 +270,24 @@ impl RequestRules {
         ))
     }
 
+    /// Lines that join to this value. If a client's last lines of a field were empty, the value ends
+    /// with the separator, and a verifier hashes that; version 1 refuses such a request.
+    fn lines<'a>(
+        &self,
+        name: &str,
+        mut value: &'a [u8],
+    ) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let separator = if name == "cookie" { b"; " } else { b", " };
+        let mut empty = 0;
+        while let Some(before) = value
+            .strip_suffix(separator)
+            .filter(|_| self.hosts.is_some())
+        {
+            (value, empty) = (before, empty + 1);
+        }
+        std::iter::once(value).chain(std::iter::repeat_n(&b""[..], empty))
+    }
+
     /// Whether a field of an ordered request is one that [`forwarded`] could have made.
     fn check_field(&self, name: &str, value: &[u8], limits: HeadLimits) -> Result<(), Problem> {
         let refused = |why: &str| {
@@ -290,7 +308,10 @@ impl RequestRules {
         {
             return refused("has a value beyond visible ASCII");
         }
-        if value.trim_ascii().len() != value.len() {
+        if self
+            .lines(name, value)
+            .any(|line| line.trim_ascii().len() != line.len())
+        {
             return refused("has outer white space");
         }
         Ok(())

@@ -12,7 +12,7 @@ use byzantine_consensus::{
 use byzantine_proof::{Digest, ResponseLeaf};
 use byzantine_sidecar::Honest;
 use byzantine_sidecar::blobs::BlobStore;
-use byzantine_sidecar::config::{App as AppConfig, AppState, StateKind};
+use byzantine_sidecar::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
 use byzantine_sidecar::executor::{Executor, ExecutorParts};
 use byzantine_sidecar::inputs::Inputs;
 use byzantine_sidecar::ledger::LedgerError;
@@ -185,6 +185,7 @@ pub(crate) struct Bench {
     calls: Arc<Calls>,
     kind: StateKind,
     concurrent_reads: bool,
+    replay: Option<ReplayCheck>,
     next: (u64, u64),
     instances: u64,
     directory: TempDir,
@@ -204,7 +205,7 @@ impl Bench {
         drop(listener);
         let (directory, calls) = (tempfile::tempdir().unwrap(), Arc::new(Calls::default()));
         let app = (address, kind, concurrent_reads);
-        let started = start(app, directory.path(), &calls, Sequence(0));
+        let started = start(app, directory.path(), &calls, (Sequence(0), 0, None));
         let (executions, outcomes, diverged, health, executor) = started;
         let (next, instances) = ((1, 1), 0);
         Self {
@@ -216,11 +217,20 @@ impl Bench {
             calls,
             kind,
             concurrent_reads,
+            replay: None,
             next,
             instances,
             directory,
             executor,
         }
+    }
+
+    /// The same, whose history has the outcomes of each batch as certified.
+    pub(crate) async fn checking(kind: StateKind, replay: ReplayCheck) -> Self {
+        let mut bench = Self::new(kind).await;
+        bench.replay = Some(replay);
+        bench.restart_executor();
+        bench
     }
 
     /// Starts the app as `byz run` does: a fresh number first.
@@ -245,7 +255,7 @@ impl Bench {
         let last = Sequence(self.next.0 - 1);
         let path = self.directory.path();
         let app = (self.address, self.kind, self.concurrent_reads);
-        let started = start(app, path, &self.calls, last);
+        let started = start(app, path, &self.calls, (last, self.next.1 - 1, self.replay));
         (
             self.executions,
             self.outcomes,
@@ -284,7 +294,11 @@ impl Bench {
     pub(crate) async fn outcomes(&mut self) -> Vec<String> {
         let waiting = tokio::time::timeout(Duration::from_secs(10), self.outcomes.recv());
         let (_, outcomes) = waiting.await.expect("outcomes must come").unwrap();
-        outcomes.iter().map(shown).collect()
+        let texts = outcomes.iter().map(shown).collect();
+        if self.replay.is_some() {
+            self.calls.0.lock().unwrap().last_mut().unwrap().recorded = Some(outcomes);
+        }
+        texts
     }
 
     /// Runs a batch of calls.
@@ -355,7 +369,7 @@ fn start(
     (address, kind, concurrent_reads): (SocketAddr, StateKind, bool),
     directory: &Path,
     calls: &Arc<Calls>,
-    last: Sequence,
+    (last, last_call, replay): (Sequence, u64, Option<ReplayCheck>),
 ) -> Started {
     let (executions, received) = mpsc::channel(64);
     let (sender, outcomes) = OutcomeSender::channel(64);
@@ -403,6 +417,7 @@ fn start(
         interposer: Arc::new(Honest),
         observer: Box::new(|_| {}),
     });
-    let running = tokio::spawn(executor.starting_after(last).run());
+    let executor = executor.starting_after(last).with_last_call(last_call);
+    let running = tokio::spawn(executor.checking_replays(replay).run());
     (executions, outcomes, diverged, announced, running)
 }

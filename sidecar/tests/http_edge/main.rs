@@ -10,4 +10,5 @@ mod executing;
 mod heads;
 mod hostile;
 mod recovering;
+mod replaying;
 mod service;

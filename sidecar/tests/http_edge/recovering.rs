@@ -151,7 +151,7 @@ async fn calls_that_a_durable_app_is_ahead_of_are_lost_and_a_foreign_app_refused
     let (mut other, foreign) = (Bench::new(StateKind::Durable).await, Shared::default());
     let mut far = other.batch(&["POST /a"]);
     let byzantine_consensus::Judgement::Call(ordinal) = &mut far.items[0].judgement else {
-        return;
+        panic!("the batch has a call");
     };
     *ordinal = 1_000_000;
     let _app = other.start_app(&foreign).await;
