@@ -77,11 +77,7 @@ impl RequestRules {
 
     /// `Host`, and the other fields that tell the app where the client of a request is. Under
     /// version 1 that is always `fixed_host`.
-    pub(crate) fn site_fields(
-        &self,
-        request: &Request,
-        fixed_host: &str,
-    ) -> Vec<(&'static str, String)> {
+    pub fn site_fields(&self, request: &Request, fixed_host: &str) -> Vec<(&'static str, String)> {
         match &self.hosts {
             Some(hosts) => Context::of_request(request).site_fields(hosts),
             None => vec![("host", fixed_host.to_owned())],

@@ -151,6 +151,7 @@ impl ProblemKind {
     }
 
     /// What to do next.
+    #[allow(clippy::too_many_lines, reason = "a table with one row for each kind")]
     fn next_step(self) -> &'static str {
         match self {
             Self::MalformedRequest => {

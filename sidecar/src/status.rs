@@ -100,6 +100,10 @@ pub enum EnrolmentState {
 /// The app beside the replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(
+    clippy::struct_excessive_bools,
+    reason = "the fields of a released JSON document"
+)]
 pub struct AppStatus {
     /// Whether it answers its health path.
     pub healthy: bool,

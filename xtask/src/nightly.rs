@@ -12,6 +12,7 @@ const SEARCHES: &str = "
     models: cargo xtask models
     reconciles: env BYZANTINE_RECONCILES=100000 cargo test --workspace --test scripted
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
+    HTTP against a bare app: env BYZANTINE_FULL=1 cargo xtask acceptance differential::
     byz as it is shipped: cargo build --locked --release --package byz
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
     many connections: cargo xtask ingress

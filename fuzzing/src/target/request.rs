@@ -2,7 +2,7 @@
 
 use byzantine_consensus::Request;
 use byzantine_proof::FieldNames;
-use byzantine_sidecar::canonical::RequestRules;
+use byzantine_sidecar::canonical::{Hosts, RequestRules};
 
 pub(super) fn check(bytes: &[u8]) {
     let Some(request) = Request::decode(bytes) else {
@@ -12,4 +12,24 @@ pub(super) fn check(bytes: &[u8]) {
     let rules = RequestRules::new(FieldNames::default(), 1 << 20);
     // Canonical or not: either way without a panic, and the same twice.
     assert_eq!(rules.check(&request).is_ok(), rules.check(&request).is_ok());
+
+    // Whatever the context claims, the app sees a listed host, and the identity stays the same.
+    let listed = ["https://shop.example".to_owned()];
+    let rules = rules.version_2(Hosts::local(&listed).expect("it is a host"));
+    let bare = request.clone().with_context(Vec::new());
+    assert_eq!(rules.check(&request).is_ok(), rules.check(&bare).is_ok());
+    assert_eq!(request.identity(), bare.identity());
+    let (_, host) = rules.site_fields(&request, "").swap_remove(0);
+    let own = ["shop.example", "127.", "["]
+        .iter()
+        .any(|it| host.starts_with(it));
+    let name = host.split(':').next().unwrap_or_default();
+    assert!(
+        own || name.rsplit('.').next() == Some("localhost"),
+        "{host}"
+    );
+    assert!(
+        !host.contains(['/', '@', '#', '?', ' ', '\r', '\n']),
+        "{host}"
+    );
 }
