@@ -133,7 +133,7 @@ async fn check(byz: &Path, behavior: u32, transport: &str) {
         let mut requests = requests(&format!("{client:?}"), &service.gateway(0));
         if behavior >= 2 {
             // An SDK counts its attempts. Under version 1 that is another request.
-            requests[1].headers[0].1 = "1".to_owned();
+            "1".clone_into(&mut requests[1].headers[0].1);
         }
         let outcomes = client.run(&service, &requests).await;
         assert_eq!(outcomes.len(), requests.len());

@@ -188,8 +188,8 @@ impl Upgrade {
             for replica in self.service.replicas() {
                 let received = request.send(&self.service.gateway(replica)).await;
                 let ordered = received.header("byzantine-proof").is_some();
-                let refused = (400..500).contains(&received.status) && !ordered;
-                assert!(refused, "{request} at {replica}: {}", received.text());
+                let client_error = (400..500).contains(&received.status) && !ordered;
+                assert!(client_error, "{request} at {replica}: {}", received.text());
             }
         }
         for replica in self.service.replicas() {
@@ -289,7 +289,7 @@ impl Upgrade {
 fn assert_agrees(status: &Status) {
     use ObservationKind::{BadSignature, Equivocation, InvalidMessage, WrongAnswer};
     let faults = [BadSignature, Equivocation, InvalidMessage, WrongAnswer];
-    let faulty = status
+    let blamed = status
         .observations
         .iter()
         .any(|it| faults.contains(&it.kind));
@@ -298,5 +298,5 @@ fn assert_agrees(status: &Status) {
         .iter()
         .any(|it| it.request != "POST /replica");
     let replayed = status.app.replay_differences.is_none() && !status.app.diverged;
-    assert!(replayed && !faulty && !diverged, "{status:#?}");
+    assert!(replayed && !blamed && !diverged, "{status:#?}");
 }
