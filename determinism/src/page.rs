@@ -12,6 +12,10 @@ use crate::library::replace;
 
 const VERSION: u64 = 1;
 
+/// Under behavior V2, the least time for which the clock stands still from an app's start. A start
+/// can take longer than a request may, and a time that the app stores then must not depend on that.
+const START_STANDS: Duration = Duration::from_mins(10);
+
 /// Where the parts are.
 const SENT: u64 = 8;
 const INITIAL: u64 = 16;
@@ -98,8 +102,12 @@ impl Page {
         }
         let sent = number(&file, SENT)?;
         let page = Self { file, sent, stands };
+        let start_stands = match behavior {
+            Behavior::V1 => stands,
+            Behavior::V2 => stands.max(START_STANDS),
+        };
         let said = match start {
-            Start::Agreed { time, key } => page.moment(*time, key),
+            Start::Agreed { time, key } => moment(*time, key, start_stands),
             Start::Fresh => [0; MOMENT],
         };
         page.file.write_all_at(&said[..SAID], INITIAL)?;
@@ -114,7 +122,8 @@ impl Page {
         // The program looks at the place of the last request until it reads the next.
         self.sent += 1;
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
-        self.file.write_all_at(&self.moment(time, key), place)?;
+        let moment = moment(time, key, self.stands);
+        self.file.write_all_at(&moment, place)?;
         self.file.write_all_at(&self.sent.to_ne_bytes(), SENT)
     }
 
@@ -135,16 +144,16 @@ impl Page {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
         number(&self.file, place + SAID as u64)
     }
+}
 
-    fn moment(&self, time: u64, key: &Key) -> [u8; MOMENT] {
-        let stands = u64::try_from(self.stands.as_millis()).unwrap_or(u64::MAX / 2);
-        let mut moment = [0; MOMENT];
-        // 0 stands for the real time.
-        moment[..8].copy_from_slice(&time.max(1).to_ne_bytes());
-        moment[8..16].copy_from_slice(&stands.to_ne_bytes());
-        moment[16..SAID].copy_from_slice(&*key.0);
-        moment
-    }
+fn moment(time: u64, key: &Key, stands: Duration) -> [u8; MOMENT] {
+    let stands = u64::try_from(stands.as_millis()).unwrap_or(u64::MAX / 2);
+    let mut moment = [0; MOMENT];
+    // 0 stands for the real time.
+    moment[..8].copy_from_slice(&time.max(1).to_ne_bytes());
+    moment[8..16].copy_from_slice(&stands.to_ne_bytes());
+    moment[16..SAID].copy_from_slice(&*key.0);
+    moment
 }
 
 /// Declares that the next process with the page at `page` starts the app, even if the previous app

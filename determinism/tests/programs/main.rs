@@ -4,7 +4,7 @@ mod program;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use byzantine_determinism::{Page, Secret, Start};
+use byzantine_determinism::{Behavior, Page, Secret, Start};
 use program::{Program, once};
 use tempfile::TempDir;
 
@@ -144,6 +144,21 @@ fn the_clock_runs_on_after_a_while() {
         last = shows(&program.ask("what time is it?"));
     }
     assert!(last > TIME);
+}
+
+#[test]
+fn under_v2_a_start_that_outlasts_the_request_timeout_sees_one_time() {
+    let timeout = Duration::from_millis(50);
+    for (behavior, stands_still) in [(Behavior::V1, false), (Behavior::V2, true)] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("page");
+        let _page = Page::open_with(&path, &agreed(), timeout, behavior).unwrap();
+        let (mut program, _) = Program::start(&path);
+        std::thread::sleep(4 * timeout);
+        let said = program.ask("GET /health HTTP/1.1\r\n\r\n");
+        let unchanged = said.starts_with(&TIME.to_string());
+        assert_eq!(unchanged, stands_still, "{behavior:?}: {said}");
+    }
 }
 
 #[test]
