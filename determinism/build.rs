@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 15] = [
+const SOURCES: [&str; 16] = [
     "clock.c",
     "directories.c",
     "numbered.c",
     "opening.c",
     "owner.c",
     "polling.c",
+    "python.c",
     "random.c",
     "reading.c",
     "sleeping.c",

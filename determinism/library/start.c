@@ -5,6 +5,7 @@
 
 #include "files.h"
 #include "page.h"
+#include "python.h"
 #include "system.h"
 
 static struct page *page;
@@ -79,6 +80,7 @@ __attribute__((constructor)) static void start(void) {
     resolve_all();
     if (!shared()) return;
     watch_inherited();
+    place_python_objects();
     int (*use)(const struct rand_method *) = find_anywhere("RAND_set_rand_method");
     if (use) use(&ours);
 }

@@ -56,6 +56,21 @@ fn python() {
 }
 
 #[test]
+#[ignore = "needs Python; `cargo xtask ci` runs it"]
+fn python_objects_have_the_same_addresses_on_every_replica() {
+    for (behavior, agree) in [(Behavior::V1, false), (Behavior::V2, true)] {
+        // The first run may compile modules, which changes what is allocated.
+        let [_, one, other] = [(); 3].map(|()| {
+            let mut replica = Replica::new(behavior);
+            let mut app = start(&replica, "python3", "app.py");
+            numbers(&replica.request(&mut app, "addresses"))
+        });
+        assert_eq!(one.len(), 10);
+        assert_eq!(one == other, agree, "{behavior:?}: {one:x?} {other:x?}");
+    }
+}
+
+#[test]
 #[ignore = "needs a JDK; `cargo xtask ci` runs it"]
 fn java() {
     check(

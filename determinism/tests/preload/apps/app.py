@@ -70,7 +70,13 @@ def module() -> list[int]:
     return [before, os.stat("source.py").st_mtime_ns, value]
 
 
+def addresses() -> list[int]:
+    """Of objects in many arenas. The order of a set of objects follows from these."""
+    return [id(one) for one in [object() for _ in range(500_000)][::50_000]]
+
+
 COMMANDS = {
+    "addresses": addresses,
     "wait": wait,
     "wait-async": lambda: asyncio.run(wait_async()),
     "sleep": lambda: asyncio.run(sleep_async()),

@@ -1,0 +1,5 @@
+#pragma once
+#include "page.h"
+
+/// Makes the addresses of objects agree, if this program is CPython. Call it before `main`.
+void place_python_objects(void);
