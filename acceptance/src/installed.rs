@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::programs::repository;
 use crate::size;
 
 /// Where a package is, installed once and kept with the build until something else is `wanted`; none
@@ -35,6 +36,35 @@ pub fn installed(
         ),
     }
     Some(directory)
+}
+
+/// Installs the packages that a directory of `acceptance/apps` lists, as [`installed`] does.
+pub fn installed_app(name: &str) -> Option<PathBuf> {
+    let source = repository().join("acceptance/apps").join(name);
+    let lists = ["package.json", "requirements.txt"].map(|list| source.join(list));
+    let wanted = lists.map(|list| std::fs::read_to_string(list).unwrap_or_default());
+    installed(name, &wanted.concat(), |directory| {
+        copy(&source, directory)?;
+        packages(directory)
+    })
+}
+
+pub fn copy(source: &Path, directory: &Path) -> Result<(), String> {
+    run(Command::new("cp").arg("-rTL").args([source, directory]))
+}
+
+fn packages(directory: &Path) -> Result<(), String> {
+    let requirements = directory.join("requirements.txt");
+    if requirements.exists() {
+        return python_packages(directory, &["-r", &requirements.display().to_string()]);
+    }
+    if directory.join("package.json").exists() {
+        let mut npm = Command::new("npm");
+        return run(npm
+            .args(["install", "--no-audit", "--no-fund"])
+            .current_dir(directory));
+    }
+    Ok(())
 }
 
 pub fn python_packages(directory: &Path, packages: &[&str]) -> Result<(), String> {

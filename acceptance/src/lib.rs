@@ -28,6 +28,7 @@ pub mod network;
 pub mod ports;
 pub mod programs;
 pub mod raw;
+pub mod servers;
 pub mod service;
 pub mod size;
 pub mod traffic;

@@ -5,11 +5,10 @@
 
 use std::fs::read_to_string;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
 
 use crate::comeback::caught_up;
-use crate::installed::{installed, python_packages, run};
+use crate::installed::{copy, installed_app};
 use crate::programs::{byz, repository};
 use crate::service::Part;
 use crate::{Call, Client, Launch, Service};
@@ -45,12 +44,7 @@ impl Unmodified {
     pub fn install(name: &'static str) -> Option<Self> {
         let apps = repository().join("acceptance/apps");
         let source = apps.join(name);
-        let lists = ["package.json", "requirements.txt"].map(|list| source.join(list));
-        let wanted = lists.map(|list| read_to_string(list).unwrap_or_default());
-        let directory = installed(name, &wanted.concat(), |directory| {
-            copy(&source, directory)?;
-            packages(directory)
-        })?;
+        let directory = installed_app(name)?;
         // It may have been edited since.
         copy(&source, &directory).expect("what was copied once can be copied again");
         let own = read_to_string(source.join("requests.txt"));
@@ -120,22 +114,4 @@ fn call(request: &str, key: String) -> Call {
         }
         _ => panic!("neither GET PATH nor POST PATH BODY: {request}"),
     }
-}
-
-fn copy(source: &Path, directory: &Path) -> Result<(), String> {
-    run(Command::new("cp").arg("-rTL").args([source, directory]))
-}
-
-fn packages(directory: &Path) -> Result<(), String> {
-    let requirements = directory.join("requirements.txt");
-    if requirements.exists() {
-        return python_packages(directory, &["-r", &requirements.display().to_string()]);
-    }
-    if directory.join("package.json").exists() {
-        let mut npm = Command::new("npm");
-        return run(npm
-            .args(["install", "--no-audit", "--no-fund"])
-            .current_dir(directory));
-    }
-    Ok(())
 }

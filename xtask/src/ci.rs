@@ -32,6 +32,7 @@ const STEPS: &str = "
     demo: {programs}demo
     JavaScript client and page: sh clients/js/check
     Python client and others' software: bash clients/python/check
+    third-party servers: cargo xtask programs fastapi-sql pypiserver mcp-python
     acceptance: cargo xtask acceptance
     abuse: cargo xtask abuse
     stories on a cluster: cargo xtask e2e";

@@ -1,8 +1,11 @@
 //! Programs that nobody changed, behind `byz run`: do all replicas answer alike?
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitCode};
+use std::time::Instant;
 
 use byzantine_acceptance::installed::run;
+use byzantine_acceptance::servers::{Outcome, ROUNDS, SERVERS, STAGES, Server};
 use byzantine_acceptance::unmodified::{ALL, Unmodified};
 use clap::Parser;
 use clap::builder::PossibleValuesParser;
@@ -14,44 +17,114 @@ const REQUESTS: usize = 200;
 
 const COLUMNS: [&str; 6] = ["program", "answered", "killed", "differ", "own", "result"];
 
-/// Runs programs that know nothing of Byzantine on four replicas: how many of 200 answers are
-/// certified, of 200 while an app is killed, and of 200 with `--determinism own`.
+/// The result of a server that fails in the documented way.
+const KNOWN_FAILURE: &str = "does not work, as docs/compatibility.md says";
+
+const SERVER_COLUMNS: [&str; 8] = [
+    "program", STAGES[0], STAGES[1], STAGES[2], "replayed", "changed", "seconds", "result",
+];
+
+/// Runs unmodified programs on four replicas.
+///
+/// The first table shows how many of 200 responses are certified, of 200 while an app is killed,
+/// and of 200 with `--determinism own`.
+///
+/// The second shows third-party servers with their own clients: how many of two rounds (at a
+/// gateway, through `byz proxy`) pass after the start, after an app is killed and after a restart,
+/// how many calls were replayed, and how many replayed reads changed.
 #[derive(Parser)]
 struct Arguments {
     /// Which of them; all if none is named
-    #[arg(value_parser = PossibleValuesParser::new(ALL.map(|(name, ..)| name)))]
+    #[arg(value_parser = PossibleValuesParser::new(names()))]
     names: Vec<String>,
     /// text or json
     #[arg(long, default_value = "text", value_parser = ["text", "json"])]
     output: String,
+    /// Run only the third-party servers, without byz, to check their client scripts
+    #[arg(long)]
+    bare: bool,
+}
+
+fn names() -> Vec<&'static str> {
+    let servers = SERVERS.iter().map(|server| server.name);
+    let programs = ALL.iter().map(|(name, ..)| *name);
+    programs.chain(servers).collect()
 }
 
 fn main() -> ExitCode {
-    let Arguments { names, output } = Arguments::parse();
-    let (mut rows, mut code) = (Vec::new(), ExitCode::SUCCESS);
-    let print = |row: &[Value]| {
-        let cells = row.iter().map(|cell| cell.to_string().replace('"', ""));
-        let cells: Vec<_> = cells.map(|cell| format!("{cell:<11}")).collect();
-        if output == "text" {
-            println!("{}", cells.concat());
-        }
-    };
-    print(&COLUMNS.map(Value::from));
-    for (name, runtime, packages) in ALL {
-        if names.is_empty() || names.iter().any(|one| one == name) {
-            let row = row(name, runtime, packages);
-            print(&row);
-            if row[5] != "ok" {
-                code = ExitCode::FAILURE;
-            }
-            let cells = COLUMNS.into_iter().map(str::to_owned).zip(row);
-            rows.push(cells.collect::<Value>());
-        }
+    let arguments = Arguments::parse();
+    let (names, bare) = (&arguments.names, arguments.bare);
+    let text = arguments.output == "text";
+    let chosen = |name: &str| names.is_empty() || names.iter().any(|one| one == name);
+    if let Some((name, ..)) = ALL
+        .iter()
+        .find(|(name, ..)| bare && names.iter().any(|one| one == name))
+    {
+        eprintln!("{name} has no client script: run it without --bare");
+        return ExitCode::from(2);
     }
-    if output == "json" {
+    let programs = ALL.into_iter().filter(|(name, ..)| !bare && chosen(name));
+    let programs = programs.map(|(name, runtime, packages)| row(name, runtime, packages));
+    let servers = SERVERS.iter().filter(|server| chosen(server.name));
+    let servers = servers.map(|server| server_row(*server, bare));
+    let mut rows = table(&COLUMNS, programs, text);
+    rows.extend(table(&SERVER_COLUMNS, servers, text));
+    let passed = rows
+        .iter()
+        .all(|row| row["result"] == "ok" || row["result"] == KNOWN_FAILURE);
+    if !text {
         println!("{:#}", Value::from(rows));
     }
-    code
+    ExitCode::from(u8::from(!passed))
+}
+
+/// Turns rows into JSON objects. With `text`, prints each row as soon as it is known.
+fn table(columns: &[&str], rows: impl Iterator<Item = Vec<Value>>, text: bool) -> Vec<Value> {
+    let print = |row: &[Value]| {
+        let cells = row.iter().map(|cell| cell.to_string().replace('"', ""));
+        let cells: Vec<_> = cells.map(|cell| format!("{cell:<14}")).collect();
+        if text {
+            println!("{}", cells.concat().trim_end());
+        }
+    };
+    let objects = rows.enumerate().map(|(index, row)| {
+        if index == 0 {
+            print(&cells(json!(columns)));
+        }
+        print(&row);
+        columns.iter().copied().zip(row).collect()
+    });
+    objects.collect()
+}
+
+fn server_row(server: Server, bare: bool) -> Vec<Value> {
+    let (mut outcome, start) = (Outcome::default(), Instant::now());
+    let runtime = Runtime::new().expect("a runtime can be created");
+    // A failed check panics, and must not keep the other servers from running.
+    let checked = catch_unwind(AssertUnwindSafe(|| {
+        if bare {
+            runtime.block_on(server.check_bare(&mut outcome))
+        } else {
+            runtime.block_on(server.check(&mut outcome))
+        }
+    }));
+    let result = match checked {
+        Ok(Some(())) if server.diverges_on.is_some() && !bare => KNOWN_FAILURE,
+        Ok(Some(())) => "ok",
+        Ok(None) => "NOT CHECKED: it cannot be installed",
+        Err(_) => "FAILED: the reason is above",
+    };
+    let passed = |stage: usize| outcome.rounds.saturating_sub(stage * ROUNDS).min(ROUNDS);
+    cells(json!([
+        server.name,
+        passed(0),
+        passed(1),
+        passed(2),
+        outcome.replayed,
+        outcome.changed_reads,
+        start.elapsed().as_secs(),
+        result
+    ]))
 }
 
 /// What is to be told of one program.
