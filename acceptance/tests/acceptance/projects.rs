@@ -115,7 +115,7 @@ async fn an_edited_script_stays_unready_until_differences_are_accepted() {
     ] {
         assert!(console.contains(part), "{part} is not in:\n{console}");
     }
-    assert_eq!(console.matches("stays unready:").count(), 1, "{console}");
+    assert_eq!(console.matches("stays unready").count(), 1, "{console}");
     assert_eq!(console.matches("ready: node").count(), 1, "{console}");
     assert!(!console.contains("started again"), "{console}");
     for replica in service.replicas() {

@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 
 use super::console::{Console, Label};
 use super::log_file::LogFile;
+use super::replay;
 use crate::error::CliError;
 
 /// Lines of standard error kept for a report.
@@ -200,7 +201,9 @@ impl Sink {
         }
         tail.push_back(line.to_owned());
         drop(tail);
-        self.console.log(&self.label, line);
+        if !replay::is_reported(line) {
+            self.console.log(&self.label, line);
+        }
     }
 }
 

@@ -9,9 +9,15 @@ use super::console::Console;
 /// The time between two progress lines.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(5);
 
+/// What each sidecar logs about the findings that [`Replays`] reports once.
+const LOG_MESSAGES: [&str; 2] = [
+    ": replay mismatch: this replica stays unready detail=",
+    ": a replayed response differs from the certified one detail=",
+];
+
 /// What has been reported so far.
 pub(super) struct Replays {
-    progress_shown: Option<Instant>,
+    last_progress: Option<Instant>,
     mismatch_shown: bool,
     differences_shown: bool,
 }
@@ -19,7 +25,7 @@ pub(super) struct Replays {
 impl Replays {
     pub(super) fn new() -> Self {
         Self {
-            progress_shown: None,
+            last_progress: None,
             mismatch_shown: false,
             differences_shown: false,
         }
@@ -31,7 +37,7 @@ impl Replays {
         let complete = statuses.iter().all(Option::is_some);
         let mismatch = present().find(|status| status.app.replay_mismatch);
         if let Some(status) = mismatch.filter(|_| !self.mismatch_shown) {
-            let (replica, detail) = (status.replica, &status.app.detail);
+            let (replica, detail) = (status.replica, in_lines(&status.app.detail));
             let text = format!("replica {replica} stays unready: {detail}");
             console.complain(text).await;
         }
@@ -39,19 +45,30 @@ impl Replays {
         let differences = present()
             .find_map(|status| Some((status.replica, status.app.replay_differences.as_ref()?)));
         if let Some((replica, differences)) = differences.filter(|_| !self.differences_shown) {
-            let first = &differences.first;
+            let first = in_lines(&differences.first);
             let text = format!("the replay of replica {replica} differs from the log: {first}");
             console.warn(text).await;
         }
         self.differences_shown = differences.is_some() || (self.differences_shown && !complete);
         let is_recent = |shown: Instant| shown.elapsed() < PROGRESS_PERIOD;
         if let Some(text) = progress(statuses)
-            && !self.progress_shown.is_some_and(is_recent)
+            && !self.last_progress.is_some_and(is_recent)
         {
             console.announce(text).await;
-            self.progress_shown = Some(Instant::now());
+            self.last_progress = Some(Instant::now());
         }
     }
+}
+
+/// Whether a log line only repeats what [`Replays`] reports. It stays in the log file.
+pub(super) fn is_reported(line: &str) -> bool {
+    LOG_MESSAGES.iter().any(|message| line.contains(message))
+}
+
+/// A sidecar's explanation, with the causes and the next step on lines of their own.
+fn in_lines(detail: &str) -> String {
+    let detail = detail.replace(" Likely causes: ", "\n  likely causes: ");
+    detail.replace(" Next: ", "\n  next: ")
 }
 
 /// The progress of the replay that has the most left to do.
