@@ -20,9 +20,10 @@ use crate::run::Template;
 use crate::run::console::summary;
 use crate::{files, output};
 
-const RECORD_FILE: &str = "base.json";
+/// Inside a directory that only the owner can read, since digests reveal short secrets.
+const RECORD_FILE: &str = "base/record.json";
 
-const STORE_DIRECTORY: &str = "base";
+const STORE_DIRECTORY: &str = "base/files";
 
 /// The recorded files of a service.
 pub(crate) struct Base {
@@ -36,7 +37,7 @@ pub(crate) struct Base {
     linked: Vec<PathBuf>,
 }
 
-/// `DIR/base.json`.
+/// The contents of [`RECORD_FILE`].
 #[derive(Serialize, Deserialize)]
 struct Record {
     /// Where the data directory was. If it has moved, the project probably has too.

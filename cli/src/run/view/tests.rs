@@ -117,7 +117,7 @@ fn an_edit_reaches_the_next_run_but_not_a_restart_within_this_one() {
     assert_eq!(fixture.read("data/0/app/app.py"), "old");
     fixture.view().reset().unwrap();
     assert_eq!(fixture.read("data/0/app/app.py"), "new");
-    assert_eq!(names(&fixture.root.join("data/base")).len(), 1);
+    assert_eq!(names(&fixture.root.join("data/base/files")).len(), 1);
 }
 
 #[test]
@@ -183,8 +183,8 @@ fn a_copy_that_does_not_match_its_digest_is_refused_and_the_next_run_repairs_it(
     let fixture = Fixture::new();
     fixture.write("code", "right");
     let view = fixture.view();
-    let stored = names(&fixture.root.join("data/base")).remove(0);
-    fixture.write(&format!("data/base/{stored}"), "wrong");
+    let stored = names(&fixture.root.join("data/base/files")).remove(0);
+    fixture.write(&format!("data/base/files/{stored}"), "wrong");
     assert!(matches!(view.reset(), Err(CliError::DamagedData { .. })));
     assert!(!view.working_directory().exists());
     fixture.view().reset().unwrap();
@@ -227,9 +227,9 @@ fn a_record_with_a_path_that_leaves_the_directory_is_corrupt() {
     let fixture = Fixture::new();
     fixture.write("code", "");
     fixture.record().unwrap();
-    let record = fixture.read("data/base.json");
+    let record = fixture.read("data/base/record.json");
     for path in ["\"../code\"", "\"/code\"", "\"missing/code\""] {
-        fixture.write("data/base.json", &record.replace("\"code\"", path));
+        fixture.write("data/base/record.json", &record.replace("\"code\"", path));
         let refused = fixture.record();
         assert!(
             matches!(refused, Err(CliError::DamagedData { .. })),
