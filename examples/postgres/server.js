@@ -28,4 +28,4 @@ app.get('/winner', async (req, res) => {
   res.json(drawn.rows[0] ?? null);
 });
 
-app.listen(process.env.PORT || 3000);
+app.listen(process.env.PORT || 3000, '127.0.0.1');
