@@ -94,7 +94,7 @@ mod tests {
     /// Idle, as measured: the program, and what its libraries need.
     const PROGRAM_BYTES: usize = 15_000_000;
 
-    /// An idle or waiting connection, and what HTTP/2 adds to it, as measured.
+    /// An idle or waiting connection, and what HTTP/2 adds to it; both are estimates.
     const CONNECTION_BYTES: usize = 2_000;
     const HTTP2_BYTES: usize = 24_000;
 
