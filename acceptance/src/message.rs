@@ -68,6 +68,7 @@ impl Message {
     }
 
     /// Sends it on a new connection, and reads the response until the server closes.
+    #[must_use]
     pub fn send(&self, to: SocketAddr) -> Self {
         let mut stream = TcpStream::connect(to).expect("the server listens");
         stream

@@ -4,7 +4,6 @@ import re
 from urllib.parse import urljoin
 
 import requests
-
 from rounds import Items, expect, play, url
 
 USERS = f"{url()}/admin/auth/user/"

@@ -1,7 +1,6 @@
 """Creates, updates and deletes rows with httpx, and follows the trailing-slash redirect."""
 
 import httpx
-
 from rounds import Items, expect, play, url
 
 client = httpx.Client(base_url=url(), follow_redirects=True, timeout=60)

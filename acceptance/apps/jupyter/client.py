@@ -3,7 +3,6 @@
 from typing import Any
 
 import requests
-
 from rounds import Items, expect, play, url
 
 session = requests.Session()

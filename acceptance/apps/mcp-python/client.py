@@ -6,11 +6,10 @@ from typing import Any
 import httpx2
 from mcp import ClientSession
 from mcp.client.streamable_http import streamable_http_client
-
 from rounds import Items, expect, play, url
 
 
-async def call(tool: str, **arguments: str) -> Any:  # noqa: ANN401
+async def call(tool: str, **arguments: str) -> Any:
     """Calls one tool in a new session."""
     stream_statuses: asyncio.Queue[int] = asyncio.Queue()
 

@@ -4,7 +4,6 @@ import os
 from urllib.request import urlopen
 
 import boto3
-
 from rounds import Items, expect, play, url
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"

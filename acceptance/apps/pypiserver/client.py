@@ -9,7 +9,6 @@ from pathlib import Path
 from urllib.parse import urljoin
 
 import requests
-
 from rounds import Items, expect, play, run, url
 
 

@@ -3,7 +3,6 @@
 from datetime import UTC, datetime
 
 import caldav
-
 from rounds import Items, expect, play, url
 
 START, END = datetime(2030, 5, 1, 9, tzinfo=UTC), datetime(2030, 5, 1, 10, tzinfo=UTC)

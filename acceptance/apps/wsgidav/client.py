@@ -2,9 +2,8 @@
 
 import io
 
-from webdav4.client import Client
-
 from rounds import Items, expect, play, url
+from webdav4.client import Client
 
 client = Client(url(), timeout=60)
 

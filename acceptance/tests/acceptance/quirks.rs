@@ -22,7 +22,12 @@ async fn the_app_sees_what_its_client_sent() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_request_costs_its_own_client_only() {
     let mut service = start().await;
-    let apps = || Vec::from_iter(service.replicas().map(|it| service.pid(it, Part::App)));
+    let apps = || {
+        service
+            .replicas()
+            .map(|it| service.pid(it, Part::App))
+            .collect::<Vec<_>>()
+    };
     let before = apps();
     for (method, target, status, cause) in [
         ("GET", "/throw", 502, "no-response"),
