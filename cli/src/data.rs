@@ -37,6 +37,12 @@ pub(crate) struct Identity {
 impl Identity {
     /// The first part that differs: its name, this value and the other.
     pub(crate) fn first_difference(&self, other: &Self) -> Option<[String; 3]> {
+        // A replay must find every host that an earlier request was given, so hosts are only added.
+        let (before, now) = (self.hosts(), other.hosts());
+        if !now.starts_with(&before) {
+            let name = "http.hosts (--host)".to_owned();
+            return Some([name, json!(before).to_string(), json!(now).to_string()]);
+        }
         let (ours, theirs) = (self.parts(), other.parts());
         let mut all = ours.as_object().into_iter().flatten();
         let (name, ours) = all.find(|(name, value)| theirs[*name] != **value)?;
@@ -52,7 +58,12 @@ impl Identity {
         }
     }
 
-    /// The fields, with those of `http` one by one. The list of hosts may change between runs.
+    fn hosts(&self) -> Vec<String> {
+        let http = serde_json::from_str::<Http>(&self.http);
+        http.map(|http| http.hosts).unwrap_or_default()
+    }
+
+    /// The fields, with those of `http` one by one, except for the hosts.
     fn parts(&self) -> Value {
         let mut parts = json!(self);
         if let Ok(http) = serde_json::from_str::<Http>(&self.http)
@@ -175,6 +186,8 @@ mod tests {
         let released: Identity = serde_json::from_str(RELEASED).unwrap();
         let ours = with_http(|http| http.hosts.push("shop.example".to_owned()));
         assert_eq!(released.first_difference(&ours), None);
+        let [name, ..] = ours.first_difference(&released).unwrap();
+        assert!(name.contains("--host"), "a host cannot be removed");
     }
 
     #[test]

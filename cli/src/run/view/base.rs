@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::disk::{read_error, read_record};
+use super::disk::{read_error, read_record, write_error};
 use super::mounts::MountPoint;
 use super::project::{Earlier, ProjectArguments, ViewOption, existing};
 use super::scan::{self, Source};
-use super::store::Store;
+use super::store::{Placement, Store};
 use super::tree::{Content, Entry, StoredPath, Tree};
 use crate::error::CliError;
 use crate::run::Template;
@@ -24,6 +24,9 @@ use crate::{files, output};
 const RECORD_FILE: &str = "base/record.json";
 
 const STORE_DIRECTORY: &str = "base/files";
+
+/// Earlier contents of edited project files.
+const REPLACED_DIRECTORY: &str = "base/replaced";
 
 /// The recorded files of a service.
 pub(crate) struct Base {
@@ -153,7 +156,8 @@ impl Recorder<'_> {
         }
         let seed = if let Some(earlier) = earlier {
             version.keep_times_of(&earlier.version);
-            report_edits(&version.edits_since(&earlier.version));
+            let kept = self.keep_replaced(&earlier.version, &version);
+            report_edits(&version.edits_since(&earlier.version), kept.as_deref());
             self.compare_seed(&earlier.seed);
             earlier.seed
         } else {
@@ -167,6 +171,36 @@ impl Recorder<'_> {
             version,
             seed,
         })
+    }
+
+    /// Keeps the first and the latest earlier content of each edited file: the log may depend on it,
+    /// and a database is in no version control. Returns where, if anything was kept.
+    fn keep_replaced(&self, earlier: &Tree, now: &Tree) -> Option<PathBuf> {
+        let (root, mut kept) = (self.directory.join(REPLACED_DIRECTORY), false);
+        let placement = Placement {
+            root: &root,
+            unmounted_project: None,
+        };
+        for (path, entry) in earlier.entries() {
+            let same = now
+                .entry(path)
+                .is_some_and(|it| it.content == entry.content);
+            if same || !matches!(entry.content, Content::File(_)) {
+                continue;
+            }
+            let mut copy = root.join("first").join(path);
+            if copy.exists() {
+                copy = root.join("latest").join(path);
+            }
+            let parent = copy.parent().unwrap_or(&root);
+            let made = fs::create_dir_all(parent).map_err(write_error(parent));
+            let made = made.and_then(|()| super::remove(&copy));
+            match made.and_then(|()| self.store.create(&copy, path, entry, &placement)) {
+                Ok(()) => kept = true,
+                Err(error) => output::warn(format_args!("an edited file was not kept: {error}")),
+            }
+        }
+        kept.then_some(root)
     }
 
     fn seed(&self) -> Result<Tree, CliError> {
@@ -214,11 +248,13 @@ impl Recorder<'_> {
     }
 }
 
-fn report_edits(edits: &[String]) {
+fn report_edits(edits: &[String], kept: Option<&Path>) {
     if !edits.is_empty() {
         let edits = summary(edits);
+        let kept = kept.map(|path| format!("\n  The earlier contents are in {}.", path.display()));
+        let kept = kept.unwrap_or_default();
         output::warn(format_args!(
-            "the project was edited since the last start: {edits}"
+            "the project was edited since the last start: {edits}{kept}"
         ));
     }
 }

@@ -16,6 +16,7 @@ use nix::unistd::{getegid, geteuid};
 use serde::{Deserialize, Serialize};
 
 use super::disk::{remove, set_time};
+use crate::output;
 use crate::run::app::this_program;
 
 const NOTHING: Option<&str> = None;
@@ -82,7 +83,13 @@ impl Mounts {
         for layer in &self.layers {
             let (lower, target) = (self.project.join(&layer.path), self.view.join(&layer.path));
             // Without overlayfs the directory is shared. It may also be gone by now.
-            if lower.is_dir() && overlay(&lower, &layer.storage, &target).is_err() {
+            if lower.is_dir()
+                && let Err(error) = overlay(&lower, &layer.storage, &target)
+            {
+                output::warn(format_args!(
+                    "all replicas share {}, and can change it: no overlay can be mounted ({error})",
+                    lower.display()
+                ));
                 bind(&lower, &target)?;
             }
         }

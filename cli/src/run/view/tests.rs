@@ -237,3 +237,30 @@ fn a_record_with_a_path_that_leaves_the_directory_is_corrupt() {
         );
     }
 }
+
+#[test]
+fn an_update_leaves_a_database_and_its_journals_alone() {
+    let fixture = Fixture::new();
+    fixture.write("open.db", "1");
+    fixture.write("closed.db", "1");
+    fixture.view().update().unwrap();
+    fixture.write("data/0/app/open.db-wal", "app");
+    fixture.write("data/0/app/closed.db", "app");
+    fixture.write("open.db", "2");
+    fixture.write("closed.db-wal", "2");
+    let conflicts = fixture.view().update().unwrap();
+    assert_eq!(conflicts, ["closed.db-wal", "open.db"].map(PathBuf::from));
+    assert_eq!(fixture.read("data/0/app/open.db"), "1");
+    assert!(!fixture.root.join("data/0/app/closed.db-wal").exists());
+}
+
+#[test]
+fn the_first_and_the_latest_content_of_an_edited_file_are_kept() {
+    let fixture = Fixture::new();
+    for content in ["1", "2", "3", "4"] {
+        fixture.write("site/db", content);
+        fixture.record().unwrap();
+    }
+    assert_eq!(fixture.read("data/base/replaced/first/site/db"), "1");
+    assert_eq!(fixture.read("data/base/replaced/latest/site/db"), "3");
+}

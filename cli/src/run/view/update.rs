@@ -11,6 +11,9 @@ use super::store::{Placement, Store, digest_of};
 use super::tree::{Content, Entry, Tree};
 use crate::error::CliError;
 
+/// What SQLite appends to the name of a database for the files that belong to it.
+const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
+
 /// Changes the directory from `old` to `new`. Returns the paths at which the app's copy was kept.
 pub(super) fn apply(
     store: &Store,
@@ -21,7 +24,11 @@ pub(super) fn apply(
     let mut conflicts = Vec::new();
     for (path, entry) in old.entries().rev() {
         let kept = new.entry(path).is_some_and(|new| same_kind(entry, new));
-        if !kept && is_reachable(path, placement) && holds(path, entry, placement) {
+        if !kept
+            && !has_open_journal(path, placement)
+            && is_reachable(path, placement)
+            && holds(path, entry, placement)
+        {
             discard(path, placement)?;
         }
     }
@@ -36,13 +43,32 @@ pub(super) fn apply(
         let exists = fs::symlink_metadata(placement.root.join(path)).is_ok();
         let unchanged = before.map_or(!exists, |before| holds(path, before, placement));
         let free = unchanged || (entry.content == Content::Linked && !exists);
-        if is_reachable(path, placement) && free {
+        let is_database = matches!(entry.content, Content::File(_))
+            && (is_journal(path) || has_open_journal(path, placement));
+        if is_reachable(path, placement) && free && !is_database {
             install(store, path, entry, placement)?;
         } else if !holds(path, entry, placement) {
             conflicts.push(path.to_owned());
         }
     }
     Ok(conflicts)
+}
+
+/// A journal from the project would be applied to the app's own database.
+fn is_journal(path: &Path) -> bool {
+    let name = path.as_os_str().as_encoded_bytes();
+    JOURNALS
+        .iter()
+        .any(|suffix| name.ends_with(suffix.as_bytes()))
+}
+
+/// The app's writes to a database may all be in its journal, so the file only looks unchanged.
+fn has_open_journal(path: &Path, placement: &Placement<'_>) -> bool {
+    JOURNALS.iter().any(|suffix| {
+        let mut journal = placement.root.join(path).into_os_string();
+        journal.push(suffix);
+        Path::new(&journal).is_file()
+    })
 }
 
 fn same_kind(one: &Entry, other: &Entry) -> bool {
