@@ -4,6 +4,8 @@
 //! replica. What cannot be certified becomes a certified problem that says why.
 
 mod fields;
+#[cfg(test)]
+mod golden_v2;
 mod verdict;
 
 use std::collections::BTreeSet;
