@@ -110,8 +110,12 @@ impl Executor {
             answer = &mut late.answer => answer.unwrap_or(Err(CallFailure::TimedOut)),
             () = self.answers_others(), if late.harmless => Err(CallFailure::Late),
         };
-        if let Err(CallFailure::Late | CallFailure::TimedOut) = answer {
-            self.leave_out(late.ordinal);
+        match answer {
+            // Without probes it is left behind at once and may well finish. What it does to the
+            // app's random numbers or state must happen in a replay too.
+            Err(CallFailure::Late) if !self.sends_probes() => {}
+            Err(CallFailure::Late | CallFailure::TimedOut) => self.leave_out(late.ordinal),
+            _ => {}
         }
         answer
     }

@@ -181,7 +181,7 @@ impl Executor {
         if let Some((instance, applied)) = self.lag()
             && self.instances.current().as_ref() == Some(&instance)
         {
-            self.replay(&instance, applied + 1, self.due + 1).await;
+            self.replay(&instance, applied + 1, u64::MAX).await;
             changed = true;
         }
         if changed {
@@ -342,7 +342,7 @@ impl Executor {
 
     /// Whether the app is sent requests outside the order. Each replica would send them at times of
     /// its own, and they use up the random numbers that an unmodified app has drawn in advance.
-    fn sends_probes(&self) -> bool {
+    pub(super) fn sends_probes(&self) -> bool {
         let released = self.responder.rules().behavior() == Behavior::V1;
         released || self.app.health_path.is_some() || !self.inputs.are_provided()
     }

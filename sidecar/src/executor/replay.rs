@@ -145,6 +145,7 @@ impl Executor {
                 self.replay_call(instance, (batch, item, ordinal), expected)
                     .await?;
             }
+            self.applied(instance.clone(), ordinal);
         }
         Ok(())
     }
@@ -156,7 +157,7 @@ impl Executor {
             return Ok(());
         }
         self.stumble = (0, 0);
-        let how = "got no response: the app exited or hung each time";
+        let how = "got no response: the app closed the connection, exited or hung each time";
         self.checker
             .differed(item, ordinal, how)
             .map_err(Setback::Mismatch)
@@ -179,6 +180,12 @@ impl Executor {
             Err(CallFailure::Late) => self.late_call_done().await,
             result => result,
         };
+        // It may be an accident, such as a connection that was closing, so it is tried again.
+        let required = expected.is_some() && self.checker.is_strict_about(item);
+        if required && matches!(result, Err(CallFailure::Dropped)) {
+            self.note_stumble(ordinal, &CallFailure::Dropped);
+            return Err(CallFailure::Dropped.into());
+        }
         match self.answer((item, &base), ordinal, result) {
             Ok(answer) => {
                 if let Some(expected) = expected.filter(|it| !it.is_met_by(&answer)) {
@@ -195,7 +202,6 @@ impl Executor {
                 return Err(failure.into());
             }
         }
-        self.applied(instance.clone(), ordinal);
         Ok(())
     }
 
@@ -227,7 +233,10 @@ impl Executor {
 
     /// A call that the app does not survive is left out, or each rebuilding would end there.
     pub(super) fn note_stumble(&mut self, ordinal: u64, failure: &CallFailure) {
-        if !matches!(failure, CallFailure::Broken(_) | CallFailure::TimedOut) {
+        if !matches!(
+            failure,
+            CallFailure::Broken(_) | CallFailure::Dropped | CallFailure::TimedOut
+        ) {
             return;
         }
         let again = self.stumble.0 == ordinal;

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 use byzantine_consensus::{Answer, Execution, ExecutionItem};
 use byzantine_proof::{LeafKind, ResponseLeaf};
 
-use crate::canonical::is_safe;
 use crate::config::{ReplayCheck, StateKind};
 use crate::difference::{differences, leaf};
 use crate::durable;
@@ -16,6 +15,11 @@ use crate::status::ReplayDifferences;
 
 /// The most characters of a path, or of the place of a difference, in a message.
 const SHOWN: usize = 120;
+
+/// The methods that IANA registers as safe and that a gateway forwards.
+const READS: [&str; 7] = [
+    "GET", "HEAD", "OPTIONS", "PROPFIND", "QUERY", "REPORT", "SEARCH",
+];
 
 const CAUSES: &str = "Likely causes: the app's code or settings changed; it found data from an \
     earlier run outside its own directory; or it depends on timers, on work after a response or \
@@ -87,7 +91,7 @@ impl ReplayChecker {
 
     /// Whether a difference in this call makes the replica unready.
     pub(super) fn is_strict_about(&self, item: &ExecutionItem) -> bool {
-        self.mode == ReplayCheck::Strict && !is_safe(&item.request.method)
+        self.mode == ReplayCheck::Strict && !READS.contains(&item.request.method.as_str())
     }
 
     /// Records that the replay of a call went as `how` says.

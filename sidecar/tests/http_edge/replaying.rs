@@ -48,7 +48,7 @@ async fn a_write_with_another_response_stops_the_replay_until_the_app_is_correct
 #[tokio::test]
 async fn reads_are_only_reported_and_so_are_writes_where_that_was_chosen() {
     for (calls, replay) in [
-        (["GET /a", "GET /b"], ReplayCheck::Strict),
+        (["GET /a", "PROPFIND /b"], ReplayCheck::Strict),
         (["POST /a", "POST /b"], ReplayCheck::Report),
     ] {
         let mut bench = after(&calls, StateKind::Memory, replay).await;
