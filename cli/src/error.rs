@@ -151,7 +151,8 @@ pub(crate) enum CliError {
     },
     #[error(
         "{} holds the data of another service: {what} was {theirs}, now it is {ours}\n  next: \
-         choose another directory with --data, or give up its data with --fresh",
+         use the earlier value, choose another directory with --data, or delete its data with \
+         --fresh",
         .directory.display()
     )]
     ForeignData {

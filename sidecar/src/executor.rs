@@ -159,7 +159,13 @@ impl Executor {
     pub fn new(parts: ExecutorParts) -> Self {
         let address = parts.app.address.clone();
         let behavior = parts.responder.rules().behavior();
-        let client = AppClient::new(address, parts.host, parts.max_body_bytes, behavior);
+        let client = AppClient::new(
+            address,
+            parts.host,
+            parts.max_body_bytes,
+            behavior,
+            parts.app.timeout,
+        );
         let mode = match behavior {
             Behavior::V1 => ReplayCheck::Report,
             Behavior::V2 => ReplayCheck::Strict,

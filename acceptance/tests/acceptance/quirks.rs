@@ -73,10 +73,30 @@ async fn a_request_that_ends_the_app_is_left_out_and_the_next_one_is_not() {
     }
 }
 
-async fn start() -> Service {
+#[tokio::test(flavor = "multi_thread")]
+async fn an_endless_stream_on_post_is_closed_after_the_timeout() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let manifest = directory.path().join("service.yaml");
+    let text = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
+                metadata: {name: quirks}\nspec: {app: {image: unused, timeout: 2s}}\n";
+    std::fs::write(&manifest, text).expect("the directory is writable");
+    let options = ["-f", &manifest.display().to_string()];
+    let mut service = launch().with_options(&options).start().await;
+    assert_problem(&service, ("POST", "/stream"), 502, "no-response");
+    assert_eq!(seen(&service, &request(&service, "POST", "/"))["writes"], 2);
+    service.stop().await;
+    service.start().await;
+    assert_eq!(seen(&service, &request(&service, "POST", "/"))["writes"], 3);
+    service.stop().await;
+}
+
+fn launch() -> Launch {
     let app = repository().join("acceptance/apps/quirks.py");
-    let launch = Launch::command(&["python3", &app.display().to_string()]);
-    launch
+    Launch::command(&["python3", &app.display().to_string()])
+}
+
+async fn start() -> Service {
+    launch()
         .with_options(&["--host", "https://shop.example"])
         .start()
         .await

@@ -150,8 +150,8 @@ impl Notices {
                 "{verdicts} requests of sequence {sequence} were answered by a certified 502: no \
                  quorum of replicas gave one answer"
             ),
-            next_step: "the app is not deterministic: see what differed below, and run `byz \
-                        doctor` on its command",
+            next_step: "the 502 names the cause. If the app exited or timed out, read its log; if \
+                        responses differed, run `byz doctor` on its command",
         });
     }
 

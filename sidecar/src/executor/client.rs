@@ -64,6 +64,7 @@ pub(super) struct AppClient {
     host: String,
     max_body_bytes: usize,
     behavior: Behavior,
+    stream_limit: Duration,
     /// Absent where the kernel cannot be asked about the app's port.
     sockets: Option<ListeningSockets>,
     idle: Mutex<Vec<Idle>>,
@@ -84,10 +85,13 @@ impl AppClient {
         host: String,
         max_body_bytes: usize,
         behavior: Behavior,
+        app_timeout: Duration,
     ) -> Self {
         Self {
             sockets: ListeningSockets::of(&address),
             behavior,
+            // A little longer, so that the call is lost on every replica rather than on some.
+            stream_limit: app_timeout + Duration::from_secs(1),
             address,
             host,
             max_body_bytes,
@@ -194,7 +198,7 @@ impl AppClient {
         instance: &Instance,
     ) -> Result<AppResponse, CallFailure> {
         let last = self.is_last(request.body(), instance);
-        let refuses_streams = self.behavior >= Behavior::V2 && request.method() == Method::GET;
+        let is_get = request.method() == Method::GET;
         if last {
             let close = HeaderValue::from_static("close");
             request.headers_mut().insert(header::CONNECTION, close);
@@ -202,8 +206,8 @@ impl AppClient {
         loop {
             let (mut connection, kept) = self.connection(instances, instance).await?;
             match connection.try_send_request(request).await {
-                Ok(response) if refuses_streams && is_event_stream(&response) => {
-                    return Err(CallFailure::EventStream);
+                Ok(response) if self.behavior >= Behavior::V2 && is_event_stream(&response) => {
+                    return self.read_stream(response, is_get).await;
                 }
                 Ok(response) => {
                     let response = read(response, self.max_body_bytes).await.map_err(broken)?;
@@ -220,6 +224,22 @@ impl AppClient {
                 },
             }
         }
+    }
+
+    /// An event stream on GET is closed at once. One on another method usually ends with its result;
+    /// if it does not, it is closed after `app.timeout`, since the app has evidently taken the call.
+    async fn read_stream(
+        &self,
+        response: hyper::Response<Incoming>,
+        is_get: bool,
+    ) -> Result<AppResponse, CallFailure> {
+        if is_get {
+            return Err(CallFailure::EventStream);
+        }
+        let read = tokio::time::timeout(self.stream_limit, read(response, self.max_body_bytes));
+        read.await
+            .map_err(|_| CallFailure::EventStream)?
+            .map_err(broken)
     }
 
     /// A connection to this instance of the app, and whether it was used before.

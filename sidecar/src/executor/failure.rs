@@ -25,7 +25,7 @@ pub(super) enum CallFailure {
     /// The connection ended without a complete response, and the app still runs: it was executed.
     #[error("the app closed the connection without a complete response")]
     Dropped,
-    /// A GET was answered with an event stream, which was closed: it was executed.
+    /// The response is an event stream without an end, which was closed: it was executed.
     #[error("the app responded with an event stream")]
     EventStream,
     /// `app.timeout` passed, and the app still works on it.

@@ -177,7 +177,16 @@ impl Executor {
         };
         self.snapshots.note_replayed();
         let result = match self.call(request, instance, ordinal).await {
-            Err(CallFailure::Late) => self.late_call_done().await,
+            Err(CallFailure::Late) => {
+                let (place, limit) = (item.place, humantime::format_duration(self.late_timeout));
+                let detail = format!(
+                    "The replay waits for request {}.{}, which exceeds app.timeout. It is left out \
+                     if it takes longer than {limit}.",
+                    place.sequence, place.index
+                );
+                self.announce(false, true, &detail);
+                self.late_call_done().await
+            }
             result => result,
         };
         // It may be an accident, such as a connection that was closing, so it is tried again.
