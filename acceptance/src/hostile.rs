@@ -76,7 +76,7 @@ fn fields() -> Vec<Hostile> {
         "x: 1\r\n\tfolded",
         "x: a\u{0}b",
         "x: a\u{7f}b",
-        "x: b\u{e4}r",
+        "x-b\u{e4}r: 1",
         "x\u{1}: 1",
         "Host: b",
         "x: 1\n y: 2",
@@ -96,8 +96,8 @@ fn fields() -> Vec<Hostile> {
     let bare = "GET / HTTP/1.1\nHost: localhost\n\n";
     requests.push(hostile("bare LF", bare, 400));
     requests.push(field("Connection: upgrade\r\nUpgrade: websocket", 501));
-    let latin = b"GET / HTTP/1.1\r\nHost: localhost\r\nx: b\xe4r\r\n\r\n";
-    requests.push(hostile("latin-1 in a field", latin, 400));
+    let latin = b"GET / HTTP/1.1\r\nHost: localhost\r\nx-b\xe4r: 1\r\n\r\n";
+    requests.push(hostile("latin-1 in a field name", latin, 400));
     requests
 }
 
@@ -166,7 +166,7 @@ fn targets() -> Vec<Hostile> {
 }
 
 fn keys() -> Vec<Hostile> {
-    let long = format!("Idempotency-Key: \"{}\"", "k".repeat(200));
+    let long = format!("Idempotency-Key: \"{}\"", "k".repeat(256));
     let mut requests: Vec<Hostile> = [
         "Idempotency-Key: \"\"",
         "Idempotency-Key: \"unfinished",
@@ -188,7 +188,7 @@ fn sizes() -> Vec<Hostile> {
     vec![
         field(&format!("x: {}", "x".repeat(70_000)), 431),
         field(&many.join("\r\n"), 431),
-        line(&format!("GET /{} HTTP/1.1", "p".repeat(9_000)), 400),
+        line(&format!("GET /{} HTTP/1.1", "p".repeat(62_000)), 400),
         line(&format!("GET /{} HTTP/1.1", "p".repeat(70_000)), 431),
         framed(&declared, &big, 413),
         framed("Content-Length: 1048577", "", 413),

@@ -163,7 +163,7 @@ impl RequestRules {
             return Err(problem(ProofError::IdempotencyKey));
         }
         let key = IdempotencyKey::new(&request.key).map_err(problem)?;
-        let (path, query) = self.split_target(&request.target, limits)?;
+        let (path, query) = Self::split_target(&request.target, limits)?;
         if self
             .reserved
             .as_ref()
@@ -199,11 +199,7 @@ impl RequestRules {
         FieldNames::new(self.dropped.iter().chain(per_attempt.listed()))
     }
 
-    fn split_target<'a>(
-        &self,
-        target: &'a str,
-        limits: HeadLimits,
-    ) -> Result<(&'a str, Option<&'a str>), Problem> {
+    fn split_target(target: &str, limits: HeadLimits) -> Result<(&str, Option<&str>), Problem> {
         let refused = |why| Problem::new(ProblemKind::InvalidTarget, why);
         if target.len() > limits.target_bytes {
             return Err(refused(format!(
@@ -215,8 +211,7 @@ impl RequestRules {
             return Err(refused("The target is not an absolute path.".to_owned()));
         }
         // RFC 9112 §3.2.1 allows it; but http.server of Python reads one slash, RFC 3986 §4.2 a host.
-        // From version 2 on that only matters where it could lead to the reserved path.
-        if target.starts_with("//") && (self.hosts.is_none() || self.reserved.is_some()) {
+        if target.starts_with("//") {
             let why = "The target begins with two slashes, which servers read differently.";
             return Err(refused(why.to_owned()));
         }

@@ -45,7 +45,7 @@ async fn every_difference_from_a_bare_app_is_documented() {
         refused += u64::from(!passes(case, (&service, bare), files, &documented));
     }
     assert!(
-        refused > 0 && refused < cases / 10,
+        refused > 0 && refused < cases / 8,
         "{refused} of {cases} were refused"
     );
     println!("{cases} exchanges, {refused} refused as documented, no undocumented difference");

@@ -44,6 +44,7 @@ impl Exchange {
             0 => ("TRACE", target, Some((501, "`TRACE`"))),
             1 => (method, "/a/../b".to_owned(), Some((400, "`..`"))),
             2 => (method, "/a/%2e/b".to_owned(), Some((400, "`.`"))),
+            _ if target.starts_with("//") => (method, target, Some((400, "`//`"))),
             _ => (method, target, None),
         };
         let mut request = Message::request(method, &target, to).with("X-Case", case.to_string());
@@ -95,7 +96,7 @@ fn response(random: &mut Rng, method: &str) -> Message {
 
 fn target(random: &mut Rng) -> String {
     let segment = |random: &mut Rng| {
-        if random.u8(..8) == 0 {
+        if random.u8(..24) == 0 {
             ""
         } else {
             word(random, SEGMENTS)
