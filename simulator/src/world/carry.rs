@@ -167,6 +167,9 @@ impl World {
             )
         });
         if node.is_up() {
+            if self.plan.faults.has(Fault::Context) {
+                self.trace.count(Fault::Context.name());
+            }
             match node.submit(call) {
                 None => self.plan_wake(gateway),
                 proven => self.answer(gateway, Reply { client, id, proven }, 0),
