@@ -163,11 +163,13 @@ async fn what_cannot_be_read_or_is_too_much() {
     let head = format!("GET /{} HTTP/1.1", "a".repeat(100_000));
     assert!(matches!(send(&service, &head, "").await.0, 0 | 414 | 431));
     assert_eq!(send(&service, "GET /elsewhere HTTP/1.1", "").await.0, 404);
-    let mut last = 0;
+    // The limit refills ten times a second, so any single request may pass.
+    let mut refused = 0;
     for _ in 0..200 {
-        last = send(&service, "GET /elsewhere HTTP/1.1", "").await.0;
+        let status = send(&service, "GET /elsewhere HTTP/1.1", "").await.0;
+        refused += u32::from(status == 429);
     }
-    assert_eq!(last, 429);
+    assert!(refused >= 50, "only {refused} of 200 were refused");
 }
 
 #[tokio::test]
