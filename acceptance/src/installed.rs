@@ -89,12 +89,11 @@ pub fn run(command: &mut Command) -> Result<(), String> {
     ))
 }
 
-/// Where cargo lets integration tests keep files.
+/// Where cargo lets integration tests keep files: `tmp`, beside the directory of the profile.
 fn kept() -> PathBuf {
     let own = std::env::current_exe().expect("a running program has a path");
-    let is_target = |directory: &&Path| directory.join("CACHEDIR.TAG").exists();
-    let target = own.ancestors().find(is_target);
-    target
-        .expect("cargo marks the directory that it builds in")
-        .join("tmp")
+    let profile = own.ancestors().find(|path| path.join("deps").is_dir());
+    profile
+        .expect("this program runs from cargo's target directory")
+        .with_file_name("tmp")
 }

@@ -20,8 +20,14 @@ const MAX_BYTES: u64 = 1 << 30;
 /// Directories that tools manage.
 const LINKED_NAMES: [&str; 4] = ["node_modules", ".git", ".hg", ".svn"];
 
-/// Files that mark a Python or conda environment, or a cache such as Cargo's `target`.
-const LINKED_MARKERS: [&str; 3] = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG"];
+/// Files that mark a Python or conda environment, a cache, or Cargo's `target`. Cargo writes
+/// `CACHEDIR.TAG` only into a directory that it creates itself.
+const LINKED_MARKERS: [&str; 4] = [
+    "pyvenv.cfg",
+    "conda-meta",
+    "CACHEDIR.TAG",
+    ".rustc_info.json",
+];
 
 /// What is being listed.
 pub(super) enum Source<'a> {

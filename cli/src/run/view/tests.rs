@@ -194,7 +194,12 @@ fn a_copy_that_does_not_match_its_digest_is_refused_and_the_next_run_repairs_it(
 #[test]
 fn dependencies_are_linked_and_data_directories_are_left_out() {
     let fixture = Fixture::new();
-    let linked = [".git/HEAD", "env/pyvenv.cfg", "target/CACHEDIR.TAG"];
+    let linked = [
+        ".git/HEAD",
+        "cache/CACHEDIR.TAG",
+        "env/pyvenv.cfg",
+        "target/.rustc_info.json",
+    ];
     let omitted = [".byzantine/x/secret", "d/service.json", "d/LOCK"];
     for path in linked.iter().chain(&omitted) {
         fixture.write(path, "text");
@@ -203,8 +208,10 @@ fn dependencies_are_linked_and_data_directories_are_left_out() {
     symlink("../outside", fixture.root.join("out")).unwrap();
     let view = fixture.view();
     view.reset().unwrap();
-    let expected = [".git", "env", "out", "target"];
+    let expected = [".git", "cache", "env", "out", "target"];
     assert_eq!(names(&view.working_directory()), expected);
+    let directories = [".git", "cache", "env", "target"].map(Path::new);
+    assert_eq!(fixture.record().unwrap().linked(), directories);
     assert_eq!(fixture.read("data/0/app/env/pyvenv.cfg"), "text");
     assert_eq!(fixture.read("data/0/app/out"), "beside");
 }
