@@ -3,6 +3,12 @@
 use crate::Done;
 use crate::command::{files, read, root, unless_any};
 
+/// The directories that contain crates.
+const PARENTS: [&str; 3] = ["", "crates", "testing"];
+
+/// Parts of a path that only source files and documents have.
+const SOURCE_MARKS: [&str; 4] = ["/src/", "/tests/", ".rs", ".md"];
+
 /// Looks at every Markdown file.
 pub(crate) fn check() -> Done {
     let mut missing = Vec::new();
@@ -40,12 +46,19 @@ fn spans_of_links(text: &str) -> impl Iterator<Item = &str> {
     targets.filter(|target| !target.is_empty() && !target.contains("://"))
 }
 
-/// A path begins with a directory of the repository, and has no spaces or placeholders.
+/// A path is relative and has no spaces or placeholders. It begins with a directory of the
+/// repository or looks like source code, so that a path into a directory that was moved is checked.
 fn is_path(span: &str) -> bool {
     let plain = |one: char| one.is_ascii_alphanumeric() || "._-/{},".contains(one);
-    let first = span.split_once('/').map(|(first, _)| first);
-    span.chars().all(plain)
-        && first.is_some_and(|first| !["", ".."].contains(&first) && root().join(first).is_dir())
+    let Some((first, _)) = span.split_once('/') else {
+        return false;
+    };
+    if !span.chars().all(plain) || ["", ".", "..", "target"].contains(&first) {
+        return false;
+    }
+    let is_in = |parent: &&str| root().join(parent).join(first).is_dir();
+    let is_source = |mark: &&str| span.contains(mark);
+    PARENTS.iter().any(is_in) || SOURCE_MARKS.iter().any(is_source)
 }
 
 /// `a/{b,c}.rs` means `a/b.rs` and `a/c.rs`.
@@ -73,5 +86,13 @@ mod tests {
             ["xtask/src/main.rs", "xtask/src/none.rs"]
         );
         assert_eq!(spans_of_links(text).collect::<Vec<_>>(), ["a.md"]);
+    }
+
+    #[test]
+    fn a_path_into_a_missing_directory_is_checked() {
+        assert!(is_path("moved/src/lib.rs"));
+        assert!(is_path("moved/README.md"));
+        assert!(!is_path("application/json"));
+        assert!(!is_path("data/policy"));
     }
 }
