@@ -50,7 +50,7 @@ fn pem(certified: &CertifiedKey<rcgen::KeyPair>) -> String {
 }
 
 fn call(port: u16, authorities: &Path) -> Output {
-    let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proof/vectors/policy.txt");
+    let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/proof/vectors/policy.txt");
     let mut command = Command::new(env!("CARGO_BIN_EXE_byz"));
     command
         .arg("call")

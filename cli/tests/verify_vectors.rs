@@ -19,7 +19,7 @@ fn bytes(text: &str) -> Vec<u8> {
 
 fn vectors(directory: &str) -> impl Iterator<Item = (String, Value)> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../proof")
+        .join("../crates/proof")
         .join(directory);
     let files = fs::read_dir(directory)
         .unwrap()

@@ -69,7 +69,7 @@ def test_overhead():
 def mcp():
     """The server of the acceptance tests and our agent, beside the SDK."""
     kept = REPOSITORY / "target/tmp/interop-mcp"
-    shutil.copytree(REPOSITORY / "acceptance/apps/mcp", kept, dirs_exist_ok=True)
+    shutil.copytree(REPOSITORY / "testing/acceptance/apps/mcp", kept, dirs_exist_ok=True)
     shutil.copy(Path(__file__).with_name("agent.mjs"), kept)
     options = ["--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"]
     output(tool("npm"), "install", *options, cwd=kept)

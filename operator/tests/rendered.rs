@@ -80,7 +80,7 @@ fn the_wallets_objects_are_those_of_the_golden_file() {
 
 #[test]
 fn the_objects_of_a_manifest_that_says_everything_are_those_of_the_golden_file() {
-    check("resource/tests/full.yaml", "full.yaml");
+    check("crates/resource/tests/full.yaml", "full.yaml");
 }
 
 /// Argo CD would take it for a leftover of the application of that name, and remove it.

@@ -203,7 +203,7 @@ mod tests {
     fn page() -> String {
         let mut page = format!(
             "# Limits\n\nWhat clients and faulty replicas can fill, and what happens then. This page is \
-             written by a test from the constants that the\nprograms use (`consensus/src/limits.rs`, \
+             written by a test from the constants that the\nprograms use (`crates/consensus/src/limits.rs`, \
              `sidecar/src/limits.rs`).\n\n## Memory of a sidecar\n\nFour replicas, \
              `maxBodyBytes` {BODY}.\n\n| what | at most, MB | then |\n|---|---:|---|\n"
         );

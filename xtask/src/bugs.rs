@@ -1,6 +1,6 @@
 //! `cargo xtask bugs`: bugs are built into a copy of the source, and each must be found.
 //!
-//! That shows that the simulator and the tests can fail. `bugs/README.md` explains the table.
+//! That shows that the simulator and the tests can fail. `testing/bugs/README.md` explains the table.
 
 mod table;
 mod weave;

@@ -1,4 +1,4 @@
-//! The programs and tests of `acceptance/`, after what they start is built.
+//! The programs and tests of `testing/acceptance/`, after what they start is built.
 
 use std::process::Command;
 

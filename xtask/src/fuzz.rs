@@ -27,7 +27,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         .parse::<NonZeroU32>();
     let minutes = minutes.map_err(|_| "cargo xtask fuzz MINUTES [DECODER...]".to_owned())?;
     let program = build()?;
-    let corpora = root().join("fuzzing/corpora");
+    let corpora = root().join("testing/fuzzing/corpora");
     let names = match arguments.get(1..) {
         Some(named) if !named.is_empty() => named.to_vec(),
         _ => output(command("ls").arg(&corpora))?
@@ -48,7 +48,7 @@ fn build() -> Result<PathBuf, String> {
         root().join("target/fuzz"),
         output(&mut command("rustc --print host-tuple"))?,
     );
-    let mut build = command("cargo build --release --manifest-path libfuzzer/Cargo.toml");
+    let mut build = command("cargo build --release --manifest-path testing/libfuzzer/Cargo.toml");
     build
         .args(["--target", &host])
         .arg("--target-dir")

@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         // Lines of the source, for backtraces, would be most of an image.
         let mut strip = command("strip --strip-debug -o");
         output(strip.arg(context.join(program)).arg(built))?;
-        builder.build("images", name, &context)?;
+        builder.build(".", name, &context)?;
     }
     Ok(())
 }

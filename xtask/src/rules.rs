@@ -8,7 +8,7 @@ use crate::Done;
 use crate::command::{files, read, unless_any};
 
 const PROTOCOL: &str = "docs/protocol.md";
-const SOURCES: &str = "consensus/src/*.rs sidecar/src/*.rs";
+const SOURCES: &str = "crates/consensus/src/*.rs sidecar/src/*.rs";
 
 /// Prints each rule with its functions.
 pub(crate) fn run() -> Done {

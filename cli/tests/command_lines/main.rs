@@ -43,7 +43,7 @@ fn prepare(directory: &Path) {
     write("foreign/diary.txt", "not yours\n");
     write("other/service.json", RECORD);
     write("damaged/service.json", "{");
-    let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proof/vectors/policy.txt");
+    let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/proof/vectors/policy.txt");
     fs::copy(policy, directory.join("policy")).unwrap();
 }
 

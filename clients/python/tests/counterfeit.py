@@ -9,7 +9,7 @@ from byzantine._request import first_digest, forwarded_names, parse_key, second_
 from byzantine._text import sha256, to_base64
 from processes import REPOSITORY
 
-POLICY = Policy.read(REPOSITORY / "proof/vectors/policy.txt")
+POLICY = Policy.read(REPOSITORY / "crates/proof/vectors/policy.txt")
 CONTENT = b"the truth " * 10
 
 

@@ -1,4 +1,4 @@
-"""The verifier ends as every vector of proof/vectors says (§13)."""
+"""The verifier ends as every vector of crates/proof/vectors says (§13)."""
 
 import json
 import random
@@ -17,7 +17,7 @@ from byzantine import (
 )
 from processes import FULL, REPOSITORY
 
-VECTORS = REPOSITORY / "proof/vectors"
+VECTORS = REPOSITORY / "crates/proof/vectors"
 
 
 def test_all_vectors():

@@ -1,6 +1,6 @@
 //! The table of built-in bugs.
 
-pub(super) const FILE: &str = "bugs/table.txt";
+pub(super) const FILE: &str = "testing/bugs/table.txt";
 
 pub(super) struct Bug {
     pub(super) name: String,
@@ -28,7 +28,7 @@ pub(super) fn read() -> Result<Vec<Bug>, String> {
     entries
         .map(|it| {
             bug(it).ok_or_else(|| {
-                format!("{FILE}: this is not of the form that bugs/README.md shows:\n{it}")
+                format!("{FILE}: this is not of the form that testing/bugs/README.md shows:\n{it}")
             })
         })
         .collect()

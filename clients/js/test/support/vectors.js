@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { REPOSITORY } from './environment.js'
 
-const DIRECTORY = `${REPOSITORY}/proof/vectors`
+const DIRECTORY = `${REPOSITORY}/crates/proof/vectors`
 const read = (name) => readFileSync(`${DIRECTORY}/${name}`, 'utf8')
 
 export const handMade = readdirSync(DIRECTORY)

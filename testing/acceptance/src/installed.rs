@@ -1,0 +1,99 @@
+//! Programs from public registries, installed once and kept with the build.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::programs::repository;
+use crate::size;
+
+/// Where a package is, installed once and kept with the build until something else is `wanted`; none
+/// if it may be skipped.
+///
+/// # Panics
+/// When it cannot be installed and may not be skipped.
+pub fn installed(
+    name: &str,
+    wanted: &str,
+    install: impl FnOnce(&Path) -> Result<(), String>,
+) -> Option<PathBuf> {
+    let directory = kept().join(name);
+    let mark = directory.join("installed");
+    if std::fs::read_to_string(&mark).is_ok_and(|there| there == wanted) {
+        return Some(directory);
+    }
+    let _ = std::fs::remove_dir_all(&directory);
+    // In a fresh clone not even cargo has made the place yet.
+    std::fs::create_dir_all(&directory).expect("the target directory can be written");
+    match install(&directory) {
+        Ok(()) => std::fs::write(mark, wanted).expect("the directory was just made"),
+        Err(why) if size::may_skip_third_parties() => {
+            println!("SKIPPED: {name} cannot be installed: {why}");
+            return None;
+        }
+        Err(why) => panic!(
+            "{name} cannot be installed: {why}\nSet {}=1 to go on without it.",
+            size::SKIP_VARIABLE
+        ),
+    }
+    Some(directory)
+}
+
+/// Installs the packages that a directory of `testing/acceptance/apps` lists, as [`installed`] does.
+pub fn installed_app(name: &str) -> Option<PathBuf> {
+    let source = repository().join("testing/acceptance/apps").join(name);
+    let lists = ["package.json", "requirements.txt"].map(|list| source.join(list));
+    let wanted = lists.map(|list| std::fs::read_to_string(list).unwrap_or_default());
+    installed(name, &wanted.concat(), |directory| {
+        copy(&source, directory)?;
+        packages(directory)
+    })
+}
+
+pub fn copy(source: &Path, directory: &Path) -> Result<(), String> {
+    run(Command::new("cp").arg("-rTL").args([source, directory]))
+}
+
+fn packages(directory: &Path) -> Result<(), String> {
+    let requirements = directory.join("requirements.txt");
+    if requirements.exists() {
+        return python_packages(directory, &["-r", &requirements.display().to_string()]);
+    }
+    if directory.join("package.json").exists() {
+        let mut npm = Command::new("npm");
+        return run(npm
+            .args(["install", "--no-audit", "--no-fund"])
+            .current_dir(directory));
+    }
+    Ok(())
+}
+
+pub fn python_packages(directory: &Path, packages: &[&str]) -> Result<(), String> {
+    run(Command::new("python3").args(["-m", "venv"]).arg(directory))?;
+    let pip = directory.join("bin/pip");
+    run(Command::new(pip)
+        .args(["install", "--quiet"])
+        .args(packages))
+}
+
+pub fn run(command: &mut Command) -> Result<(), String> {
+    let output = command
+        .output()
+        .map_err(|error| format!("{command:?}: {error}"))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+    Err(format!(
+        "{command:?} ended with {}: {errors}",
+        output.status
+    ))
+}
+
+/// Where cargo lets integration tests keep files: `tmp`, beside the directory of the profile.
+fn kept() -> PathBuf {
+    let own = std::env::current_exe().expect("a running program has a path");
+    let profile = own.ancestors().find(|path| path.join("deps").is_dir());
+    profile
+        .expect("this program runs from cargo's target directory")
+        .with_file_name("tmp")
+}

@@ -1,0 +1,270 @@
+//! Apps that keep files in their project: each replica has a private view of it, and a restart
+//! never changes what was certified.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use byzantine_acceptance::comeback::caught_up;
+use byzantine_acceptance::eventually::until;
+use byzantine_acceptance::programs::repository;
+use byzantine_acceptance::service::Part;
+use byzantine_acceptance::{Call, Launch, Service};
+use serde_json::json;
+use tempfile::TempDir;
+
+/// The replica whose app is killed.
+const VICTIM: u8 = 1;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sqlite_app_keeps_exactly_its_rows_in_a_mounted_view() {
+    keeps_its_rows("mount").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sqlite_app_keeps_exactly_its_rows_in_a_copy() {
+    keeps_its_rows("copy").await;
+}
+
+async fn keeps_its_rows(view: &str) {
+    const EXPECTED: &str = "50 rows, 50 files";
+    let project = Project::copy_of("sqlite");
+    let script = project.path("app.py");
+    let launch = project.launch(&["python3", script.to_str().unwrap()]);
+    let mut service = launch.with_options(&["--view", view]).start().await;
+    for row in 0..50 {
+        post(&service, "/", &format!("row-{row}")).await;
+    }
+    // The restarted app must get the code that its peers run.
+    let code = fs::read(&script).unwrap();
+    fs::write(&script, "raise SystemExit(1)").unwrap();
+    restart_app(&mut service).await;
+    assert_eq!(get_with_victim(&service, "after-kill").await, EXPECTED);
+    fs::write(&script, code).unwrap();
+    service.stop().await;
+    service.start().await;
+    assert_eq!(get(&service, "/", "after-restart").await, EXPECTED);
+    service.stop().await;
+    assert_eq!(project.names(), ["app.py"]);
+    for aside in ["app.first", "app.latest"] {
+        let uploads = service
+            .data()
+            .join(format!("replica-{VICTIM}/{aside}/uploads"));
+        assert_eq!(fs::read_dir(uploads).unwrap().count(), 50, "{aside}");
+    }
+    let console = service.console();
+    assert!(!console.contains("warning:"), "{console}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn npm_start_stores_an_order_once_and_leaves_the_project_untouched() {
+    let project = Project::copy_of("orders");
+    fs::create_dir(project.path("node_modules")).unwrap();
+    let launch = project.launch(&["npm", "start", "node_modules/orders.txt"]);
+    // The data directory lies inside the project, as it does by default.
+    let place = project.path(".byzantine");
+    fs::create_dir(&place).unwrap();
+    let before = project.names();
+    let mut service = launch.in_directory(&place).start().await;
+    post(&service, "/orders", "order").await;
+    assert_eq!(get(&service, "/orders", "list").await, "tea\n");
+    let root = project.0.path().canonicalize().unwrap();
+    let paths = format!(
+        "{0} {0} node_modules,package.json,server.js",
+        root.display()
+    );
+    assert_eq!(get(&service, "/paths", "paths").await, paths);
+    restart_app(&mut service).await;
+    assert_eq!(get_with_victim(&service, "after-kill").await, "tea\n");
+    service.stop().await;
+    assert_eq!(project.names(), before);
+    assert!(!project.path("node_modules/orders.txt").exists());
+    let console = service.console();
+    assert!(!console.contains("warning:"), "{console}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edited_script_stays_unready_until_differences_are_accepted() {
+    let project = Project::copy_of("orders");
+    let launch = project.launch(&["node", "server.js"]);
+    let mut service = launch.clone().start().await;
+    post(&service, "/orders", "order").await;
+    printed(&service, "ready:").await;
+    for replica in service.replicas() {
+        caught_up(&mut service, replica).await;
+    }
+    service.stop().await;
+    let script = fs::read_to_string(project.path("server.js")).unwrap();
+    fs::write(
+        project.path("server.js"),
+        script.replace("ordered tea", "ordered gin"),
+    )
+    .unwrap();
+
+    service.spawn();
+    printed(&service, "stays unready").await;
+    // Longer than `byz run` takes to restart an app or to repeat a message.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    let console = service.console();
+    for part in [
+        "server.js (modified)",
+        "POST /orders",
+        "--fresh",
+        "--replay report",
+    ] {
+        assert!(console.contains(part), "{part} is not in:\n{console}");
+    }
+    assert_eq!(console.matches("stays unready").count(), 1, "{console}");
+    assert_eq!(console.matches("ready: node").count(), 1, "{console}");
+    assert!(!console.contains("started again"), "{console}");
+    for replica in service.replicas() {
+        assert!(!service.status(replica).await.unwrap().ready);
+    }
+    service.stop().await;
+
+    service.reconfigure(launch.with_options(&["--replay", "report"]));
+    service.start().await;
+    printed(&service, "differs from the log").await;
+    assert_eq!(get(&service, "/orders", "list").await, "tea\n");
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_that_all_replicas_keep_open_is_named() {
+    let (project, outside) = (Project::copy_of("orders"), tempfile::tempdir().unwrap());
+    let file = outside.path().canonicalize().unwrap().join("all.log");
+    let script = format!("exec node server.js >> {}", file.display());
+    let launch = project.launch(&["sh", "-c", &script]);
+    let mut service = launch.with_options(&["--state", "none"]).start().await;
+    printed(&service, &format!("the same file: {}\n", file.display())).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_that_all_replicas_open_briefly_is_named() {
+    let (project, outside) = (Project::copy_of("orders"), tempfile::tempdir().unwrap());
+    let file = outside.path().canonicalize().unwrap().join("orders.txt");
+    let launch = project.launch(&["node", "server.js", file.to_str().unwrap()]);
+    let mut service = launch.start().await;
+    post(&service, "/orders", "order").await;
+    printed(&service, &format!("the same file: {}\n", file.display())).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_corrected_command_replaces_a_service_that_never_became_ready() {
+    let project = Project::copy_of("orders");
+    let mut service = project.launch(&["node", "misspelled.js"]).prepare().await;
+    service.spawn();
+    printed(&service, "ended with exit code 1").await;
+    service.kill_everything();
+    service.reconfigure(project.launch(&["node", "server.js"]));
+    service.start().await;
+    post(&service, "/orders", "order").await;
+    // Now it has served, even if `byz run` had no time to print `ready`.
+    caught_up(&mut service, VICTIM).await;
+    service.stop().await;
+    fs::write(service.data().join("starting"), "").unwrap();
+    service.reconfigure(project.launch(&["node", "./server.js"]));
+    service.spawn();
+    printed(&service, "holds the data of another service").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_directory_of_an_earlier_release_is_left_alone() {
+    let archive = repository().join("testing/acceptance/fixtures/c1146d4/memory/service.tar.xz");
+    let mut service = Launch::archived(&archive).prepare().await;
+    let app = service.data().join(format!("replica-{VICTIM}/app"));
+    fs::create_dir_all(&app).unwrap();
+    fs::write(app.join("kept"), "").unwrap();
+    service.start().await;
+    get(&service, "/entries", "today").await;
+    restart_app(&mut service).await;
+    let process = service.pid(VICTIM, Part::App).unwrap();
+    let working = fs::read_link(format!("/proc/{process}/cwd")).unwrap();
+    assert_eq!(working, app.canonicalize().unwrap());
+    service.stop().await;
+    assert_eq!(names(&app), ["kept"]);
+    assert!(!service.data().join("behavior").exists());
+    let console = service.console();
+    assert_eq!(
+        console.matches("by an earlier release").count(),
+        1,
+        "{console}"
+    );
+}
+
+/// A temporary copy of a directory in `testing/acceptance/apps/projects`.
+struct Project(TempDir);
+
+impl Project {
+    fn copy_of(name: &str) -> Self {
+        let source = repository()
+            .join("testing/acceptance/apps/projects")
+            .join(name);
+        let project = Self(tempfile::tempdir().unwrap());
+        for file in names(&source) {
+            fs::copy(source.join(&file), project.path(&file)).unwrap();
+        }
+        project
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn names(&self) -> Vec<String> {
+        names(self.0.path())
+    }
+
+    fn launch(&self, command: &[&str]) -> Launch {
+        Launch::command(command).in_project(self.0.path())
+    }
+}
+
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).unwrap();
+    let name = |entry: fs::DirEntry| entry.file_name().into_string().unwrap();
+    let mut names: Vec<_> = entries.map(|entry| name(entry.unwrap())).collect();
+    names.sort();
+    names
+}
+
+async fn certified(service: &Service, call: &Call) -> String {
+    let response = service.client().call(call, 0).await;
+    let body = String::from_utf8_lossy(&response.verified.body).into_owned();
+    assert_eq!(response.status(), 200, "{body}");
+    body
+}
+
+async fn get(service: &Service, target: &str, key: &str) -> String {
+    certified(service, &Call::get(target, key)).await
+}
+
+async fn post(service: &Service, target: &str, key: &str) {
+    certified(service, &Call::post(target, &json!({}), key)).await;
+}
+
+/// `GET /` while another replica is paused, so that the victim's response is part of the quorum.
+async fn get_with_victim(service: &Service, key: &str) -> String {
+    service.pause(VICTIM + 1);
+    let body = get(service, "/", key).await;
+    service.resume(VICTIM + 1);
+    body
+}
+
+/// Kills the victim's app, and waits until its successor has replayed the log.
+async fn restart_app(service: &mut Service) {
+    caught_up(service, VICTIM).await;
+    let replayed = async || service.status(VICTIM).await.unwrap().past.replayed_calls;
+    let before = replayed().await;
+    service.kill(VICTIM, Part::App);
+    until("the app is replayed to", replayed, |now| *now > before).await;
+    caught_up(service, VICTIM).await;
+}
+
+async fn printed(service: &Service, text: &str) {
+    let console = async || service.console();
+    until(text, console, |console| console.contains(text)).await;
+}
