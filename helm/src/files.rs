@@ -12,7 +12,10 @@ pub fn path(relative: &str) -> PathBuf {
 /// Every document of the repository, by its path: those at the root, and all below `docs/`.
 pub fn documents() -> Vec<String> {
     let mut found = Vec::new();
-    for directory in ["", "docs/", "docs/adr/", "helm/byzantine-operator/"] {
+    let manual =
+        ["guides", "internals", "operations", "reference"].map(|part| format!("docs/{part}/"));
+    let others = ["", "docs/", "helm/byzantine-operator/"].map(str::to_owned);
+    for directory in others.iter().chain(&manual) {
         let entries = std::fs::read_dir(path(directory));
         let entries = entries.unwrap_or_else(|error| panic!("{directory}: {error}"));
         let names = entries

@@ -18,7 +18,7 @@ use crate::{data, durable, memory};
 /// The name of both records.
 pub const RECORD: &str = "behavior";
 
-/// A behavior version. `docs/http.md` lists the differences.
+/// A behavior version. `docs/reference/http-api.md` lists the differences.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Behavior {

@@ -1,4 +1,4 @@
-//! What of a sidecar's memory clients and peers can fill, in one place. `docs/limits.md` is made from
+//! What of a sidecar's memory clients and peers can fill, in one place. `docs/reference/limits.md` is made from
 //! this and from the limits of the agreement, and adds them up.
 
 use std::time::Duration;
@@ -295,7 +295,7 @@ mod tests {
 
     #[test]
     fn the_page_of_limits_is_what_the_constants_say() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/limits.md");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/limits.md");
         if std::env::var_os("BYZANTINE_REWRITE").is_some() {
             std::fs::write(&path, page()).unwrap();
         }

@@ -1,7 +1,7 @@
 //! The whole protocol in one thread: seeded worlds in virtual time, liars, broken disks, checkers.
 //!
 //! The production core and journal run unmodified, over everything that can go wrong. A run is a
-//! function of its options, so a seed is a reproduction. `docs/simulator.md` tells how to use it.
+//! function of its options, so a seed is a reproduction. `docs/internals/testing.md` tells how to use it.
 
 #![allow(
     missing_docs,

@@ -36,7 +36,7 @@ export async function checkLooks(page) {
 async function shoot(page, name) {
   const input = await page.screenshot({ fullPage: true, caret: 'initial' })
   const small = execFileSync('pngquant', ['--nofs', '--strip', '48', '-'], { input })
-  writeFileSync(`${REPOSITORY}/docs/page/${name}.png`, small)
+  writeFileSync(`${REPOSITORY}/docs/guides/gateway-page/${name}.png`, small)
 }
 
 // What follows runs in the page.

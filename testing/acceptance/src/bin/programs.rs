@@ -18,7 +18,7 @@ const REQUESTS: usize = 200;
 const COLUMNS: [&str; 6] = ["program", "answered", "killed", "differ", "own", "result"];
 
 /// The result of a server that fails in the documented way.
-const KNOWN_FAILURE: &str = "does not work, as docs/compatibility.md says";
+const KNOWN_FAILURE: &str = "does not work, as docs/guides/app-compatibility.md says";
 
 const SERVER_COLUMNS: [&str; 8] = [
     "program", STAGES[0], STAGES[1], STAGES[2], "replayed", "changed", "seconds", "result",

@@ -129,7 +129,7 @@ async fn assert_divergence(workspace: &Workspace, service: &Service, method: &st
     let played = workspace.play(&service.gateway(0));
     assert!(
         played.is_err(),
-        "it works now: update the catalog and docs/compatibility.md"
+        "it works now: update the catalog and docs/guides/app-compatibility.md"
     );
     eventually(
         &format!("a replica reports that {method} differed"),

@@ -6,7 +6,7 @@ use byzantine_acceptance::Launch;
 use byzantine_acceptance::programs::program;
 use byzantine_acceptance::service::{Part, Service};
 
-/// What one sidecar may use; `docs/limits.md` adds it up.
+/// What one sidecar may use; `docs/reference/limits.md` adds it up.
 pub(crate) const SIDECAR_BYTES: u64 = 150_000_000;
 
 /// The small service of `src/bin/target.rs` on four replicas.

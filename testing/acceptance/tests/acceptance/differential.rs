@@ -1,4 +1,4 @@
-//! Generated exchanges with a bare app and through a gateway differ only as `docs/http.md` says.
+//! Generated exchanges with a bare app and through a gateway differ only as `docs/reference/http-api.md` says.
 
 mod documented;
 mod generate;

@@ -1,4 +1,4 @@
-//! The tables of `docs/http.md`.
+//! The tables of `docs/reference/http-api.md`.
 
 use byzantine_acceptance::programs::repository;
 
@@ -6,7 +6,7 @@ pub(super) struct Documented(String);
 
 impl Documented {
     pub(super) fn read() -> Self {
-        let text = std::fs::read_to_string(repository().join("docs/http.md"));
+        let text = std::fs::read_to_string(repository().join("docs/reference/http-api.md"));
         Self(text.expect("the page exists"))
     }
 
