@@ -1,6 +1,6 @@
 //! The command line.
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::audit::AuditArguments;
@@ -77,14 +77,4 @@ pub(crate) enum Command {
 pub(crate) struct CompletionsArguments {
     /// The shell
     pub(crate) shell: Shell,
-}
-
-/// For people or for programs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub(crate) enum OutputFormat {
-    /// For people
-    #[default]
-    Text,
-    /// One JSON document
-    Json,
 }

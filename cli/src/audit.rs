@@ -11,11 +11,10 @@ use byzantine_proof::Digest;
 use clap::Args;
 use serde_json::json;
 
-use crate::arguments::OutputFormat;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
-use crate::output;
+use crate::output::{self, OutputFormat};
 use replica::Audited;
 
 /// Sequences compared at a time.

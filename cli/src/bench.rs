@@ -11,11 +11,10 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
-use crate::arguments::OutputFormat;
 use crate::data::{self, ServiceRecord};
 use crate::doctor::Exchange;
 use crate::error::CliError;
-use crate::output;
+use crate::output::{self, OutputFormat};
 use crate::run::{Instance, Template, own_program_directory};
 use load::{Target, Throughput};
 use machine::Machine;

@@ -7,12 +7,11 @@ use byzantine_proof::{IdempotencyKey, Policy, Verified};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
-use crate::arguments::OutputFormat;
 use crate::client::{CallFailure, Client, ClientOptions, Key};
 use crate::error::CliError;
 use crate::explanation;
 use crate::http_client::{is_readable, parse_url};
-use crate::output;
+use crate::output::{self, OutputFormat};
 use crate::request::RequestOptions;
 
 /// Arguments of `byz call`.

@@ -24,9 +24,8 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::arguments::OutputFormat;
 use crate::error::CliError;
-use crate::output;
+use crate::output::{self, OutputFormat};
 use crate::run::{Base, ProjectArguments, remove};
 use diagnosis::Diagnosis;
 use settings::Settings;

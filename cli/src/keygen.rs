@@ -8,9 +8,8 @@ use byzantine_sidecar::keystore::Keystore;
 use clap::Args;
 use serde_json::json;
 
-use crate::arguments::OutputFormat;
 use crate::error::CliError;
-use crate::output;
+use crate::output::{self, OutputFormat};
 
 /// Arguments of `byz keygen`.
 #[derive(Debug, Args)]

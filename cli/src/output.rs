@@ -7,11 +7,22 @@ use std::fmt::{Display, Write as _};
 use std::io::{self, IsTerminal as _, Write as _};
 
 use anstream::{AutoStream, ColorChoice};
+use clap::ValueEnum;
 use clap::builder::styling::{AnsiColor, Style};
 use serde::Serialize;
 
 /// Lines of a list that are shown; all of them are in the JSON.
 const LISTED: usize = 20;
+
+/// For people or for programs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub(crate) enum OutputFormat {
+    /// For people
+    #[default]
+    Text,
+    /// One JSON document
+    Json,
+}
 
 /// Prints text to standard output. A reader that went away (`| head`) ends the program quietly.
 pub(crate) fn print(text: impl Display) {

@@ -11,12 +11,11 @@ use clap::Args;
 use http::{HeaderMap, HeaderValue, header};
 use serde_json::json;
 
-use crate::arguments::OutputFormat;
 use crate::error::CliError;
 use crate::explanation;
 use crate::files;
 use crate::instant::max_age;
-use crate::output;
+use crate::output::{self, OutputFormat};
 use crate::request::{RequestOptions, borrowed};
 
 const CANNOT_DECIDE: u8 = 3;
