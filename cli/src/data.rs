@@ -8,13 +8,15 @@ use serde_json::{Value, json};
 
 use crate::error::CliError;
 use crate::files;
-use crate::run::gateway_port;
 
 /// The record's file name.
 pub(crate) const SERVICE_FILE: &str = "service.json";
 
 /// Where `byz run` keeps services unless told otherwise.
 pub(crate) const DEFAULT_PLACE: &str = ".byzantine";
+
+/// Ports between two replicas' gateways.
+pub(crate) const PORT_STEP: u16 = 10;
 
 /// What makes two runs runs of one service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,6 +123,52 @@ impl ServiceRecord {
             .map(|i| format!("http://127.0.0.1:{}", port(i)))
             .collect()
     }
+}
+
+/// `DIR/replica-I`.
+#[derive(Debug, Clone)]
+pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);
+
+impl ReplicaDirectory {
+    pub(crate) fn of(service: &Path, replica: usize) -> Self {
+        Self(service.join(format!("replica-{replica}")))
+    }
+
+    pub(crate) fn keys(&self) -> PathBuf {
+        self.0.join("keys")
+    }
+
+    pub(crate) fn ledger(&self) -> PathBuf {
+        self.0.join("ledger")
+    }
+
+    /// The app's own directory.
+    pub(crate) fn app(&self) -> PathBuf {
+        self.0.join("app")
+    }
+
+    pub(crate) fn configuration(&self) -> PathBuf {
+        self.0.join("sidecar.json")
+    }
+
+    /// Tells the app time and randomness.
+    pub(crate) fn page(&self) -> PathBuf {
+        self.0.join("page")
+    }
+
+    /// Changes with every start of the app.
+    pub(crate) fn instance(&self) -> PathBuf {
+        self.0.join("instance")
+    }
+}
+
+/// The gateway's port of a replica of a run that starts at `first`.
+pub(crate) fn gateway_port(first: u16, replica: usize) -> u16 {
+    // `byz run` checks that n replicas fit below 65536.
+    let step = u16::try_from(replica)
+        .unwrap_or(u16::MAX)
+        .saturating_mul(PORT_STEP);
+    first.saturating_add(step)
 }
 
 /// The data directory that was named, or the only one in its default place.

@@ -44,10 +44,9 @@ use supervisor::Phase;
 
 pub(crate) use app::{TEMPORARY, provided};
 pub(crate) use command::Template;
-pub(crate) use directory::ReplicaDirectory;
 pub(crate) use guard::{GuardArguments, execute as guard};
 pub(crate) use instance::Instance;
-pub(crate) use plan::{gateway_port, own_program_directory};
+pub(crate) use plan::own_program_directory;
 pub(crate) use shared_files::SharedFiles;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
 pub(crate) use view::{Base, ProjectArguments, View, remove};

@@ -12,11 +12,10 @@ use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
 
-use crate::data::{self, ServiceRecord};
+use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
 use crate::output::{self, OutputFormat};
-use crate::run::ReplicaDirectory;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 

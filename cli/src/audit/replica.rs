@@ -10,8 +10,8 @@ use byzantine_proof::{Checkpoint, Membership, ReplicaId};
 use byzantine_sidecar::ledger::{Kept, Ledger};
 use serde_json::{Value, json};
 
+use crate::data::ReplicaDirectory;
 use crate::error::CliError;
-use crate::run::ReplicaDirectory;
 
 /// Sequences read at a time.
 const STRIDE: usize = 256;

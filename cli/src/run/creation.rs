@@ -11,10 +11,10 @@ use byzantine_proof::ReplicaId;
 use byzantine_sidecar::behavior::Behavior;
 use byzantine_sidecar::ledger::Ledger;
 
-use super::directory::{LOCK_FILE, ReplicaDirectory};
+use super::directory::LOCK_FILE;
 use super::plan::Plan;
 use super::view::{self, Base};
-use crate::data::SERVICE_FILE;
+use crate::data::{ReplicaDirectory, SERVICE_FILE};
 use crate::error::CliError;
 use crate::{files, output};
 

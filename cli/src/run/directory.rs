@@ -15,7 +15,7 @@ use byzantine_sidecar::keystore::Keystore;
 use super::creation;
 use super::plan::Plan;
 use super::view::{self, Base, View};
-use crate::data::{Identity, SERVICE_FILE, ServiceRecord};
+use crate::data::{Identity, ReplicaDirectory, SERVICE_FILE, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
 
@@ -166,43 +166,6 @@ impl RunDirectory {
 
     pub(super) fn replica(&self, replica: usize) -> ReplicaDirectory {
         ReplicaDirectory::of(&self.path, replica)
-    }
-}
-
-/// `DIR/replica-I`.
-#[derive(Debug, Clone)]
-pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);
-
-impl ReplicaDirectory {
-    pub(crate) fn of(service: &Path, replica: usize) -> Self {
-        Self(service.join(format!("replica-{replica}")))
-    }
-
-    pub(super) fn keys(&self) -> PathBuf {
-        self.0.join("keys")
-    }
-
-    pub(crate) fn ledger(&self) -> PathBuf {
-        self.0.join("ledger")
-    }
-
-    /// The app's own directory.
-    pub(super) fn app(&self) -> PathBuf {
-        self.0.join("app")
-    }
-
-    pub(super) fn configuration(&self) -> PathBuf {
-        self.0.join("sidecar.json")
-    }
-
-    /// Tells the app time and randomness.
-    pub(super) fn page(&self) -> PathBuf {
-        self.0.join("page")
-    }
-
-    /// Changes with every start of the app.
-    pub(super) fn instance(&self) -> PathBuf {
-        self.0.join("instance")
     }
 }
 

@@ -13,11 +13,9 @@ use byzantine_resource::{
 use super::{
     DeterminismOption, ProjectArguments, ReplayOption, RunArguments, StateOption, Template,
 };
+use crate::data::{PORT_STEP, gateway_port};
 use crate::error::CliError;
 use crate::files;
-
-/// Ports between two replicas' gateways.
-pub(crate) const PORT_STEP: u16 = 10;
 
 /// What a program without a dynamic loader, such as most of those in Go, has to do itself.
 const STATIC: &str = "the app is a static program: the agreed time and randomness cannot be loaded \
@@ -137,15 +135,6 @@ impl From<DeterminismOption> for Determinism {
             DeterminismOption::Own => Self::Own,
         }
     }
-}
-
-/// The gateway's port of a replica of a run that starts at `first`.
-pub(crate) fn gateway_port(first: u16, replica: usize) -> u16 {
-    // Checked above: n replicas fit below 65536.
-    let step = u16::try_from(replica)
-        .unwrap_or(u16::MAX)
-        .saturating_mul(PORT_STEP);
-    first.saturating_add(step)
 }
 
 /// Where `byz` itself is.
