@@ -17,6 +17,12 @@ pub enum ResourceError {
         /// The longest one read, in bytes.
         limit: usize,
     },
+    /// The bytes are neither UTF-8 nor UTF-16.
+    #[error("cannot decode the manifest: {cause}\n    next: save the file as UTF-8")]
+    Encoding {
+        /// What is wrong with them, and where.
+        cause: String,
+    },
     /// The text is not YAML.
     #[error(
         "document {document} is not YAML: {cause}\n    next: check the indentation there; lists \

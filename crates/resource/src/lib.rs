@@ -7,6 +7,7 @@
 
 mod application;
 mod consensus;
+mod encoding;
 mod error;
 mod exposure;
 pub mod format;
@@ -30,6 +31,7 @@ pub use application::{
     Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
 };
 pub use consensus::Consensus;
+pub use encoding::decode;
 pub use error::ResourceError;
 pub use exposure::{Exposure, ExposureType, NetworkPolicy};
 pub use http::{Cors, Http};
