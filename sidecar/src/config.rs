@@ -3,7 +3,9 @@
 //! `byz run` and the operator write it, `byzantine-sidecar --config FILE` reads it. Defaults are
 //! those of the resource, so that an absent field means the same everywhere.
 
+mod behavior;
 mod enrolment;
+pub(crate) mod limits;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -13,57 +15,16 @@ use serde::{Deserialize, Serialize};
 
 pub use enrolment::Enrolment;
 
+use crate::error::MAX_CONFIG_BYTES;
+
+pub use crate::error::ConfigError;
+pub use behavior::Behavior;
+
 /// The number of a replica that was not told its number; no membership is so large.
 const UNNUMBERED: u8 = u8::MAX;
 
-/// The largest configuration file in bytes.
-const MAX_CONFIG_BYTES: u64 = 1024 * 1024;
-
 /// The largest body limit, in bytes; a request with its head must fit into the core's limit.
 pub const MAX_BODY_LIMIT: usize = 8 * 1024 * 1024;
-
-/// Why a configuration cannot be used; each message says what to change.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum ConfigError {
-    /// The file cannot be read.
-    #[error("cannot read the configuration {}: {source}; name a readable file with --config",
-        path.display())]
-    Unreadable {
-        /// The file.
-        path: PathBuf,
-        /// What the system said.
-        source: std::io::Error,
-    },
-    /// The file is too large to be a configuration.
-    #[error("the configuration {} has {bytes} bytes, more than {MAX_CONFIG_BYTES}; \
-        is it the right file?", path.display())]
-    TooLarge {
-        /// The file.
-        path: PathBuf,
-        /// Its size.
-        bytes: u64,
-    },
-    /// The text is not a configuration.
-    #[error("the configuration {} is not valid: {source}; correct the field named here",
-        path.display())]
-    Malformed {
-        /// The file.
-        path: PathBuf,
-        /// What the parser said, with line and column.
-        source: serde_yaml::Error,
-    },
-    /// A field's value is outside what makes sense.
-    #[error("the configuration has {field}: {found}, which cannot work: {rule}; correct it")]
-    Field {
-        /// The field, for instance `consensus.requestTimeout`.
-        field: &'static str,
-        /// Its value.
-        found: String,
-        /// What must hold.
-        rule: &'static str,
-    },
-}
 
 /// Everything one replica needs to know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

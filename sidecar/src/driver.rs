@@ -3,11 +3,11 @@
 //! It waits for inputs, makes events of them, and gives the replica a turn on the sidecar's
 //! [`World`](byzantine_consensus::World).
 
-mod apart;
+mod blob_exchange;
+mod catch_up;
 mod clients;
 mod comparison;
 mod departure;
-mod following;
 mod history;
 mod inbox;
 mod journal;
@@ -15,7 +15,7 @@ mod notices;
 mod peer_health;
 mod queue;
 mod retention;
-mod snapshot;
+mod status;
 mod world;
 
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub use history::CallHistory;
 pub use inbox::Inbox;
 pub use journal::{JournalLog, Opening};
 pub use retention::{Replays, Retained};
-pub use snapshot::Snapshot;
+pub use status::Snapshot;
 pub use world::WorldParts;
 
 /// How long a primary that shall stop stays to help the next view begin.

@@ -16,9 +16,9 @@ use byzantine_proof::{Enrolment, Membership, ReplicaId};
 use tokio::sync::watch;
 
 use crate::config::{self, Config, ConfigError};
-use crate::keystore::Keystore;
-use crate::status::{EnrolmentState, EnrolmentStatus};
-use crate::tasks::jittered;
+use crate::runtime::tasks::jittered;
+use crate::storage::keystore::Keystore;
+use crate::telemetry::status::{EnrolmentState, EnrolmentStatus};
 
 use exchange::Answer;
 use obstacle::Obstacle;

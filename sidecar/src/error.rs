@@ -1,14 +1,20 @@
 //! Why a sidecar cannot start or had to stop; every message says what to do next.
 
+mod config;
+mod keystore;
+mod ledger;
+mod snapshot;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use byzantine_proof::ProofError;
 
-use crate::config::ConfigError;
-use crate::keystore::KeystoreError;
-use crate::ledger::LedgerError;
-use crate::snapshots::SnapshotError;
+pub use config::ConfigError;
+pub(crate) use config::MAX_CONFIG_BYTES;
+pub use keystore::KeystoreError;
+pub use ledger::LedgerError;
+pub use snapshot::SnapshotError;
 
 /// Why a sidecar cannot start or had to stop.
 #[derive(Debug, thiserror::Error)]

@@ -4,21 +4,22 @@
 //! response lost in a crash, or too late - is `Lost`, never guessed: the others settle it, and an
 //! app whose state has become doubtful is brought up to date or rebuilt before it counts again.
 
-mod bulk;
 mod client;
+pub mod determinism;
 mod failure;
 mod instance;
 mod late;
-mod left_out;
-mod leftovers;
 mod listening;
 mod outcome_log;
 mod recovery;
 mod replay;
 mod replay_check;
+mod skipped_calls;
+mod snapshot_io;
 mod snapshotting;
 mod stamp;
 mod stream;
+mod unread_body;
 
 use std::io;
 use std::path::PathBuf;
@@ -35,25 +36,25 @@ use http_body_util::Full;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::behavior::Behavior;
-use crate::blobs::BlobStore;
-use crate::canonical::is_safe;
+use crate::config::Behavior;
 use crate::config::{App, ReplayCheck, StateKind};
-use crate::inputs::Inputs;
-use crate::interposer::Interposer;
-use crate::respond::{AppBody, AppResponse, Responder};
-use crate::room::RoomWatch;
-use crate::snapshots::Snapshots;
+use crate::executor::determinism::Inputs;
+use crate::message::request::is_safe;
+use crate::message::response::{AppBody, AppResponse, Responder};
+use crate::runtime::interposer::Interposer;
+use crate::storage::blobs::BlobStore;
+use crate::storage::disk_space::RoomWatch;
+use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, ExecutorPort, History};
 
 use client::AppClient;
 use failure::CallFailure;
 use instance::{Instance, Instances};
 use late::LateCall;
-use left_out::LeftOut;
 use outcome_log::OutcomeLog;
 use recovery::{AppState, Readiness};
 use replay_check::ReplayChecker;
+use skipped_calls::LeftOut;
 use stamp::Stamp;
 
 pub use late::LATE_TIMEOUT;

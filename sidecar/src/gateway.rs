@@ -8,18 +8,15 @@ mod body;
 mod budget;
 mod cors;
 mod digests;
-mod framing;
-mod head;
 mod http1;
 mod http2;
 mod http2_body;
 mod http2_response;
-mod pages;
+mod origin_check;
 pub mod reply;
-mod screened;
 mod server;
+mod strict_http1;
 mod unordered;
-mod violation;
 mod well_known;
 
 use std::collections::BTreeSet;
@@ -40,13 +37,13 @@ use hyper::body::Incoming;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
-use crate::canonical::RequestRules;
 use crate::config::ProofTransport;
-use crate::idempotency::check_end;
-use crate::interposer::Interposer;
-use crate::limits::REQUEST_OVERHEAD;
-use crate::places::{Visitor, Work};
-use crate::problem::{Problem, ProblemKind};
+use crate::config::limits::REQUEST_OVERHEAD;
+use crate::message::idempotency::check_end;
+use crate::message::problem::{Problem, ProblemKind};
+use crate::message::request::RequestRules;
+use crate::runtime::connection_limit::{Visitor, Work};
+use crate::runtime::interposer::Interposer;
 use crate::submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
@@ -54,11 +51,10 @@ use admission::{Admission, Pools, overloaded, until_sent};
 use budget::Charge;
 use cors::Cors;
 use digests::WantedDigests;
-use framing::Framing;
-pub use pages::Pages;
+pub use origin_check::Pages;
 use reply::{Asked, Reply};
+use strict_http1::{Framing, REFUSED_METHOD, Violation};
 use unordered::Unordered;
-use violation::{REFUSED_METHOD, Violation};
 use well_known::About;
 
 /// A response's fields exist as certified, in the proof, parsed, and in the write buffer.

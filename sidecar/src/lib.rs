@@ -1,8 +1,13 @@
 //! The sidecar: HTTP gateway, peer links, driver, executor and ledger of one replica.
 //!
-//! A client's request enters at the [`gateway`], is ordered by the [`driver`], executed on the
-//! app by the [`executor`], and answered once a quorum has cosigned the [`ledger`] that holds it.
-//! [`sidecar::run`] wires these together.
+//! A client's request enters at the [`gateway`], is ordered by the [`driver`] and executed on the
+//! app by the [`executor`]. The response is sent once a quorum has cosigned the
+//! [`storage::ledger`] that holds it. [`sidecar::run`] wires these together.
+//!
+//! Each module imports only those after it in this order, which `cargo xtask check` enforces:
+//! [`sidecar`], [`admin`], [`gateway`], [`driver`], [`peers`], [`transfer`], [`enrolment`],
+//! [`executor`], [`submission`], [`storage`], [`message`], [`telemetry`], [`runtime`], [`config`],
+//! [`error`].
 
 #![allow(
     clippy::missing_errors_doc,
@@ -10,44 +15,34 @@
 )]
 
 pub mod admin;
-pub mod behavior;
-pub mod blobs;
-pub mod canonical;
 pub mod config;
-pub mod data;
-pub mod difference;
 pub mod driver;
-pub mod durable;
 pub mod enrolment;
 pub mod error;
 pub mod executor;
 pub mod gateway;
-pub mod idempotency;
-pub mod inputs;
-pub mod interposer;
-pub mod keystore;
-pub mod ledger;
-mod limits;
-pub mod listeners;
-pub mod logging;
-mod memory;
+pub mod message;
 pub mod peers;
-mod places;
-pub mod problem;
-mod process;
-pub mod program;
-pub mod respond;
-pub mod room;
-mod set_aside;
-pub mod shutdown;
+pub mod runtime;
 pub mod sidecar;
-pub mod snapshots;
-pub mod status;
+pub mod storage;
 pub mod submission;
-mod tasks;
 pub mod telemetry;
 pub mod transfer;
 
-pub use config::Config;
+pub use config::{Behavior, Config};
 pub use error::SidecarError;
-pub use interposer::{Honest, Interposer};
+pub use runtime::interposer::{Honest, Interposer};
+
+// Paths that earlier releases offered.
+#[doc(hidden)]
+pub use {
+    executor::determinism as inputs,
+    message::{
+        diff as difference, idempotency, problem, request as canonical, response as respond,
+    },
+    runtime::{atomic_file as durable, interposer, listeners, shutdown},
+    sidecar::program,
+    storage::{blobs, directory as data, disk_space as room, keystore, ledger, snapshots},
+    telemetry::{logging, status},
+};

@@ -22,7 +22,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::JoinSet;
 
 use crate::error::SidecarError;
-use crate::interposer::{Isolation, Outgoing};
+use crate::runtime::interposer::{Isolation, Outgoing};
 use identity::Identity;
 use lane::Lane;
 

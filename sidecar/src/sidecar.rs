@@ -3,7 +3,9 @@
 //! Command matters at both ends: nothing listens before disk and keys are known to be good, and
 //! the gateway ends first, the driver second, so that what was accepted is answered.
 
-mod keeping;
+pub mod program;
+mod retention;
+mod vote_recovery;
 
 use std::fs::File;
 use std::future::Future;
@@ -19,33 +21,33 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::admin::{Admin, Excerpts, Reporter, WaitingAdmin};
-use crate::behavior::Behavior;
-use crate::blobs::BlobStore;
-use crate::canonical::{Hosts, RequestRules};
+use crate::config::Behavior;
 use crate::config::{self, Config, ConfigError};
-use crate::data;
 use crate::driver::{self, CallHistory, DriverParts, Inbox, JournalLog, Snapshot, WorldParts};
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
+use crate::executor::determinism::Inputs;
 use crate::executor::{self, Executor, ExecutorParts};
 use crate::gateway::{Gateway, GatewayParts};
-use crate::inputs::Inputs;
-use crate::interposer::{Interposer, Isolation};
-use crate::keystore::Keystore;
-use crate::ledger::Ledger;
-use crate::listeners::{Listeners, bind};
-use crate::memory::{self, Memory};
+use crate::message::request::{Hosts, RequestRules};
+use crate::message::response::Responder;
 use crate::peers::{Neighbourhood, PeerEvents, Peers};
-use crate::process;
-use crate::respond::Responder;
-use crate::room::{Room, RoomWatch};
-use crate::set_aside;
-use crate::shutdown::Signals;
-use crate::snapshots::Snapshots;
-use crate::status::EnrolmentStatus;
+use crate::runtime::interposer::{Interposer, Isolation};
+use crate::runtime::listeners::{Listeners, bind};
+use crate::runtime::process;
+use crate::runtime::shutdown::Signals;
+use crate::storage::blobs::BlobStore;
+use crate::storage::directory;
+use crate::storage::disk_space::{Room, RoomWatch};
+use crate::storage::keystore::Keystore;
+use crate::storage::ledger::Ledger;
+use crate::storage::quarantine;
+use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Driver, ExecutorPort, OutcomeSender};
 use crate::telemetry::Telemetry;
+use crate::telemetry::status::EnrolmentStatus;
 use crate::transfer::Transfer;
+use vote_recovery::Memory;
 
 /// How long the gateway may take to answer what it has accepted.
 const DRAIN: Duration = Duration::from_secs(10);
@@ -68,7 +70,7 @@ pub async fn run_until(
     config.check()?;
     process::prepare();
     let behavior = Behavior::of(&config)?;
-    let lock = data::claim(&config.data, behavior)?;
+    let lock = directory::claim(&config.data, behavior)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open_with(&config.app, behavior)?;
     let mut stop = Box::pin(stop);
@@ -247,7 +249,7 @@ impl Foundation {
     fn stores(&self) -> Result<(Stores, (JournalLog, Vec<Record>)), SidecarError> {
         let telemetry = Arc::new(Telemetry::new(&self.membership)?);
         let room = Arc::new(RoomWatch::new(self.config.data.clone()));
-        let mut ledger = set_aside::ledger(&self.config.data, &self.membership, self.replica)?;
+        let mut ledger = quarantine::ledger(&self.config.data, &self.membership, self.replica)?;
         if room.measure(0) != Room::Enough {
             ledger.compact()?;
         }
@@ -255,9 +257,9 @@ impl Foundation {
         let blobs = Arc::new(self.blobs(&ledger)?);
         let memory = Memory {
             blobs: Arc::clone(&blobs),
-            journal: self.config.data.join(data::JOURNAL),
+            journal: self.config.data.join(directory::JOURNAL),
             members: self.membership.n(),
-            mark: self.config.keys.join(memory::MARK),
+            mark: self.config.keys.join(directory::VOTE_MARK),
             replica: self.replica,
         };
         let journal = memory.open(&ledger, &telemetry)?;

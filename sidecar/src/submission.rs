@@ -12,16 +12,18 @@ use bytes::Bytes;
 use byzantine_consensus::{
     Answer, Blob, Body, Execution, KnownRequest, Outcome, Request, RequestId, Sequence, UnixMillis,
 };
-use byzantine_proof::{Digest, Membership, TlogProof};
+use byzantine_proof::{Digest, Membership};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
-use crate::blobs::BlobStore;
-use crate::ledger::{Ledger, LedgerError};
-use crate::limits::DISPATCH_WAIT;
-use crate::room::RoomWatch;
-use crate::status::{ReplayDifferences, ReplayProgress};
-use crate::tasks::beside;
+use crate::config::limits::DISPATCH_WAIT;
+use crate::runtime::tasks::beside;
+use crate::storage::blobs::BlobStore;
+use crate::storage::disk_space::RoomWatch;
+use crate::storage::ledger::Ledger;
+use crate::telemetry::status::{ReplayDifferences, ReplayProgress};
 use crate::telemetry::unix_milliseconds;
+
+pub use crate::storage::ledger::{History, Proved};
 
 /// Submissions on their way to the driver, before it looks at them.
 const SUBMISSION_QUEUE: usize = 256;
@@ -31,23 +33,6 @@ const LOOKUPS: usize = 2;
 
 /// Long bodies that are written at a time. Each takes a thread and a file descriptor.
 const WRITES: usize = 4;
-
-/// An answer with everything a client needs to check it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Proved {
-    /// The settled answer.
-    pub answer: Answer,
-    /// The proof, with exactly k cosignatures.
-    pub proof: TlogProof,
-}
-
-impl Proved {
-    /// How long its content is, wherever that lies.
-    pub fn content_length(&self) -> u64 {
-        let apart = self.answer.blob().map(|blob| blob.length);
-        apart.unwrap_or(self.answer.content.len() as u64)
-    }
-}
 
 /// Why there is no certified answer, and what that says about the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -305,19 +290,6 @@ impl OutcomeSender {
     pub async fn send(&self, sequence: Sequence, outcomes: Vec<Outcome>) -> bool {
         self.0.send((sequence, outcomes)).await.is_ok()
     }
-}
-
-/// Every app call ever executed here, in order, for apps that are rebuilt by replay.
-pub trait History: Send + Sync {
-    /// At most `limit` executions from `sequence` on, ascending; empty past the last one. Items
-    /// that did not call the app are left out.
-    ///
-    /// # Errors
-    /// The ledger's; [`LedgerError::Pruned`] where bodies from there on were dropped.
-    fn calls_from(&self, sequence: Sequence, limit: usize) -> Result<Vec<Execution>, LedgerError>;
-
-    /// The sequence in which to look for a call first: it is that one's, or it lies before.
-    fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError>;
 }
 
 /// Where the state lies that is not what was agreed on.

@@ -4,8 +4,10 @@
 //! nobody outside can make series grow; observations and divergences are bounded lists.
 
 mod divergences;
+pub mod logging;
 mod metrics;
 mod observations;
+pub mod status;
 
 use std::sync::Mutex;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -13,8 +15,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use byzantine_proof::Membership;
 
 use crate::error::SidecarError;
-use crate::status::{Counters, Divergence, Observation};
-use crate::tasks::lock;
+use crate::runtime::tasks::lock;
+use crate::telemetry::status::{Counters, Divergence, Observation};
 
 pub use metrics::Metrics;
 pub(crate) use metrics::{PHASES, integer};

@@ -19,9 +19,9 @@ use byzantine_proof::{Membership, ReplicaId};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::MissedTickBehavior;
 
-use crate::ledger::{Ledger, LedgerError};
-use crate::snapshots::{Manifest, Snapshots};
-use crate::tasks::beside;
+use crate::runtime::tasks::beside;
+use crate::storage::ledger::{Ledger, LedgerError};
+use crate::storage::snapshots::{Manifest, Snapshots};
 use fetching::Fetching;
 use following::Following;
 

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::behavior::Behavior;
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::ledger::Ledger;
 
 use super::directory::LOCK_FILE;

@@ -9,7 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
-use byzantine_sidecar::behavior::Behavior;
+use byzantine_sidecar::Behavior;
 use byzantine_sidecar::keystore::Keystore;
 
 use super::creation;

@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use crate::durable;
-use crate::status::Divergence;
-use crate::tasks::lock;
+use crate::runtime::atomic_file;
+use crate::runtime::tasks::lock;
+use crate::telemetry::status::Divergence;
 
 /// The file's name in a replica's data directory.
 pub const EXCERPTS_FILE: &str = "divergences.json";
@@ -34,7 +34,7 @@ impl Excerpts {
             return;
         }
         let text = serde_json::to_vec_pretty(divergences).unwrap_or_default();
-        let beside = durable::beside(&self.path);
+        let beside = atomic_file::beside(&self.path);
         let moved =
             std::fs::write(&beside, text).and_then(|()| std::fs::rename(&beside, &self.path));
         if let Err(error) = moved {

@@ -7,14 +7,14 @@ use byzantine_proof::{Membership, ReplicaId};
 use tokio::sync::watch;
 
 use super::excerpts::Excerpts;
-use crate::behavior::Behavior;
+use crate::config::Behavior;
 use crate::config::StateKind;
 use crate::driver::Snapshot;
-use crate::ledger::Ledger;
-use crate::snapshots::Snapshots;
-use crate::status::{AppStatus, Divergence, PastStatus, PeerStatus, Status};
+use crate::storage::ledger::Ledger;
+use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
 use crate::telemetry::Telemetry;
+use crate::telemetry::status::{AppStatus, Divergence, PastStatus, PeerStatus, Status};
 
 /// Knows what to say about one replica.
 pub struct Reporter {

@@ -13,8 +13,8 @@ use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use crate::listeners::accept;
-use crate::places::Places;
+use crate::runtime::connection_limit::Places;
+use crate::runtime::listeners::accept;
 
 /// The most connections at a time; when another comes, the oldest goes.
 const CONNECTIONS: usize = 64;

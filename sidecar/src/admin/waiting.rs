@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, page, plain, serve};
-use crate::status::{EnrolmentStatus, Status};
+use crate::telemetry::status::{EnrolmentStatus, Status};
 
 /// Speaks for a replica that is not a member yet.
 pub struct WaitingAdmin {

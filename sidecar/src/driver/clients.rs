@@ -10,7 +10,7 @@ use byzantine_consensus::{Answer, Blob, Dropped, Request, RequestId, Settled};
 use tokio::sync::oneshot;
 
 use super::queue::{Queue, Share};
-use crate::limits::{ABANDONED_BYTES, ADMITTED_BYTES};
+use crate::config::limits::{ABANDONED_BYTES, ADMITTED_BYTES};
 use crate::submission::{NotAccepted, Proved, Reply, Submission, SubmitError};
 
 /// Requests that may wait until fewer are in flight. The gateway admits fewer than these limits.

@@ -14,8 +14,8 @@ use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Answer, Event, Execution, Frame, Give, Outcome, ResultVote, Sequence};
 use byzantine_proof::ReplicaId;
 
-use crate::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
-use crate::status::Divergence;
+use crate::config::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
+use crate::telemetry::status::Divergence;
 use slot::Slot;
 
 /// The answers of recent sequences: the own, those that members claim, and the certified ones.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use byzantine_consensus::{Execution, Judgement, Sequence};
 
-use crate::ledger::{Ledger, LedgerError};
+use crate::storage::ledger::{Ledger, LedgerError};
 use crate::submission::History;
 
 /// The calls of one replica's app, in order. The driver adds to it; its length is bounded by the

@@ -8,9 +8,9 @@ use byzantine_consensus::{Abstention, Record};
 use byzantine_journal::{Journal, JournalError, Limits, RealDisk};
 use prometheus::Histogram;
 
-use crate::blobs::BlobStore;
+use crate::config::limits::JOURNAL_BYTES;
 use crate::error::SidecarError;
-use crate::limits::JOURNAL_BYTES;
+use crate::storage::blobs::BlobStore;
 
 /// By how much it grows before it is renewed, however few sequences it holds.
 const GROWTH_BYTES: u64 = 24 << 20;

@@ -8,7 +8,7 @@ use std::time::Instant;
 use byzantine_consensus::{Notice, Rejection, Sequence, View};
 use byzantine_proof::ReplicaId;
 
-use crate::status::ObservationKind;
+use crate::telemetry::status::ObservationKind;
 use crate::telemetry::{Metrics, PHASES, Sighting, Telemetry};
 
 /// Sequences whose phases are timed; more than the core's window.

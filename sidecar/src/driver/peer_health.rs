@@ -9,8 +9,8 @@ use byzantine_consensus::{Frame, Sequence};
 use byzantine_proof::ReplicaId;
 
 use super::Driver;
-use crate::status::ObservationKind;
 use crate::telemetry::Sighting;
+use crate::telemetry::status::ObservationKind;
 
 /// Nothing heard for this long is worth telling.
 const SILENCE: Duration = Duration::from_secs(5);

@@ -10,9 +10,9 @@ use tokio::time::timeout;
 
 use super::{Driver, WorldParts};
 use crate::error::SidecarError;
-use crate::ledger::Dispensable;
-use crate::room::{Room, RoomWatch};
-use crate::snapshots::Snapshots;
+use crate::storage::disk_space::{Room, RoomWatch};
+use crate::storage::ledger::Dispensable;
+use crate::storage::snapshots::Snapshots;
 use crate::telemetry::unix_milliseconds;
 
 /// Between two measurements of the disk.

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use byzantine_proof::{ProofError, ReplicaId};
 use http::StatusCode;
 
-use crate::keystore::KeystoreError;
-use crate::status::EnrolmentState;
+use crate::storage::keystore::KeystoreError;
+use crate::telemetry::status::EnrolmentState;
 
 /// Why a replica is not a member yet.
 #[derive(Debug, thiserror::Error)]

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use byzantine_proof::{Membership, ReplicaId, ServiceName};
 
 use super::obstacle::Obstacle;
-use crate::durable;
-use crate::keystore::{Keystore, KeystoreError};
+use crate::runtime::atomic_file;
+use crate::storage::keystore::{Keystore, KeystoreError};
 
 /// Keys and membership of one replica, and what they must fit.
 pub(super) struct Volume {
@@ -62,7 +62,7 @@ impl Volume {
 
     /// Beside their place first: a crash in between leaves nothing that anybody has used.
     fn make(&self) -> Result<(), Obstacle> {
-        let beside = durable::beside(&self.keys);
+        let beside = atomic_file::beside(&self.keys);
         match fs::remove_dir_all(&beside) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(unusable(&beside, error));
@@ -70,7 +70,7 @@ impl Volume {
             _ => {}
         }
         Keystore::generate(&beside)?;
-        durable::rename(&beside, &self.keys).map_err(|source| unusable(&self.keys, source))
+        atomic_file::rename(&beside, &self.keys).map_err(|source| unusable(&self.keys, source))
     }
 
     fn load(&self) -> Result<Keystore, Obstacle> {
@@ -98,7 +98,7 @@ impl Volume {
     pub(super) fn keep(&self, membership: &Membership) -> Result<(), Obstacle> {
         let path = &self.membership;
         let text = membership.to_text();
-        durable::write(path, text.as_bytes()).map_err(|source| unusable(path, source))
+        atomic_file::write(path, text.as_bytes()).map_err(|source| unusable(path, source))
     }
 }
 

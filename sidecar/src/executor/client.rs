@@ -15,12 +15,12 @@ use tokio::net::TcpStream;
 
 use super::failure::CallFailure;
 use super::instance::{Instance, Instances};
-use super::leftovers;
 use super::listening::ListeningSockets;
 use super::stream::AppStream;
-use crate::behavior::Behavior;
-use crate::respond::{AppBody, AppResponse};
-use crate::tasks::lock;
+use super::unread_body;
+use crate::config::Behavior;
+use crate::message::response::{AppBody, AppResponse};
+use crate::runtime::tasks::lock;
 
 /// The most connections kept open: one for each read at once. With one for a call and one for a
 /// question about the app's health, the executor has 18 at most.
@@ -108,7 +108,7 @@ impl AppClient {
     /// Finds out whether a connection to this instance can be used again behind a body.
     pub(super) async fn try_leftovers(&self, instance: &Instance, health_path: &str) {
         if !self.skips_leftovers(instance) {
-            let skipped = leftovers::are_skipped(&self.address, &self.host, health_path).await;
+            let skipped = unread_body::are_skipped(&self.address, &self.host, health_path).await;
             *lock(&self.skipping) = skipped.then(|| instance.clone());
         }
     }

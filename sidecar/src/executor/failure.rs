@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::ledger::LedgerError;
+use crate::storage::ledger::LedgerError;
 
 /// Why there is no response.
 #[derive(Debug, thiserror::Error)]

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use super::listening::ListeningSockets;
 use crate::config::App;
-use crate::tasks::lock;
+use crate::runtime::tasks::lock;
 
 /// The longest instance number in bytes.
 const MAX_INSTANCE_BYTES: u64 = 256;

@@ -13,9 +13,9 @@ use tokio::task::JoinHandle;
 use super::Executor;
 use super::failure::CallFailure;
 use super::instance::Instance;
-use crate::canonical::is_safe;
 use crate::config::StateKind;
-use crate::respond::AppResponse;
+use crate::message::request::is_safe;
+use crate::message::response::AppResponse;
 
 /// How long an app may take for one call before its state counts as unknown, and so how long one
 /// call can keep all others waiting. Rather long: that an app is rebuilt costs everybody more.

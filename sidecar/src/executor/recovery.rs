@@ -12,7 +12,7 @@ use serde::Deserialize;
 use super::failure::CallFailure;
 use super::instance::Instance;
 use super::{Executor, ordinal};
-use crate::behavior::Behavior;
+use crate::config::Behavior;
 use crate::config::StateKind;
 use crate::submission::{AppHealth, Diverged};
 

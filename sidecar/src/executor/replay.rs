@@ -12,10 +12,10 @@ use super::recovery::{AppState, LONGEST_PAUSE};
 use super::replay_check::{Expected, difference};
 use super::{Executor, MAX_ATTEMPTS, ordinal};
 use crate::config::StateKind;
-use crate::ledger::LedgerError;
-use crate::status::ReplayProgress;
+use crate::runtime::tasks::beside;
+use crate::storage::ledger::LedgerError;
 use crate::submission::AppHealth;
-use crate::tasks::beside;
+use crate::telemetry::status::ReplayProgress;
 
 /// Batches read from the ledger at a time. One has 1 MiB of requests, or a single longer one: 8 MiB
 /// of memory with the default `http.maxBodyBytes`, 72 MiB with the largest.

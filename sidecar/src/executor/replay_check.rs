@@ -9,9 +9,9 @@ use byzantine_consensus::{Answer, Execution, ExecutionItem};
 use byzantine_proof::{LeafKind, ResponseLeaf};
 
 use crate::config::{ReplayCheck, StateKind};
-use crate::difference::{differences, leaf};
-use crate::durable;
-use crate::status::ReplayDifferences;
+use crate::message::diff::{differences, leaf};
+use crate::runtime::atomic_file;
+use crate::telemetry::status::ReplayDifferences;
 
 /// The most characters of a path, or of the place of a difference, in a message.
 const SHOWN: usize = 120;
@@ -143,7 +143,7 @@ impl ReplayChecker {
     fn mark(&self, ordinal: u64, message: &str) {
         if self.kind == StateKind::Durable
             && let Err(error) =
-                durable::write(&self.marker, format!("{ordinal}\n{message}").as_bytes())
+                atomic_file::write(&self.marker, format!("{ordinal}\n{message}").as_bytes())
         {
             let file = self.marker.display();
             tracing::error!(%error, %file, "cannot record the replay mismatch; remove the app's \

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::Digest;
 
-use super::bulk::BulkFailure;
 use super::instance::Instance;
 use super::recovery::{AppState, Readiness};
+use super::snapshot_io::BulkFailure;
 use super::{Executor, ordinal};
 use crate::config::StateKind;
-use crate::snapshots::{SnapshotWriter, Stored};
-use crate::tasks::beside;
+use crate::runtime::tasks::beside;
+use crate::storage::snapshots::{SnapshotWriter, Stored};
 
 /// A snapshot is made once in so many checkpoint intervals: the whole state is much more work than
 /// a renewal of the journal, and replaying some intervals is little.

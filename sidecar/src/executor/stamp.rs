@@ -6,10 +6,10 @@ use byzantine_proof::Digest;
 use http::{HeaderName, HeaderValue, header};
 use http_body_util::Full;
 
-use crate::behavior::Behavior;
-use crate::canonical::RequestRules;
-use crate::idempotency::KEY_HEADER;
-use crate::inputs::Inputs;
+use crate::config::Behavior;
+use crate::executor::determinism::Inputs;
+use crate::message::idempotency::KEY_HEADER;
+use crate::message::request::RequestRules;
 
 /// What replicas tell the app besides the request; equal on all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,12 +10,12 @@ use bytes::Bytes;
 use byzantine_consensus::limits::INLINE_BYTES;
 
 use super::budget::{Budget, Charge, Exhausted};
-use crate::limits::{
+use crate::config::limits::{
     ADMITTED_BYTES, MEMORY_WAIT, QUEUED_BYTES, REQUEST_OVERHEAD, STREAMED_BYTES, STREAMED_WAIT,
     UPLOAD_BUFFER_BYTES, body_bytes,
 };
-use crate::places::Visitor;
-use crate::problem::{Problem, ProblemKind};
+use crate::message::problem::{Problem, ProblemKind};
+use crate::runtime::connection_limit::Visitor;
 
 /// What a parsed field takes besides its text.
 const FIELD_OVERHEAD: usize = 128;

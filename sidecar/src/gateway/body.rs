@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use super::RequestBody;
 use super::admission::{deadline, overloaded};
 use super::budget::Charge;
-use crate::problem::{Problem, ProblemKind};
+use crate::message::problem::{Problem, ProblemKind};
 
 /// How long a body may take to arrive, not counting waits for memory.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -15,8 +15,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::places::Visitor;
-use crate::tasks::lock;
+use crate::runtime::connection_limit::Visitor;
+use crate::runtime::tasks::lock;
 
 /// A number of bytes for all clients together.
 pub(super) struct Budget {
@@ -301,7 +301,7 @@ mod tests {
     use tokio::task::JoinSet;
 
     use super::*;
-    use crate::places::Places;
+    use crate::runtime::connection_limit::Places;
 
     const LONG: Duration = Duration::from_secs(20);
 

@@ -22,11 +22,11 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::Gateway;
 use super::admission::{self, Admission};
 use super::budget::{Charge, Exhausted};
-use super::head::{MAX_FIELDS, MAX_HEAD_BYTES};
-use super::screened::{Next, READ_BYTES, Screened};
-use super::violation::Violation;
-use crate::places::Visitor;
-use crate::problem::PROBLEM_MEDIA_TYPE;
+use super::strict_http1::Violation;
+use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
+use super::strict_http1::{Next, READ_BYTES, Screened};
+use crate::message::problem::PROBLEM_MEDIA_TYPE;
+use crate::runtime::connection_limit::Visitor;
 
 /// From the first byte of a head to its end.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);

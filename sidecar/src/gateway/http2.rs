@@ -19,13 +19,13 @@ use tokio::time::{sleep, timeout};
 
 use super::admission::RequestSize;
 use super::budget::{Charge, Exhausted};
-use super::head::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::http1::Connection;
 use super::http2_body::{Feeder, Http2Body};
-use super::screened::Screened;
+use super::strict_http1::Screened;
+use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::{Gateway, RETRY_SECONDS, ReplyBody, http2_response};
-use crate::limits::CLIENT_STREAMS;
-use crate::places::Visitor;
+use crate::config::limits::CLIENT_STREAMS;
+use crate::runtime::connection_limit::Visitor;
 
 /// What a client may send on a stream before the gateway has read it: the protocol's default.
 const WINDOW_BYTES: u32 = 65_535;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use h2::{FlowControl, RecvStream};
 use hyper::body::{Body, Frame, SizeHint};
 
-use crate::tasks::lock;
+use crate::runtime::tasks::lock;
 
 /// The handler's end.
 pub(super) struct Http2Body {

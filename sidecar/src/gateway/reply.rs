@@ -9,8 +9,8 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, hea
 
 use super::digests::{WantedDigests, unencoded_digest};
 use crate::config::ProofTransport;
-use crate::idempotency::KEY_HEADER;
-use crate::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
+use crate::message::idempotency::KEY_HEADER;
+use crate::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::submission::Proved;
 
 /// A response with its whole body.

@@ -10,12 +10,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::http1::{Connection, End};
-use super::screened::Screened;
+use super::strict_http1::Screened;
 use super::{Gateway, http2};
-use crate::limits::{CLIENT_CONNECTIONS, HTTP2_CONNECTIONS};
-use crate::listeners::{accept, backlog};
-use crate::places::Places;
-use crate::process::connections_for_clients;
+use crate::config::limits::{CLIENT_CONNECTIONS, HTTP2_CONNECTIONS};
+use crate::runtime::connection_limit::Places;
+use crate::runtime::listeners::{accept, backlog};
+use crate::runtime::process::connections_for_clients;
 
 /// From one request to the next, and longer than load balancers keep theirs.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);

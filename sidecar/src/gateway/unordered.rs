@@ -17,9 +17,9 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
-use crate::behavior::Behavior;
-use crate::canonical::RequestRules;
-use crate::problem::{Problem, ProblemKind};
+use crate::config::Behavior;
+use crate::message::problem::{Problem, ProblemKind};
+use crate::message::request::RequestRules;
 
 /// How long the head of a response may take; its body may take for ever.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);

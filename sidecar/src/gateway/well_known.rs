@@ -8,8 +8,8 @@ use http::{HeaderValue, Method, header};
 use serde_json::json;
 
 use super::reply::{self, Reply};
-use crate::ledger::LedgerError;
-use crate::problem::{Problem, ProblemKind};
+use crate::message::problem::{Problem, ProblemKind};
+use crate::storage::ledger::LedgerError;
 use crate::submission::Driver;
 use crate::telemetry::Telemetry;
 

@@ -19,9 +19,9 @@ use super::PeerEvent;
 use super::framing::{Room, read_frame};
 use super::identity::Identity;
 use super::pinning::member_of;
-use crate::interposer::Isolation;
-use crate::listeners::accept;
-use crate::places::Places;
+use crate::runtime::connection_limit::Places;
+use crate::runtime::interposer::Isolation;
+use crate::runtime::listeners::accept;
 
 /// Handshakes at one time. Strangers can occupy these and nothing more, and give them up when a
 /// peer comes from another address.

@@ -17,8 +17,8 @@ use super::PeerEvent;
 use super::framing::write_frame;
 use super::identity::Identity;
 use super::lane::Lane;
-use crate::interposer::Isolation;
-use crate::tasks::jittered;
+use crate::runtime::interposer::Isolation;
+use crate::runtime::tasks::jittered;
 
 /// How long a link that ended may take to come up again before its member counts as gone.
 const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::limits::{LINK_BYTES, OFFERED_BYTES};
-use crate::tasks::lock;
+use crate::config::limits::{LINK_BYTES, OFFERED_BYTES};
+use crate::runtime::tasks::lock;
 
 /// Frames that may wait for one peer.
 const QUEUE_FRAMES: usize = 4096;

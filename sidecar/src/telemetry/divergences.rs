@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use crate::status::Divergence;
+use crate::telemetry::status::Divergence;
 
 /// The newest are kept: they are what somebody can still reproduce.
 const LIMIT: usize = 64;
@@ -83,7 +83,7 @@ fn push<T>(newest: &mut VecDeque<T>, one: T) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::Differs;
+    use crate::telemetry::status::Differs;
 
     fn divergence(replica: u8, sequence: u64) -> Divergence {
         Divergence {

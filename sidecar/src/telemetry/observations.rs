@@ -1,6 +1,6 @@
 //! What was noticed about replicas and the service, once per kind and replica.
 
-use crate::status::{Observation, ObservationKind};
+use crate::telemetry::status::{Observation, ObservationKind};
 
 /// Ten kinds or fewer for at most 32 replicas; more than this would be a defect.
 const LIMIT: usize = 400;

@@ -7,8 +7,8 @@ use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId, ResponseLeaf};
 
 use super::{Ended, MAX_OFFERS, Message, Transfer};
-use crate::snapshots::{Manifest, Part};
-use crate::tasks::beside;
+use crate::runtime::tasks::beside;
+use crate::storage::snapshots::{Manifest, Part};
 
 /// Between two questions for offers.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);

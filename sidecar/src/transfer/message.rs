@@ -5,7 +5,7 @@ use bytes::Bytes;
 use byzantine_consensus::{Entries, Sequence};
 use byzantine_proof::Digest;
 
-use crate::snapshots::Manifest;
+use crate::storage::snapshots::Manifest;
 
 /// The most snapshots that one replica offers.
 pub const MAX_OFFERS: usize = 4;

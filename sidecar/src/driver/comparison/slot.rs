@@ -7,8 +7,8 @@ use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Outcome, Sequence};
 use byzantine_proof::{Digest, LeafKind, ReplicaId};
 
 use super::Effect;
-use crate::difference::{differences, leaf};
-use crate::status::Divergence;
+use crate::message::diff::{differences, leaf};
+use crate::telemetry::status::Divergence;
 
 /// The most answers of one member that are fetched to show people what differs.
 pub(super) const DIFFERENCES: usize = 8;

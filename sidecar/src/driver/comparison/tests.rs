@@ -9,7 +9,7 @@ use byzantine_proof::{Digest, LeafKind, Signature};
 
 use super::slot::DIFFERENCES;
 use super::*;
-use crate::difference::{leaf, tests::answer};
+use crate::message::diff::{leaf, tests::answer};
 
 const OWN: ReplicaId = ReplicaId(0);
 const PEER: ReplicaId = ReplicaId(1);

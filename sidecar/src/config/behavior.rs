@@ -1,0 +1,36 @@
+//! The behavior version of a service: what its app receives and what its replicas certify.
+//!
+//! A replay must send the app what it received the first time, and all replicas must certify the
+//! same bytes. So a service keeps the version that it was created with.
+
+use std::fmt;
+
+/// A behavior version. `docs/reference/http-api.md` lists the differences.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Behavior {
+    /// Services that were created before versions were recorded.
+    #[default]
+    V1,
+    /// The app sees its client's host, HTTP limits are wider, and replays are checked.
+    V2,
+}
+
+impl Behavior {
+    /// The version of new services.
+    pub const LATEST: Self = Self::V2;
+
+    /// The number in records and in `/status`.
+    pub const fn number(self) -> u32 {
+        match self {
+            Self::V1 => 1,
+            Self::V2 => 2,
+        }
+    }
+}
+
+impl fmt::Display for Behavior {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.number().fmt(formatter)
+    }
+}

@@ -1,0 +1,95 @@
+//! What an app sees besides the request: the agreed time, and randomness made with a secret.
+//!
+//! All of it follows from the batch and the secret that the replicas share, so it is alike on each
+//! of them and at each replay. Nothing random follows from the batch alone: that is public, and a
+//! reader of the log could compute every token that the app ever made.
+
+use std::io;
+
+use byzantine_determinism::{Page, Secret, Start};
+use byzantine_proof::Digest;
+
+use crate::config::Behavior;
+use crate::config::{App, StateKind};
+use crate::error::SidecarError;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::inputs";
+
+/// The time and randomness of one app.
+#[derive(Debug)]
+pub struct Inputs {
+    secret: Secret,
+    /// Absent where the app reads the headers.
+    page: Option<Page>,
+}
+
+impl Inputs {
+    /// Reads the secret, and lays out what an unmodified app is started with.
+    ///
+    /// # Errors
+    /// [`SidecarError::Secret`] or [`SidecarError::Page`].
+    pub fn open(app: &App) -> Result<Self, SidecarError> {
+        Self::open_with(app, Behavior::V1)
+    }
+
+    /// The same for a service of that behavior version.
+    ///
+    /// # Errors
+    /// [`SidecarError::Secret`] or [`SidecarError::Page`].
+    pub fn open_with(app: &App, behavior: Behavior) -> Result<Self, SidecarError> {
+        let secret = Secret::read(&app.secret)?;
+        let page = prepare(app, &secret, behavior);
+        let page = page.map_err(|source| SidecarError::Page { source })?;
+        Ok(Self { secret, page })
+    }
+
+    /// Those of an app that reads the headers, with a secret that everybody knows.
+    #[cfg(test)]
+    pub(crate) fn headers_alone() -> Self {
+        let secret = Secret::new([0; 32]);
+        Self { secret, page: None }
+    }
+
+    /// What the header `Byzantine-Seed` says.
+    pub(crate) fn seed(&self, public: &Digest) -> [u8; 32] {
+        self.secret.seed(public.as_bytes())
+    }
+
+    /// Whether one request must have ended before the next is sent: two would draw from one
+    /// stream of random numbers.
+    pub(crate) fn are_provided(&self) -> bool {
+        self.page.is_some()
+    }
+
+    /// Tells an unmodified app what the next request finds.
+    pub(crate) fn begin(&mut self, time: u64, public: &Digest) {
+        let key = self.secret.key(public.as_bytes());
+        let begun = self.page.as_mut().map(|page| page.begin(time, &key));
+        if let Some(Err(error)) = begun {
+            tracing::error!(target: LOG_TARGET, %error, "the app cannot be told time and randomness: its answer may \
+                differ from the others'; is there room where `app.determinism.page` is?");
+        }
+    }
+}
+
+/// An app that is rebuilt by replay must start alike each time. One that keeps its data would make
+/// the same identifiers again, so each of its starts is another.
+fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<Page>> {
+    let Some(provided) = &app.determinism else {
+        return Ok(None);
+    };
+    let start = match app.state.kind {
+        StateKind::Memory => Start::Agreed {
+            time: provided.start,
+            key: secret.start_key(),
+        },
+        StateKind::None | StateKind::Durable => Start::Fresh,
+    };
+    byzantine_determinism::install(&provided.library)?;
+    let behavior = match behavior {
+        Behavior::V1 => byzantine_determinism::Behavior::V1,
+        Behavior::V2 => byzantine_determinism::Behavior::V2,
+    };
+    Page::open_with(&provided.page, &start, app.timeout, behavior).map(Some)
+}

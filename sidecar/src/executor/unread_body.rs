@@ -1,0 +1,73 @@
+//! Whether an app takes a body that it did not read for the next request.
+//!
+//! Most servers read on by themselves when an answer is out. One that does not would execute what a
+//! client wrote there, in nobody's order. Each start of the app is tried once, with a body that its
+//! health path has no use for and that is itself a request.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::leftovers";
+
+/// How long the trial may take; an app that takes longer is asked to close behind each body.
+const LATE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the answers may come to.
+const MAX_BYTES: u64 = 128 * 1024;
+
+/// Whether it certainly does not, and goes on with the same connection.
+pub(super) async fn are_skipped(address: &str, host: &str, path: &str) -> bool {
+    let tried = tokio::time::timeout(LATE_TIMEOUT, answers(address, host, path)).await;
+    if tried.is_err() {
+        tracing::warn!(
+            target: LOG_TARGET,
+            "waited {LATE_TIMEOUT:?} for the app to answer two pipelined requests and close, so \
+             each request with a body gets a new connection: make it honour `Connection: close`"
+        );
+    }
+    tried.is_ok_and(|answers| answers.is_ok_and(|answers| is_harmless(&answers)))
+}
+
+async fn answers(address: &str, host: &str, path: &str) -> io::Result<Vec<u8>> {
+    let request = format!("GET {path} HTTP/1.1\r\nhost: {host}\r\n");
+    let length = request.len() + 2;
+    let requests = format!(
+        "{request}content-length: {length}\r\n\r\n{request}\r\n{request}connection: close\r\n\r\n"
+    );
+    let mut stream = TcpStream::connect(address).await?;
+    stream.write_all(requests.as_bytes()).await?;
+    let mut answers = Vec::new();
+    stream.take(MAX_BYTES).read_to_end(&mut answers).await?;
+    Ok(answers)
+}
+
+/// Two equal answers are those to the first and the last request. Any other number is that of an
+/// app which answered the body, or closed the connection.
+fn is_harmless(answers: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(answers);
+    let statuses: Vec<&str> = text
+        .split("HTTP/1.1 ")
+        .skip(1)
+        .filter_map(|answer| answer.get(..3))
+        .collect();
+    matches!(statuses[..], [first, last] if first == last)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_two_equal_answers_are_harmless() {
+        let (well, bad) = ("HTTP/1.1 200 OK\r\n\r\nwell", "HTTP/1.1 400 Bad\r\n\r\n");
+        let harmless = |answers: &[&str]| is_harmless(answers.concat().as_bytes());
+        assert!(harmless(&[well, well]));
+        for answers in [&[][..], &[well], &[well, bad], &[well, well, well]] {
+            assert!(!harmless(answers), "{answers:?}");
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Converts HTTP messages to the form that replicas agree on and certify. Performs no I/O.
+
+pub mod diff;
+pub mod idempotency;
+pub mod problem;
+pub mod request;
+pub mod response;

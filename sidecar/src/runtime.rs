@@ -1,0 +1,9 @@
+//! Process-level building blocks: tasks, signals, listeners, resource limits and atomic files.
+
+pub mod atomic_file;
+pub(crate) mod connection_limit;
+pub mod interposer;
+pub mod listeners;
+pub(crate) mod process;
+pub mod shutdown;
+pub(crate) mod tasks;

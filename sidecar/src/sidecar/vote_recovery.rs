@@ -1,0 +1,155 @@
+//! What a replica remembers of its own votes, and how it notices that it has forgotten.
+//!
+//! A mark beside the keys says that this replica has voted. With the mark but without a journal
+//! that goes on where the ledger ends, its votes are lost: voting again could contradict them,
+//! so it abstains until the order has left behind all that it can have voted for.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use byzantine_consensus::{Record, Sequence};
+use byzantine_proof::ReplicaId;
+
+use crate::driver::{JournalLog, Opening};
+use crate::error::SidecarError;
+use crate::runtime::atomic_file;
+use crate::storage::blobs::BlobStore;
+use crate::storage::ledger::Ledger;
+use crate::telemetry::status::ObservationKind;
+use crate::telemetry::{Sighting, Telemetry};
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::memory";
+
+/// Where a replica's memory lies.
+pub(crate) struct Memory {
+    /// The journal's directory.
+    pub(crate) journal: PathBuf,
+    /// The file that says that there was a journal.
+    pub(crate) mark: PathBuf,
+    /// Whose memory it is.
+    pub(crate) replica: ReplicaId,
+    /// n, which bounds a record.
+    pub(crate) members: usize,
+    /// What its records name.
+    pub(crate) blobs: Arc<BlobStore>,
+}
+
+impl Memory {
+    /// The journal and its records; a journal that only says so where memory is lost.
+    pub(crate) fn open(
+        &self,
+        ledger: &Ledger,
+        telemetry: &Telemetry,
+    ) -> Result<(JournalLog, Vec<Record>), SidecarError> {
+        let fsync = || telemetry.metrics().journal_fsync();
+        // Asked first: opening makes an empty journal, which after a crash would pass for a first one.
+        let opening = if self.mark.exists() && is_blank(&self.journal) {
+            Opening::Lost("there is no journal, and this replica has voted before".to_owned())
+        } else {
+            JournalLog::open(
+                &self.journal,
+                self.members,
+                Arc::clone(&self.blobs),
+                fsync(),
+            )?
+        };
+        let lost = match opening {
+            Opening::Lost(damage) => damage,
+            Opening::Read { log, records } => match gap(&records, ledger.sequence()) {
+                None => return self.mark().map(|()| (log, records)),
+                // Dropping the journal gives its directory free.
+                Some(gap) => gap,
+            },
+        };
+        self.tell(&lost, telemetry);
+        self.mark()?;
+        JournalLog::start_over(
+            &self.journal,
+            self.members,
+            Arc::clone(&self.blobs),
+            fsync(),
+        )
+    }
+
+    fn mark(&self) -> Result<(), SidecarError> {
+        if self.mark.exists() {
+            return Ok(());
+        }
+        atomic_file::write(&self.mark, b"").map_err(|source| SidecarError::Mark {
+            path: self.mark.clone(),
+            source,
+        })
+    }
+
+    fn tell(&self, lost: &str, telemetry: &Telemetry) {
+        tracing::error!(
+            target: LOG_TARGET,
+            lost,
+            "this replica does not know any more what it voted for: it abstains until the others \
+             have gone past it, and takes what it lacks from them"
+        );
+        telemetry.observe(Sighting {
+            kind: ObservationKind::DamagedJournal,
+            replica: Some(self.replica.0),
+            sequence: None,
+            detail: format!(
+                "replica {} lost its votes and abstains: {lost}",
+                self.replica
+            ),
+            next_step: "wait until it votes again; if it was not you who took its files away, look \
+                        at its disk. The damaged files are kept beside the new ones",
+        });
+    }
+}
+
+/// Rule 30: what is missing between the ledger and a journal. Each start writes a base too, since
+/// a crash may leave the ledger ahead of the journal.
+fn gap(records: &[Record], ledger: Sequence) -> Option<String> {
+    records.iter().find_map(|record| match record {
+        Record::Base(begins) if *begins > ledger => Some(format!(
+            "the journal begins after sequence {begins}, and the ledger ends at {ledger}"
+        )),
+        _ => None,
+    })
+}
+
+/// Whether nothing was ever written there.
+fn is_blank(journal: &Path) -> bool {
+    let Ok(entries) = fs::read_dir(journal) else {
+        return true;
+    };
+    let names = entries.flatten().map(|entry| entry.file_name());
+    names.into_iter().all(|name| name == "lock")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_journal_that_goes_on_from_the_ledger_is_whole() {
+        let records = [Record::View(None)];
+        assert_eq!(gap(&records, Sequence(0)), None);
+        assert_eq!(gap(&[], Sequence(9)), None);
+    }
+
+    #[test]
+    fn a_journal_that_begins_above_the_ledger_is_not() {
+        let records = [0, 8].map(|sequence| Record::Base(Sequence(sequence)));
+        assert_eq!(gap(&records, Sequence(8)), None);
+        let told = gap(&records, Sequence(7)).unwrap();
+        assert!(told.contains("begins after sequence 8"), "{told}");
+    }
+
+    #[test]
+    fn what_was_written_once_is_not_blank() {
+        let directory = tempfile::tempdir().unwrap();
+        assert!(is_blank(&directory.path().join("journal")));
+        fs::write(directory.path().join("lock"), "1").unwrap();
+        assert!(is_blank(directory.path()));
+        fs::write(directory.path().join("segment"), "").unwrap();
+        assert!(!is_blank(directory.path()));
+    }
+}

@@ -1,0 +1,10 @@
+//! What a replica stores on disk, except for the journal: the ledger, large bodies, snapshots, keys.
+
+mod behavior_record;
+pub mod blobs;
+pub mod directory;
+pub mod disk_space;
+pub mod keystore;
+pub mod ledger;
+pub(crate) mod quarantine;
+pub mod snapshots;

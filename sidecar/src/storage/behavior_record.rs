@@ -1,0 +1,150 @@
+//! The files that record a service's behavior version.
+//!
+//! There are two records. Whoever creates a service writes one beside the shared secret. Each
+//! replica pins the version beside its keys before it has any data, and from then on only the pin
+//! counts. Releases without versions wrote neither, so no record means [`Behavior::V1`].
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use crate::config::{Behavior, Config};
+use crate::error::SidecarError;
+use crate::runtime::atomic_file;
+use crate::storage::directory::{self, VOTE_MARK};
+
+/// The name of both records.
+const RECORD: &str = "behavior";
+
+impl Behavior {
+    /// Reads the record in `directory`, if there is one.
+    ///
+    /// # Errors
+    /// [`SidecarError::BehaviorRecord`] if it is unreadable or names an unknown version.
+    pub fn read(directory: &Path) -> Result<Option<Self>, SidecarError> {
+        let path = directory.join(RECORD);
+        let text = match std::fs::read_to_string(&path) {
+            Ok(text) => text,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            Err(source) => return Err(unusable(path, source)),
+        };
+        let number = text.trim_start_matches('\u{feff}').trim();
+        let mut known = [Self::V1, Self::V2].into_iter();
+        let found = known.find(|version| version.to_string() == number);
+        found.map(Some).ok_or_else(|| {
+            let shown: String = number.chars().take(20).collect();
+            let why = format!("it says {shown:?}, and this release knows versions 1 and 2");
+            unusable(path, io::Error::new(ErrorKind::InvalidData, why))
+        })
+    }
+
+    /// Writes the record in `directory`, atomically and durably.
+    ///
+    /// # Errors
+    /// [`SidecarError::BehaviorRecord`].
+    pub fn write(self, directory: &Path) -> Result<(), SidecarError> {
+        let path = directory.join(RECORD);
+        let written = atomic_file::write(&path, format!("{self}\n").as_bytes());
+        written.map_err(|source| unusable(path, source))
+    }
+
+    /// The version that a replica with this configuration runs. Changes nothing on disk.
+    ///
+    /// # Errors
+    /// [`SidecarError::BehaviorRecord`].
+    pub fn of(config: &Config) -> Result<Self, SidecarError> {
+        let service = config.app.secret.parent().unwrap_or(Path::new("."));
+        Self::of_replica(service, &config.keys, &config.data)
+    }
+
+    fn of_replica(service: &Path, keys: &Path, data: &Path) -> Result<Self, SidecarError> {
+        if let Some(pinned) = Self::read(keys)? {
+            return Ok(pinned);
+        }
+        if let Some(stored) = directory::behavior(data) {
+            return Ok(stored);
+        }
+        if keys.join(VOTE_MARK).exists() {
+            // It ran under a release that pinned nothing, and has lost its ledger since.
+            return Ok(Self::V1);
+        }
+        Ok(Self::read(service)?.unwrap_or_default())
+    }
+
+    /// Records the version beside a replica's keys, unless it is there.
+    pub(crate) fn pin(self, keys: &Path) -> Result<(), SidecarError> {
+        match Self::read(keys)? {
+            Some(_) => Ok(()),
+            None => self.write(keys),
+        }
+    }
+}
+
+fn unusable(path: PathBuf, source: io::Error) -> SidecarError {
+    SidecarError::BehaviorRecord { path, source }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    struct Replica(tempfile::TempDir);
+
+    impl Replica {
+        fn of_service(record: Option<Behavior>) -> Self {
+            let replica = Self(tempfile::tempdir().unwrap());
+            fs::create_dir(replica.path("keys")).unwrap();
+            if let Some(record) = record {
+                record.write(replica.0.path()).unwrap();
+            }
+            replica
+        }
+
+        fn path(&self, name: &str) -> PathBuf {
+            self.0.path().join(name)
+        }
+
+        fn behavior(&self) -> Result<Behavior, SidecarError> {
+            Behavior::of_replica(self.0.path(), &self.path("keys"), &self.path("data"))
+        }
+    }
+
+    #[test]
+    fn a_new_replica_follows_the_record_of_its_service() {
+        let new = Replica::of_service(Some(Behavior::V2));
+        assert_eq!(new.behavior().unwrap(), Behavior::V2);
+        assert_eq!(Replica::of_service(None).behavior().unwrap(), Behavior::V1);
+    }
+
+    #[test]
+    fn the_pin_outlives_the_ledger_and_the_service_record() {
+        let replica = Replica::of_service(Some(Behavior::V2));
+        Behavior::V2.pin(&replica.path("keys")).unwrap();
+        fs::write(replica.path("keys").join(VOTE_MARK), "").unwrap();
+        fs::remove_file(replica.path(RECORD)).unwrap();
+        assert_eq!(replica.behavior().unwrap(), Behavior::V2);
+    }
+
+    #[test]
+    fn a_replica_with_data_and_no_pin_is_old_whatever_the_service_record_says() {
+        let replica = Replica::of_service(Some(Behavior::V2));
+        drop(directory::claim(&replica.path("data"), Behavior::V1).unwrap());
+        fs::write(replica.path("data").join(directory::LEDGER), "").unwrap();
+        assert_eq!(replica.behavior().unwrap(), Behavior::V1);
+
+        fs::remove_dir_all(replica.path("data")).unwrap();
+        fs::write(replica.path("keys").join(VOTE_MARK), "").unwrap();
+        assert_eq!(replica.behavior().unwrap(), Behavior::V1);
+    }
+
+    #[test]
+    fn an_edited_record_is_read_and_an_unknown_version_is_refused() {
+        let replica = Replica::of_service(None);
+        fs::write(replica.path(RECORD), "\u{feff}2\r\n").unwrap();
+        assert_eq!(replica.behavior().unwrap(), Behavior::V2);
+        fs::write(replica.path(RECORD), "3\n").unwrap();
+        let message = replica.behavior().unwrap_err().to_string();
+        assert!(message.contains("it says \"3\""), "{message}");
+    }
+}

@@ -1,0 +1,432 @@
+//! Long bodies on disk: each is a file named by its digest, so equal ones are there once.
+//!
+//! What a record of the journal or an entry of the ledger names is durable before it is:
+//! [`BlobStore::sync`] comes before the journal's. The ledger says what it needs no more. All else
+//! goes only when the journal has just been renewed, and so names nothing that the core does not.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use byzantine_consensus::limits::{BATCH_REQUESTS, BLOB_BYTES};
+use byzantine_consensus::{Blob, Sequence};
+use byzantine_proof::{Digest, ReplicaId};
+
+use crate::runtime::tasks::lock;
+
+/// What a peer may send unasked before anything names it; the oldest gives way.
+const UNASKED_BYTES: u64 = 2 * BLOB_BYTES as u64;
+
+/// The same of what was asked for: the contents of one batch, which are needed together.
+const ASKED_BYTES: u64 = (BATCH_REQUESTS * BLOB_BYTES) as u64;
+
+/// How the name of a file ends that is not synced yet.
+const DRAFT: &str = "new";
+
+/// The long bodies of one replica.
+#[derive(Debug)]
+pub struct BlobStore {
+    directory: PathBuf,
+    parts: AtomicU64,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Those that are not synced yet.
+    drafts: BTreeSet<Digest>,
+    /// Those that something besides the ledger may name.
+    needed: BTreeMap<Digest, Need>,
+    /// What each peer sent since the last sweep, unasked or asked.
+    arrived: BTreeMap<(ReplicaId, bool), VecDeque<Blob>>,
+}
+
+/// Why a body outlives a sweep.
+#[derive(Debug, Default)]
+struct Need {
+    /// It came or was named since the last one.
+    seen: bool,
+    /// This replica made it since the last one.
+    made: bool,
+    /// It may be an answer that the executor has not reported, until this sequence is certified.
+    until: Sequence,
+}
+
+impl BlobStore {
+    /// Opens or makes the directory. `in_ledger` says what the ledger names; the rest may be named
+    /// by the journal.
+    pub fn open(directory: PathBuf, in_ledger: impl Fn(&Digest) -> bool) -> io::Result<Self> {
+        fs::create_dir_all(&directory)?;
+        let mut state = State::default();
+        for file in fs::read_dir(&directory)? {
+            let path = file?.path();
+            let name = path.file_stem().and_then(|name| name.to_str());
+            let Some(digest) = name.and_then(Digest::from_hex) else {
+                fs::remove_file(&path)?;
+                continue;
+            };
+            if path.extension().is_some() {
+                // A killed process leaves it whole, a power failure need not.
+                if Digest::of(&fs::read(&path)?) != digest {
+                    fs::remove_file(&path)?;
+                    continue;
+                }
+                state.drafts.insert(digest);
+            }
+            if !in_ledger(&digest) {
+                state.need(digest).made = true;
+            }
+        }
+        Ok(Self {
+            directory,
+            parts: AtomicU64::new(0),
+            state: Mutex::new(state),
+        })
+    }
+
+    /// Keeps bytes under their name.
+    pub fn keep(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
+        if self.keep_again(blob) {
+            return Ok(());
+        }
+        self.write(blob, bytes)
+    }
+
+    /// Keeps a body as if it had just been made; `false` where it is not here.
+    pub fn keep_again(&self, blob: &Blob) -> bool {
+        let mut state = lock(&self.state);
+        state.need(blob.digest).made = true;
+        self.is_here(&state, blob)
+    }
+
+    /// Takes what a peer sent. It stays if something looks for it soon.
+    pub fn arrived(
+        &self,
+        (from, asked): (ReplicaId, bool),
+        blob: &Blob,
+        bytes: &[u8],
+    ) -> io::Result<()> {
+        if !blob.is_apart() || self.is_here(&lock(&self.state), blob) {
+            return Ok(());
+        }
+        self.write(blob, bytes)?;
+        let mut state = lock(&self.state);
+        let arrived = state.arrived.entry((from, asked)).or_default();
+        arrived.push_back(*blob);
+        let mut room = if asked { ASKED_BYTES } else { UNASKED_BYTES };
+        let kept = arrived.iter().rev().take_while(|blob| {
+            let fits = room >= blob.length;
+            room = room.saturating_sub(blob.length);
+            fits
+        });
+        let over = arrived.len() - kept.count();
+        let over: Vec<Blob> = arrived.drain(..over).collect();
+        for blob in over {
+            self.remove_unneeded(&mut state, &blob.digest)?;
+        }
+        Ok(())
+    }
+
+    /// The bytes behind a name, for those who compare them with it themselves.
+    pub fn read_unchecked(&self, blob: &Blob) -> io::Result<Bytes> {
+        // Opened under the lock, since a sync renames it.
+        let mut file = File::open(self.path(&lock(&self.state), &blob.digest))?;
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).map(|_| bytes.into())
+    }
+
+    /// The bytes behind a name; `InvalidData` where they are not what they were.
+    pub fn read(&self, blob: &Blob) -> io::Result<Bytes> {
+        let bytes = self.read_unchecked(blob)?;
+        if Blob::of(&bytes) == *blob {
+            return Ok(bytes);
+        }
+        let text = format!("the body {} has rotted", blob.digest);
+        Err(io::Error::new(ErrorKind::InvalidData, text))
+    }
+
+    /// Returns once all that is kept is durable.
+    pub fn sync(&self) -> io::Result<()> {
+        let drafts = lock(&self.state).drafts.clone();
+        if drafts.is_empty() {
+            return Ok(());
+        }
+        for digest in &drafts {
+            match File::open(self.draft(digest)) {
+                Ok(file) => file.sync_data()?,
+                // It was removed in the meantime: nothing needs it.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let mut state = lock(&self.state);
+        for digest in drafts {
+            if state.drafts.remove(&digest) {
+                fs::rename(self.draft(&digest), self.place(&digest))?;
+            }
+        }
+        drop(state);
+        File::open(&self.directory)?.sync_all()
+    }
+
+    /// Whether a body is here. If so, it outlives the next sweep.
+    pub fn has(&self, blob: &Blob) -> bool {
+        let mut state = lock(&self.state);
+        let here = self.is_here(&state, blob);
+        if here {
+            state.need(blob.digest);
+        }
+        here
+    }
+
+    /// Whether a sweep would find nothing to do.
+    pub fn is_swept(&self) -> bool {
+        let state = lock(&self.state);
+        state.needed.is_empty() && state.arrived.is_empty()
+    }
+
+    /// Frees the peers' shares, and drops what nothing has named since the sweep before. `named` is
+    /// what core, journal and waiting clients name now.
+    pub fn sweep(
+        &self,
+        named: &BTreeSet<Blob>,
+        (certified, committed): (Sequence, Sequence),
+        in_ledger: impl Fn(&Digest) -> bool,
+    ) -> io::Result<()> {
+        let mut state = lock(&self.state);
+        let arrived = std::mem::take(&mut state.arrived);
+        for blob in arrived.values().flatten().chain(named) {
+            state.need(blob.digest);
+        }
+        let over = state
+            .needed
+            .extract_if(.., |_, need| !need.lasts(certified, committed));
+        let over: Vec<Digest> = over.map(|(digest, _)| digest).collect();
+        let mut unnamed = over.iter().filter(|digest| !in_ledger(digest));
+        unnamed.try_for_each(|digest| self.remove_unneeded(&mut state, digest))
+    }
+
+    /// The ledger names these no more, durably.
+    pub fn release(&self, digests: &[Digest]) -> io::Result<()> {
+        let mut state = lock(&self.state);
+        for digest in digests {
+            self.remove_unneeded(&mut state, digest)?;
+        }
+        Ok(())
+    }
+
+    fn write(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
+        let part = self.parts.fetch_add(1, Ordering::Relaxed);
+        let part = self.directory.join(format!("part-{part}"));
+        let written = File::create(&part).and_then(|mut file| file.write_all(bytes));
+        if let Err(error) = written {
+            // A full disk needs the room.
+            let _ = fs::remove_file(&part);
+            return Err(error);
+        }
+        let mut state = lock(&self.state);
+        if self.is_here(&state, blob) {
+            return fs::remove_file(part);
+        }
+        fs::rename(part, self.draft(&blob.digest))?;
+        state.drafts.insert(blob.digest);
+        Ok(())
+    }
+
+    fn remove_unneeded(&self, state: &mut State, digest: &Digest) -> io::Result<()> {
+        if state.needed.contains_key(digest) {
+            return Ok(());
+        }
+        let path = self.path(state, digest);
+        state.drafts.remove(digest);
+        match fs::remove_file(path) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    fn is_here(&self, state: &State, blob: &Blob) -> bool {
+        let file = fs::metadata(self.path(state, &blob.digest));
+        file.is_ok_and(|file| file.len() == blob.length)
+    }
+
+    fn path(&self, state: &State, digest: &Digest) -> PathBuf {
+        if state.drafts.contains(digest) {
+            self.draft(digest)
+        } else {
+            self.place(digest)
+        }
+    }
+
+    fn place(&self, digest: &Digest) -> PathBuf {
+        self.directory.join(digest.to_string())
+    }
+
+    fn draft(&self, digest: &Digest) -> PathBuf {
+        self.place(digest).with_extension(DRAFT)
+    }
+
+    /// Where they lie.
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+}
+
+impl State {
+    fn need(&mut self, digest: Digest) -> &mut Need {
+        let need = self.needed.entry(digest).or_default();
+        need.seen = true;
+        need
+    }
+}
+
+impl Need {
+    /// Ages by one sweep.
+    fn lasts(&mut self, certified: Sequence, committed: Sequence) -> bool {
+        if std::mem::take(&mut self.made) {
+            self.until = committed;
+        }
+        std::mem::take(&mut self.seen) || self.until > certified
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FROM: ReplicaId = ReplicaId(3);
+    const IDLE: (Sequence, Sequence) = (Sequence(9), Sequence(9));
+
+    fn store(home: &tempfile::TempDir) -> BlobStore {
+        BlobStore::open(home.path().join("blobs"), |_| false).unwrap()
+    }
+
+    fn body(seed: u8, length: usize) -> Vec<u8> {
+        vec![seed; length]
+    }
+
+    fn keep(store: &BlobStore, bytes: &[u8]) -> Blob {
+        let blob = Blob::of(bytes);
+        store.keep(&blob, bytes).unwrap();
+        blob
+    }
+
+    fn files(store: &BlobStore) -> usize {
+        fs::read_dir(store.directory()).unwrap().count()
+    }
+
+    #[test]
+    fn equal_bodies_are_there_once_and_survive() {
+        let home = tempfile::tempdir().unwrap();
+        let bytes = body(1, 100_000);
+        let blob = {
+            let store = store(&home);
+            let blob = keep(&store, &bytes);
+            assert_eq!(keep(&store, &bytes), blob);
+            assert_eq!(store.read(&blob).unwrap(), bytes);
+            blob
+        };
+        // A killed process left a draft.
+        let store = store(&home);
+        assert!(store.has(&blob));
+        store.sync().unwrap();
+        assert_eq!(
+            (files(&store), store.read(&blob).unwrap()),
+            (1, bytes.into())
+        );
+    }
+
+    #[test]
+    fn what_was_torn_or_rots_is_not_taken_for_the_body() {
+        let home = tempfile::tempdir().unwrap();
+        let store_before = store(&home);
+        let torn = keep(&store_before, &body(1, 100_000));
+        fs::write(store_before.draft(&torn.digest), body(0, 100_000)).unwrap();
+        let store = store(&home);
+        assert!(!store.has(&torn));
+        let rots = keep(&store, &body(2, 100_000));
+        store.sync().unwrap();
+        fs::write(store.place(&rots.digest), body(0, 100_000)).unwrap();
+        let error = store.read(&rots).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::InvalidData);
+    }
+
+    #[test]
+    fn a_peer_fills_its_own_room_and_no_more() {
+        let home = tempfile::tempdir().unwrap();
+        let store = store(&home);
+        let claimed = body(0, BLOB_BYTES);
+        let arrives = |bytes: &[u8]| {
+            let blob = Blob::of(bytes);
+            store.arrived((FROM, false), &blob, bytes).unwrap();
+        };
+        arrives(&claimed);
+        assert!(store.has(&Blob::of(&claimed)));
+        for seed in 1..9 {
+            arrives(&body(seed, BLOB_BYTES));
+            arrives(&body(seed, 10));
+        }
+        assert_eq!(files(&store), 3, "two that nothing looked for");
+        assert!(store.has(&Blob::of(&claimed)));
+    }
+
+    #[test]
+    fn a_peer_evicts_nothing_that_the_ledger_names() {
+        let home = tempfile::tempdir().unwrap();
+        let store = store(&home);
+        let arrives = |seed| {
+            let bytes = body(seed, BLOB_BYTES);
+            let blob = Blob::of(&bytes);
+            store.arrived((FROM, false), &blob, &bytes).unwrap();
+            blob
+        };
+        let certified = arrives(0);
+        assert!(store.has(&certified));
+        for _ in 0..2 {
+            store.sweep(&BTreeSet::new(), IDLE, |_| true).unwrap();
+        }
+        arrives(1);
+        arrives(2);
+        assert!(store.read(&certified).is_ok());
+    }
+
+    #[test]
+    fn an_answer_stays_while_its_batch_runs_and_a_peers_stray_does_not() {
+        let home = tempfile::tempdir().unwrap();
+        let (store, stray) = (store(&home), body(2, 9_000));
+        let answer = keep(&store, &body(1, 9_000));
+        store
+            .arrived((FROM, true), &Blob::of(&stray), &stray)
+            .unwrap();
+        for _ in 0..5 {
+            store
+                .sweep(&BTreeSet::new(), (Sequence(8), Sequence(9)), |_| false)
+                .unwrap();
+        }
+        assert!(files(&store) == 1 && store.read(&answer).is_ok());
+        store.sweep(&BTreeSet::new(), IDLE, |_| false).unwrap();
+        assert!(files(&store) == 0 && store.is_swept());
+    }
+
+    #[test]
+    fn what_nothing_needs_any_more_goes() {
+        let home = tempfile::tempdir().unwrap();
+        let store = store(&home);
+        let [waits, kept, stray] = [1, 2, 3].map(|seed| keep(&store, &body(seed, 9_000)));
+        let agreement = BTreeSet::from([waits]);
+        let in_ledger = |digest: &Digest| *digest == kept.digest;
+        for _ in 0..2 {
+            assert_eq!(files(&store), 3);
+            store.sweep(&agreement, IDLE, in_ledger).unwrap();
+        }
+        assert_eq!(files(&store), 2);
+        assert!(store.read(&stray).is_err());
+        store.release(&[waits.digest, kept.digest]).unwrap();
+        assert_eq!(files(&store), 1);
+        assert!(store.read(&waits).is_ok(), "a batch may name it still");
+    }
+}

@@ -1,0 +1,116 @@
+//! A replica's data directory: one process uses it, and only in the format that it was made with.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use crate::config::Behavior;
+use crate::error::SidecarError;
+use crate::runtime::atomic_file;
+
+/// The ledger's file.
+pub(crate) const LEDGER: &str = "ledger.redb";
+
+/// The journal's directory.
+pub(crate) const JOURNAL: &str = "journal";
+
+/// The file beside the keys that records that this replica has voted.
+pub(crate) const VOTE_MARK: &str = "has-voted";
+
+/// The file that names the format. The first version wrote none.
+const FORMAT_FILE: &str = "FORMAT";
+
+/// Format 5 has the files of format 4. The name keeps releases that only know behavior version 1
+/// from replaying requests differently than they were executed.
+const fn format(behavior: Behavior) -> &'static [u8] {
+    match behavior {
+        Behavior::V1 => b"byzantine-data/4\n",
+        Behavior::V2 => b"byzantine-data/5\n",
+    }
+}
+
+fn behavior_of(named: &[u8]) -> Option<Behavior> {
+    let mut known = [Behavior::V1, Behavior::V2].into_iter();
+    known.find(|behavior| format(*behavior) == named)
+}
+
+fn has_data(path: &Path) -> bool {
+    path.join(LEDGER).exists() || path.join(JOURNAL).exists()
+}
+
+/// The behavior version that the directory's data was written with; `None` if it has no data.
+pub(crate) fn behavior(path: &Path) -> Option<Behavior> {
+    let named = fs::read(path.join(FORMAT_FILE)).unwrap_or_default();
+    has_data(path).then(|| behavior_of(&named).unwrap_or_default())
+}
+
+/// Checks that a directory is new or of this version, and changes nothing. Opening the journal or
+/// the ledger would: both mend what they take for damage.
+///
+/// # Errors
+/// [`SidecarError::DataFormat`] or [`SidecarError::DataDirectory`].
+pub fn check(path: &Path) -> Result<(), SidecarError> {
+    let usable = match fs::read(path.join(FORMAT_FILE)) {
+        Ok(named) => behavior_of(&named).is_some(),
+        Err(error) if error.kind() == ErrorKind::NotFound => !has_data(path),
+        Err(error) => return Err(unusable(path, error)),
+    };
+    let path = path.to_owned();
+    usable
+        .then_some(())
+        .ok_or(SidecarError::DataFormat { path })
+}
+
+/// Takes a directory for this process, as long as the returned file is open.
+pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarError> {
+    check(path)?;
+    let failed = |source| unusable(path, source);
+    fs::create_dir_all(path).map_err(failed)?;
+    let lock = File::create(path.join("LOCK")).map_err(failed)?;
+    lock.try_lock().map_err(|error| match error {
+        TryLockError::WouldBlock => SidecarError::DataDirectoryInUse { path: path.into() },
+        TryLockError::Error(source) => failed(source),
+    })?;
+    if !has_data(path) {
+        atomic_file::write(&path.join(FORMAT_FILE), format(behavior)).map_err(failed)?;
+    }
+    Ok(lock)
+}
+
+fn unusable(path: &Path, source: io::Error) -> SidecarError {
+    let path = path.to_owned();
+    SidecarError::DataDirectory { path, source }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_of_another_version_is_refused_and_left_as_it_is() {
+        for name in [LEDGER, JOURNAL, FORMAT_FILE] {
+            let data = tempfile::tempdir().unwrap();
+            fs::write(data.path().join(name), "old").unwrap();
+            let error = claim(data.path(), Behavior::V1).unwrap_err().to_string();
+            assert!(
+                error.contains("another version") && error.contains("--fresh"),
+                "{error}"
+            );
+            assert_eq!(fs::read_dir(data.path()).unwrap().count(), 1);
+            assert_eq!(fs::read(data.path().join(name)).unwrap(), b"old");
+        }
+    }
+
+    #[test]
+    fn an_own_directory_is_taken_by_one_process_at_a_time() {
+        let data = tempfile::tempdir().unwrap();
+        let first = claim(data.path(), Behavior::V1).unwrap();
+        fs::write(data.path().join(LEDGER), "").unwrap();
+        assert!(matches!(
+            claim(data.path(), Behavior::V1),
+            Err(SidecarError::DataDirectoryInUse { .. })
+        ));
+        drop(first);
+        claim(data.path(), Behavior::V1).unwrap();
+    }
+}

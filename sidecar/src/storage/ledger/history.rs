@@ -1,0 +1,36 @@
+//! What the gateway and the executor read from the ledger.
+
+use byzantine_consensus::{Answer, Execution, Sequence};
+use byzantine_proof::TlogProof;
+
+use crate::error::LedgerError;
+
+/// An answer with everything a client needs to check it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proved {
+    /// The settled answer.
+    pub answer: Answer,
+    /// The proof, with exactly k cosignatures.
+    pub proof: TlogProof,
+}
+
+impl Proved {
+    /// How long its content is, wherever that lies.
+    pub fn content_length(&self) -> u64 {
+        let apart = self.answer.blob().map(|blob| blob.length);
+        apart.unwrap_or(self.answer.content.len() as u64)
+    }
+}
+
+/// Every app call ever executed here, in order, for apps that are rebuilt by replay.
+pub trait History: Send + Sync {
+    /// At most `limit` executions from `sequence` on, ascending; empty past the last one. Items
+    /// that did not call the app are left out.
+    ///
+    /// # Errors
+    /// The ledger's; [`LedgerError::Pruned`] where bodies from there on were dropped.
+    fn calls_from(&self, sequence: Sequence, limit: usize) -> Result<Vec<Execution>, LedgerError>;
+
+    /// The sequence in which to look for a call first: it is that one's, or it lies before.
+    fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError>;
+}

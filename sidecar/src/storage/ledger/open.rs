@@ -1,0 +1,189 @@
+//! Opening: the file must be this replica's and agree with itself.
+
+use std::io::ErrorKind;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use byzantine_consensus::LedgerState;
+use byzantine_proof::tree::Frontier;
+use byzantine_proof::{Membership, ReplicaId};
+use redb::{
+    Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
+    StorageError,
+};
+
+use super::Ledger;
+use super::entry::StoredEntry;
+use super::table::{ENTRIES, FACTS, FIRST_BODIES};
+use super::tail::{Tail, edge};
+use super::{LedgerError, Result};
+use crate::config::limits::LEDGER_BYTES;
+
+const FORMAT: &str = "byzantine-ledger/7";
+
+impl Ledger {
+    /// Opens the ledger of `replica`, or makes an empty one.
+    pub fn open(path: &Path, membership: Arc<Membership>, replica: ReplicaId) -> Result<Self> {
+        let mut builder = Database::builder();
+        builder.set_cache_size(LEDGER_BYTES);
+        let database = opened(path, &builder)?;
+        let ledger = Self {
+            path: path.to_owned(),
+            database,
+            membership,
+            bodies: AtomicU64::new(0),
+            spare: AtomicU64::new(0),
+            tail: Mutex::default(),
+            end: Mutex::default(),
+        };
+        ledger.claim(replica)?;
+        ledger.find_end()?;
+        Ok(ledger)
+    }
+
+    /// Gives what its file does not need back to the disk. This takes a while.
+    pub fn compact(&mut self) -> Result<()> {
+        self.database.compact()?;
+        Ok(())
+    }
+
+    /// Writes whose ledger it is, or checks that.
+    fn claim(&self, replica: ReplicaId) -> Result<()> {
+        let owner = format!("replica {replica} of {}", self.membership.origin());
+        let write = self.database.begin_write()?;
+        let (format, found) = {
+            let mut facts = write.open_table(FACTS)?;
+            let format = settle_fact(&mut facts, "format", FORMAT)?;
+            (format, settle_fact(&mut facts, "owner", &owner)?)
+        };
+        let path = self.path.clone();
+        if format != FORMAT {
+            let (found, expected) = (format, FORMAT);
+            return Err(LedgerError::Format {
+                path,
+                found,
+                expected,
+            });
+        }
+        if found != owner {
+            let expected = owner;
+            return Err(LedgerError::Foreign {
+                path,
+                found,
+                expected,
+            });
+        }
+        // The first write makes all tables.
+        if write.list_tables()?.count() == 1 {
+            self.commit(write, &mut Tail::default())?;
+        }
+        Ok(())
+    }
+
+    /// Finds the end and checks that the tree belongs to it.
+    fn find_end(&self) -> Result<()> {
+        let read = self.database.begin_read()?;
+        let bodies = self.fact(&read, FIRST_BODIES)?.unwrap_or(0);
+        self.bodies.store(bodies, Ordering::Release);
+        let entries = read.open_table(ENTRIES)?;
+        let Some((sequence, bytes)) = entries.last()? else {
+            return Ok(());
+        };
+        let entry: StoredEntry = self.decoded(bytes.value(), "its last entry cannot be read")?;
+        let frontier = self.frontier(&read, entry.size)?;
+        if sequence.value() != entry.sequence.0 || frontier.root() != entry.root {
+            return Err(self.damaged("its tree is not that of its last entry"));
+        }
+        let certificate = self.covering(&read, entry.sequence)?;
+        self.advance(LedgerState {
+            sequence: entry.sequence,
+            time: entry.time,
+            ordinal: entry.ordinal,
+            frontier,
+            checkpoint: Some(self.checkpoint(&read, certificate)?),
+        });
+        Ok(())
+    }
+
+    fn frontier(&self, read: &ReadTransaction, size: u64) -> Result<Frontier> {
+        let hashes = self.hashes(read, |node| {
+            edge(size)
+                .map(|(level, index)| node(level, index))
+                .collect()
+        })?;
+        let frontier = Frontier::from_parts(size, hashes);
+        frontier.map_err(|_| self.damaged("its size is impossible"))
+    }
+
+    /// A number among the facts.
+    fn fact(&self, read: &ReadTransaction, name: &str) -> Result<Option<u64>> {
+        let facts = read.open_table(FACTS)?;
+        let Some(bytes) = facts.get(name)? else {
+            return Ok(None);
+        };
+        let number = <[u8; 8]>::try_from(bytes.value());
+        let number = number.map_err(|_| self.damaged("a number of its own cannot be read"))?;
+        Ok(Some(u64::from_be_bytes(number)))
+    }
+}
+
+/// Opens the file and compares every page with its checksum. The store does that by itself only
+/// after a crash, and would take what has rotted since for what was written; and where the rot is
+/// in its own tables, it panics.
+fn opened(path: &Path, builder: &redb::Builder) -> Result<Database> {
+    let rotten = || {
+        let (path, what) = (path.to_owned(), "pages of it are not what was written");
+        LedgerError::Damaged { path, what }
+    };
+    let open = || {
+        let mut database = builder.create(path)?;
+        Ok((database.check_integrity()?, database))
+    };
+    match catch_unwind(AssertUnwindSafe(open)) {
+        Ok(Ok((true, database))) => Ok(database),
+        // What the store made of the file is not what was promised to be kept.
+        Ok(Ok((false, _))) | Err(_) => Err(rotten()),
+        Ok(Err(error)) if is_rot(&error) => Err(rotten()),
+        Ok(Err(error)) => Err(unopenable(path, error)),
+    }
+}
+
+fn is_rot(error: &DatabaseError) -> bool {
+    match error {
+        DatabaseError::Storage(StorageError::Corrupted(_)) => true,
+        DatabaseError::Storage(StorageError::Io(error)) => {
+            matches!(
+                error.kind(),
+                ErrorKind::InvalidData | ErrorKind::UnexpectedEof
+            )
+        }
+        _ => false,
+    }
+}
+
+fn unopenable(path: &Path, error: DatabaseError) -> LedgerError {
+    let path = path.to_owned();
+    match error {
+        DatabaseError::DatabaseAlreadyOpen => LedgerError::InUse { path },
+        source => LedgerError::Unopenable {
+            path,
+            source: Box::new(source),
+        },
+    }
+}
+
+/// Writes a fact into a new ledger; returns what stands there.
+fn settle_fact(
+    facts: &mut redb::Table<'_, &'static str, &'static [u8]>,
+    name: &str,
+    value: &str,
+) -> Result<String> {
+    let found = facts.get(name)?;
+    let found = found.map(|bytes| String::from_utf8_lossy(bytes.value()).into_owned());
+    if found.is_none() {
+        facts.insert(name, value.as_bytes())?;
+    }
+    Ok(found.unwrap_or_else(|| value.to_owned()))
+}

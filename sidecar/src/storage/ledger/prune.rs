@@ -1,0 +1,145 @@
+//! Dropping bodies that no replay may need and that are old enough. Leaves, tree and a
+//! certificate for each window stay for ever, since proofs stand on them.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::{Sequence, UnixMillis};
+use byzantine_proof::Digest;
+use redb::{Durability, ReadableTable as _, WriteTransaction};
+
+use super::Ledger;
+use super::Result;
+use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, REQUESTS};
+use crate::runtime::tasks::lock;
+
+/// Sequences looked at in one go: more than come between two renewals, so that it keeps
+/// up, and few enough that nobody waits for it.
+const PRUNED_AT_ONCE: usize = 1024;
+
+/// What may be dropped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Dispensable {
+    /// Nothing above this sequence.
+    pub upto: Sequence,
+    /// Nothing that ran at this agreed time or later.
+    pub before: UnixMillis,
+}
+
+impl Ledger {
+    /// Drops bodies, some at a time, and returns the long ones that nothing here names any more. It
+    /// is durable with what is made durable next; their pages are used again from then on.
+    pub fn prune(&self, dispensable: Dispensable) -> Result<Vec<Digest>> {
+        let from = self.first_bodies();
+        let end = self.end_of_dispensable(from, dispensable)?;
+        if end <= from {
+            return Ok(Vec::new());
+        }
+        let named = self.blobs_between(from, end)?;
+        let mut tail = lock(&self.tail);
+        let mut write = self.database.begin_write()?;
+        write.set_durability(Durability::None)?;
+        let spare = drop_bodies(&write, from, end)?;
+        thin_certificates(&write, from, end)?;
+        let released = drop_blobs(&write, named, end)?;
+        self.bodies.store(end.0, Ordering::Release);
+        self.commit(write, &mut tail)?;
+        self.spare.fetch_add(spare, Ordering::Relaxed);
+        Ok(released)
+    }
+
+    /// Whether a long body is named here.
+    pub fn names_blob(&self, digest: &Digest) -> Result<bool> {
+        let read = self.read()?;
+        let blobs = read.open_table(BLOBS)?;
+        Ok(blobs.get(digest.as_bytes())?.is_some())
+    }
+
+    fn blobs_between(&self, from: Sequence, end: Sequence) -> Result<BTreeSet<Digest>> {
+        let read = self.read()?;
+        let mut named = BTreeSet::new();
+        for sequence in (from.0.max(1)..end.0).map(Sequence) {
+            let blobs = self.whole(&read, sequence)?.entry().blobs();
+            named.extend(blobs.iter().map(|blob| blob.digest));
+        }
+        Ok(named)
+    }
+
+    /// The first sequence that must be kept, or that is left for the next time.
+    fn end_of_dispensable(&self, from: Sequence, dispensable: Dispensable) -> Result<Sequence> {
+        let read = self.read()?;
+        let entries = read.open_table(ENTRIES)?;
+        let mut end = from;
+        let range = entries.range(from.0..=dispensable.upto.0.max(from.0));
+        for item in range?.take(PRUNED_AT_ONCE) {
+            let (sequence, bytes) = item?;
+            let entry = self.stored(bytes.value())?;
+            let sequence = Sequence(sequence.value());
+            if sequence > dispensable.upto || entry.time >= dispensable.before {
+                break;
+            }
+            end = sequence.next();
+        }
+        Ok(end)
+    }
+}
+
+/// Forgets the long bodies that no sequence from `end` on names, and returns them.
+fn drop_blobs(
+    write: &WriteTransaction,
+    named: BTreeSet<Digest>,
+    end: Sequence,
+) -> Result<Vec<Digest>> {
+    let mut blobs = write.open_table(BLOBS)?;
+    let mut released = Vec::new();
+    for digest in named {
+        let last = blobs.get(digest.as_bytes())?;
+        if last.is_some_and(|last| last.value() < end.0) {
+            released.push(digest);
+        }
+    }
+    for digest in &released {
+        blobs.remove(digest.as_bytes())?;
+    }
+    Ok(released)
+}
+
+/// Returns how many bytes can be written again.
+fn drop_bodies(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<u64> {
+    let mut bytes = 0;
+    let mut requests = write.open_table(REQUESTS)?;
+    let counted = |_, value: &[u8]| {
+        bytes += value.len() as u64;
+        false
+    };
+    requests.retain_in(from.0..end.0, counted)?;
+    let mut answers = write.open_table(ANSWERS)?;
+    let counted = |_, value: &[u8]| {
+        bytes += value.len() as u64;
+        false
+    };
+    answers.retain_in((from.0, 0)..(end.0, 0), counted)?;
+    Ok(bytes)
+}
+
+/// Drops each certificate whose neighbours are a window apart at most: a follower needs no more.
+fn thin_certificates(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<()> {
+    let mut table = write.open_table(CHECKPOINTS)?;
+    let before = table
+        .range(..from.0)?
+        .next_back()
+        .transpose()?
+        .map(|(it, _)| it.value());
+    let sequences = table.range(from.0..=end.0)?.map(|row| Ok(row?.0.value()));
+    let sequences = sequences.collect::<Result<Vec<u64>>>()?;
+    let mut kept = before.unwrap_or(0);
+    for (sequence, next) in sequences.iter().zip(sequences.iter().skip(1)) {
+        if next - kept <= WINDOW {
+            table.remove(sequence)?;
+        } else {
+            kept = *sequence;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,191 @@
+//! Questions of clients: answers, their proofs, and tiles of the certified tree.
+
+use byzantine_consensus::{Answer, Found, Remembered, RequestId, Sequence};
+use byzantine_proof::tree::{consistency_path, inclusion_path};
+use byzantine_proof::{Digest, Tile, TlogProof};
+use redb::{ReadTransaction, ReadableDatabase as _};
+
+use super::Ledger;
+use super::Proved;
+use super::Result;
+use super::entry::{Body, StoredEntry, with_body};
+use super::table::{ANSWERS, ENTRIES, NODES};
+use crate::runtime::tasks::lock;
+
+/// Tree levels in a tile (C2SP tlog-tiles).
+const TILE_HEIGHT: u8 = 8;
+
+impl Ledger {
+    /// Rule 12: what the log remembers of a request and of its key.
+    pub fn find(&self, key: &Digest, id: &RequestId) -> Result<Found> {
+        let mut tail = lock(&self.tail);
+        Ok(Found {
+            call: tail.calls.find(&self.database, key)?,
+            refusal: tail.refusals.find(&self.database, &id.0)?,
+        })
+    }
+
+    /// Where the answer to a request is, if it is still remembered.
+    pub fn remembered(&self, key: &Digest, id: RequestId) -> Result<Option<Remembered>> {
+        Ok(self.find(key, &id)?.answer(id, self.time()))
+    }
+
+    /// The answer to the call under a key, if that is still remembered.
+    pub fn answer_of_key(&self, key: &Digest) -> Result<Option<Proved>> {
+        let call = lock(&self.tail).calls.find(&self.database, key)?;
+        let call = call.filter(|call| call.until >= self.time());
+        call.map_or(Ok(None), |call| self.proved(call))
+    }
+
+    /// A remembered answer with its proof; `None` where its body was dropped.
+    pub fn proved(&self, leaf: Remembered) -> Result<Option<Proved>> {
+        let read = self.read_through(leaf.sequence)?;
+        let Some(body) = self.body(&read, leaf.sequence, leaf.index)? else {
+            return Ok(None);
+        };
+        let entry = self.entry(&read, leaf.sequence)?;
+        let settled = entry.answers.get(leaf.index as usize);
+        let settled = settled.ok_or_else(|| self.damaged("a key names no answer"))?;
+        let answer = with_body(settled, body).answer;
+        let proof = self.prove(&answer, entry.size_before + u64::from(leaf.index))?;
+        Ok(proof.map(|proof| Proved { answer, proof }))
+    }
+
+    /// The answer at a leaf's place in a sequence; nothing but its leaf where bodies were dropped.
+    pub fn answer_at(&self, sequence: Sequence, index: u32) -> Result<Option<Answer>> {
+        if !self.has(sequence) {
+            return Ok(None);
+        }
+        let read = self.read_through(sequence)?;
+        let body = self.body(&read, sequence, index)?.unwrap_or_default();
+        let answers = self.entry(&read, sequence)?.answers;
+        Ok(answers
+            .get(index as usize)
+            .map(|it| with_body(it, body).answer))
+    }
+
+    /// The proof of an answer at `position` under the newest checkpoint; `None` while that does
+    /// not cover it.
+    pub fn prove(&self, answer: &Answer, position: u64) -> Result<Option<TlogProof>> {
+        let newest = self.latest_checkpoint();
+        let Some(newest) = newest.filter(|it| it.checkpoint().size > position) else {
+            return Ok(None);
+        };
+        let text = |bytes: &[u8]| {
+            let text = String::from_utf8(bytes.to_vec());
+            text.map_err(|_| self.damaged("an answer's leaf or field block is no text"))
+        };
+        Ok(Some(TlogProof {
+            leaf: text(&answer.leaf)?,
+            fields: text(&answer.fields)?,
+            index: position,
+            path: self.inclusion(position, newest.checkpoint().size)?,
+            note: newest.note().clone(),
+        }))
+    }
+
+    /// The path of a leaf. That of a new one lies in the tail altogether.
+    fn inclusion(&self, position: u64, size: u64) -> Result<Vec<Digest>> {
+        let tail = lock(&self.tail);
+        let recent = |level, index| tail.nodes.get(&(level, index)).copied();
+        if let Some(path) = inclusion_path(position, size, recent) {
+            return Ok(path);
+        }
+        self.hashes(&self.database.begin_read()?, |stored| {
+            let node = |level, index| recent(level, index).or_else(|| stored(level, index));
+            inclusion_path(position, size, node)
+        })
+    }
+
+    /// The proof that the tree of `second` leaves continues that of `first`; `None` unless
+    /// 0 < first ≤ second ≤ the certified size.
+    pub fn consistency(&self, first: u64, second: u64) -> Result<Option<Vec<Digest>>> {
+        let newest = self.latest_checkpoint();
+        let certified = newest.map_or(0, |newest| newest.checkpoint().size);
+        if first == 0 || first > second || second > certified {
+            return Ok(None);
+        }
+        let read = self.read()?;
+        let path = self.hashes(&read, |node| consistency_path(first, second, node));
+        path.map(Some)
+    }
+
+    /// The hashes of a tile behind one another; `None` where the certified tree has none.
+    pub fn tile(&self, tile: Tile) -> Result<Option<Vec<u8>>> {
+        let Some(checkpoint) = self.latest_checkpoint() else {
+            return Ok(None);
+        };
+        let level = tile.level() * TILE_HEIGHT;
+        let first = tile.index() << TILE_HEIGHT;
+        let certified = checkpoint.checkpoint().size >> level;
+        let end = first + u64::from(tile.width());
+        if end > certified {
+            return Ok(None);
+        }
+        let read = self.read()?;
+        let nodes = read.open_table(NODES)?;
+        let mut hashes = Vec::with_capacity(usize::from(tile.width()) * 32);
+        for item in nodes.range((level, first)..(level, end))? {
+            hashes.extend(item?.1.value());
+        }
+        Ok(Some(hashes))
+    }
+
+    /// The digest of what each sequence from `sequence` on holds, at most `limit`: equal on all
+    /// correct replicas.
+    pub fn entry_digests(
+        &self,
+        sequence: Sequence,
+        limit: usize,
+    ) -> Result<Vec<(Sequence, Digest)>> {
+        let read = self.read()?;
+        let entries = read.open_table(ENTRIES)?;
+        let range = entries.range(sequence.0..)?;
+        let digests = range.take(limit).map(|item| {
+            let (sequence, bytes) = item?;
+            Ok((Sequence(sequence.value()), Digest::of(bytes.value())))
+        });
+        digests.collect()
+    }
+
+    pub(super) fn has(&self, sequence: Sequence) -> bool {
+        (Sequence(1)..=self.sequence()).contains(&sequence)
+    }
+
+    pub(super) fn entry(&self, read: &ReadTransaction, sequence: Sequence) -> Result<StoredEntry> {
+        let bytes = read.open_table(ENTRIES)?.get(sequence.0)?;
+        self.stored(
+            bytes
+                .ok_or_else(|| self.damaged("an entry is missing"))?
+                .value(),
+        )
+    }
+
+    fn body(&self, read: &ReadTransaction, sequence: Sequence, index: u32) -> Result<Option<Body>> {
+        let bytes = read.open_table(ANSWERS)?.get((sequence.0, index))?;
+        let what = "an answer's body cannot be read";
+        bytes.map(|it| self.decoded(it.value(), what)).transpose()
+    }
+
+    /// The hashes that `walk` gathers from the tree in the file.
+    pub(super) fn hashes(
+        &self,
+        read: &ReadTransaction,
+        walk: impl FnOnce(&mut dyn FnMut(u8, u64) -> Option<Digest>) -> Option<Vec<Digest>>,
+    ) -> Result<Vec<Digest>> {
+        let nodes = read.open_table(NODES)?;
+        let mut failed = None;
+        let path = walk(&mut |level, index| match nodes.get((level, index)) {
+            Ok(node) => node.map(|hash| Digest::from_bytes(*hash.value())),
+            Err(error) => {
+                failed = Some(error.into());
+                None
+            }
+        });
+        match (path, failed) {
+            (Some(path), _) => Ok(path),
+            (None, Some(error)) => Err(error),
+            (None, None) => Err(self.damaged("a node of its tree is missing")),
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Appending: to the tail at once, to the file for many sequences at a time.
+
+use std::sync::atomic::Ordering;
+
+use byzantine_consensus::{Certified, LedgerState, Settled};
+use byzantine_proof::tree::{Node, leaf_hash};
+use redb::{Durability, WriteTransaction};
+
+use super::Ledger;
+use super::entry::StoredEntry;
+use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, FACTS, FIRST_BODIES, NODES, REQUESTS};
+use super::tail::Tail;
+use super::{LedgerError, Result};
+use crate::config::limits::TAIL_BYTES;
+use crate::runtime::tasks::lock;
+
+impl Ledger {
+    /// Appends sequences that follow the last one. Readers see them at once; after a crash they may
+    /// be gone.
+    ///
+    /// # Errors
+    /// [`LedgerError::Gap`], or [`LedgerError::Damaged`] when a root is not that of the leaves;
+    /// nothing is appended then.
+    pub fn append(&self, certified: Certified) -> Result<()> {
+        self.push(&mut lock(&self.tail), certified)
+    }
+
+    /// Appends sequences without bodies, so that nothing up to them can be replayed.
+    pub fn append_bare(&self, certified: Certified) -> Result<()> {
+        let mut tail = lock(&self.tail);
+        self.push(&mut tail, certified)?;
+        self.bodies
+            .store(self.sequence().next().0, Ordering::Release);
+        Ok(())
+    }
+
+    /// Writes the tail if it is long. The driver calls this once its clients are answered.
+    pub fn shorten_tail(&self) -> Result<()> {
+        let mut tail = lock(&self.tail);
+        if tail.bytes < TAIL_BYTES {
+            return Ok(());
+        }
+        self.flush(&mut tail)
+    }
+
+    /// Returns once everything appended so far is on disk. Only then may the journal be renewed.
+    pub fn make_durable(&self) -> Result<()> {
+        let mut tail = lock(&self.tail);
+        let mut write = self.database.begin_write()?;
+        // Else the next start after a crash would walk the whole file.
+        write.set_quick_repair(true);
+        self.commit(write, &mut tail)
+    }
+
+    /// Writes the tail without waiting for the disk.
+    pub(super) fn flush(&self, tail: &mut Tail) -> Result<()> {
+        let mut write = self.database.begin_write()?;
+        write.set_durability(Durability::None)?;
+        self.commit(write, tail)
+    }
+
+    /// Ends a transaction, with the tail in it.
+    pub(super) fn commit(&self, write: WriteTransaction, tail: &mut Tail) -> Result<()> {
+        let (now, (_, root)) = (self.time(), self.head());
+        tail.calls.write(&write, now, root)?;
+        tail.refusals.write(&write, now, root)?;
+        write_log(&write, tail)?;
+        write_bodies(&write, &tail.sequences)?;
+        let first = self.first_bodies().0.to_be_bytes();
+        write.open_table(FACTS)?.insert(FIRST_BODIES, &first[..])?;
+        write.commit()?;
+        let written = std::mem::take(tail).bytes as u64;
+        self.spare
+            .store(self.spare().saturating_sub(written), Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn push(&self, tail: &mut Tail, certified: Certified) -> Result<()> {
+        let before = self.tip();
+        let nodes = self.new_nodes(&before, &certified)?;
+        self.advance(certified.end());
+        tail.push(certified, &before.frontier, &nodes);
+        Ok(())
+    }
+
+    /// Checks that sequences continue the ledger, and returns what they add to its tree.
+    fn new_nodes(&self, end: &LedgerState, certified: &Certified) -> Result<Vec<Node>> {
+        let (mut tree, mut nodes) = (end.frontier.clone(), Vec::new());
+        for (last, settled) in (end.sequence.0..).zip(&certified.sequences) {
+            let found = settled.sequence.0;
+            if found != last + 1 {
+                return Err(LedgerError::Gap { last, found });
+            }
+            let answers = settled.answers.iter().map(|it| &it.answer.leaf);
+            let leaves = answers.chain([&settled.batch_leaf]);
+            nodes.extend(leaves.flat_map(|leaf| tree.append(leaf_hash(leaf))));
+        }
+        if tree.root() != certified.checkpoint.certificate.root {
+            return Err(self.damaged("the certified root is not that of its leaves"));
+        }
+        Ok(nodes)
+    }
+}
+
+/// Writes what proofs stand on.
+fn write_log(write: &WriteTransaction, tail: &Tail) -> Result<()> {
+    let mut entries = write.open_table(ENTRIES)?;
+    for settled in &tail.sequences {
+        entries.insert(settled.sequence.0, &encode(&StoredEntry::of(settled))[..])?;
+    }
+    let mut nodes = write.open_table(NODES)?;
+    for (place, hash) in &tail.nodes {
+        nodes.insert(place, hash.as_bytes())?;
+    }
+    let mut checkpoints = write.open_table(CHECKPOINTS)?;
+    for certificate in &tail.certificates {
+        checkpoints.insert(certificate.sequence.0, &encode(certificate)[..])?;
+    }
+    Ok(())
+}
+
+fn write_bodies(write: &WriteTransaction, sequences: &[Settled]) -> Result<()> {
+    let mut requests = write.open_table(REQUESTS)?;
+    let mut answers = write.open_table(ANSWERS)?;
+    let mut blobs = write.open_table(BLOBS)?;
+    for settled in sequences.iter().filter(|it| !it.requests.is_empty()) {
+        let (sequence, entry) = (settled.sequence.0, settled.entry());
+        requests.insert(sequence, &encode(&entry.requests)[..])?;
+        for (index, answer) in (0..).zip(&entry.answers) {
+            answers.insert(
+                (sequence, index),
+                &encode(&(&answer.fields, &answer.content))[..],
+            )?;
+        }
+        for blob in entry.blobs() {
+            blobs.insert(blob.digest.as_bytes(), sequence)?;
+        }
+    }
+    Ok(())
+}
+
+fn encode(value: &impl borsh::BorshSerialize) -> Vec<u8> {
+    // Writing to memory cannot fail, and lengths are far below 2^32.
+    borsh::to_vec(value).expect("a record fits into memory")
+}
