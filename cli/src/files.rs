@@ -42,8 +42,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
 /// Reads the trusted policy that the user names.
 pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
     let path = path.ok_or(CliError::PolicyNotNamed)?;
-    let text = read_text(path)?;
-    Policy::parse(&text).map_err(|source| CliError::Policy {
+    Policy::from_bytes(&read(path)?).map_err(|source| CliError::Policy {
         place: path.display().to_string(),
         source,
     })

@@ -3,6 +3,8 @@
 use crate::membership::ReplicaId;
 
 /// Why bytes were refused as a proof, a policy, a membership or a part of one.
+// The sidecar quotes `TooLong`, `FieldName`, `FieldValue`, `IdempotencyKey`, `Method`, `Target` and
+// `RequestField` in error bodies that replicas certify. Their messages are part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProofError {
@@ -34,7 +36,7 @@ pub enum ProofError {
     },
     /// 32 bytes that are no usable Ed25519 public key: off the curve, of small order, or not the
     /// only encoding of their point.
-    #[error("{key} is no usable Ed25519 public key: off the curve, small order or not canonical")]
+    #[error("{key} is not a valid Ed25519 public key: off the curve, small order or not canonical")]
     PublicKey {
         /// The refused bytes in base64.
         key: String,
@@ -88,7 +90,7 @@ pub enum ProofError {
         highest: usize,
     },
     /// Members are not numbered 0, 1, 2, … in order.
-    #[error("found replica {found} where replica {expected} belongs")]
+    #[error("expected replica {expected}, found replica {found}")]
     MemberOrder {
         /// The number that belongs there.
         expected: usize,
@@ -96,7 +98,7 @@ pub enum ProofError {
         found: ReplicaId,
     },
     /// One key appears twice in a membership or policy.
-    #[error("replica {replica} brings key {key}, which another one has already")]
+    #[error("replica {replica} has the duplicate key {key}")]
     DuplicateKey {
         /// The second holder.
         replica: ReplicaId,
@@ -110,7 +112,7 @@ pub enum ProofError {
         replica: ReplicaId,
     },
     /// Too few valid cosignatures for a proof.
-    #[error("{found} cosignatures of distinct members, {needed} are needed")]
+    #[error("found {found} cosignatures from distinct members, but {needed} are required")]
     TooFewCosignatures {
         /// How many there are.
         found: usize,
@@ -178,4 +180,39 @@ pub enum ProofError {
     /// A leaf in the legacy format, which only [`verify_saved`](crate::verify_saved()) accepts.
     #[error("a leaf in the legacy format, which is accepted from saved files only")]
     LegacyFormat,
+    /// A text with nothing but white space.
+    #[error("the {format} is empty")]
+    Empty {
+        /// The kind of text.
+        format: &'static str,
+    },
+    /// Bytes in an encoding that is not supported.
+    #[error("the {format} {problem}; save it as UTF-8")]
+    Encoding {
+        /// The kind of text.
+        format: &'static str,
+        /// What was found, as a predicate.
+        problem: &'static str,
+    },
+    /// A character beyond ASCII where the format has none.
+    #[error("{format}, line {line}: {} is only allowed in a comment", described(*.character))]
+    Character {
+        /// The kind of text.
+        format: &'static str,
+        /// The line, counted from 1.
+        line: usize,
+        /// The first such character.
+        character: char,
+    },
+}
+
+/// The code point, and a name for the invisible characters that editors and mail clients insert.
+fn described(character: char) -> String {
+    let name = match character {
+        '\u{a0}' | '\u{202f}' => "no-break space",
+        '\u{200b}' => "zero-width space",
+        '\u{feff}' => "byte order mark",
+        _ => "non-ASCII character",
+    };
+    format!("the {name} U+{:04X}", u32::from(character))
 }

@@ -1,7 +1,7 @@
 //! Building and verifying proofs: what replicas sign, and how anyone checks it offline.
 //!
 //! Everything here is a function of its arguments: no files, sockets, clocks or randomness. Each
-//! text has exactly one accepted form, so that no two verifiers read it differently.
+//! signed text has exactly one accepted form, so that no two verifiers read it differently.
 //! The formats are specified in `docs/proof-format.md`; most are the transparency-log
 //! community's (<https://c2sp.org>), so that stock verifiers accept them.
 
@@ -10,8 +10,10 @@ mod checkpoint;
 mod cosignature;
 mod decoding;
 mod digest;
+mod encoding;
 mod enrolment;
 mod error;
+mod error_code;
 mod fields;
 mod forwarding;
 mod header;
@@ -40,8 +42,10 @@ pub use checkpoint::Checkpoint;
 pub use cosignature::{Cosignature, CosignerKey};
 pub use decoding::decode_content;
 pub use digest::Digest;
+pub use encoding::decode_text;
 pub use enrolment::{Enrolment, Possession};
 pub use error::ProofError;
+pub use error_code::{ERROR_CODES, ErrorCode};
 pub use fields::{Field, FieldBlock};
 pub use forwarding::{forwarded, is_forwarded, is_hop_by_hop};
 pub use header::{

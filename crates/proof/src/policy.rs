@@ -6,6 +6,7 @@
 use std::fmt;
 
 use crate::cosignature::CosignerKey;
+use crate::encoding::{decode_text, reject_nul};
 use crate::error::ProofError;
 use crate::membership::{MAX_MEMBERS, Membership, ReplicaId};
 use crate::note::{LogKey, NoteSignature};
@@ -42,10 +43,13 @@ impl Policy {
 
     /// Reads a policy: one `log`, `witness r0 …` to `witness r(n-1) …`, `group q <k> r0 … r(n-1)`
     /// and `quorum q`. White space, comments and URLs may be there as tlog-policy allows;
-    /// another log key than the derived one, other names or other groups may not.
+    /// a log key other than the derived one, other names and other groups may not.
+    ///
+    /// A leading byte order mark is skipped, and a line may end with LF, CRLF or CR.
     ///
     /// # Errors
-    /// [`ProofError::Grammar`], [`ProofError::TooLong`], or a key's own error.
+    /// [`ProofError::Grammar`], [`ProofError::TooLong`], [`ProofError::Empty`],
+    /// [`ProofError::Encoding`], [`ProofError::Character`], or a key's own error.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         if text.len() > MAX_POLICY_BYTES {
             let (length, limit) = (text.len(), MAX_POLICY_BYTES);
@@ -55,7 +59,8 @@ impl Policy {
                 limit,
             });
         }
-        let mut reader = Reader::new(text);
+        let text = normalize(text)?;
+        let mut reader = Reader::new(&text)?;
         let origin = reader.log()?;
         let mut cosigners: Vec<CosignerKey> = Vec::new();
         while let Some(next) = reader.witness(&origin, cosigners.len())? {
@@ -76,6 +81,14 @@ impl Policy {
             cosigners,
             quorum,
         })
+    }
+
+    /// Reads the contents of a policy file: UTF-8, or UTF-16 with a byte order mark.
+    ///
+    /// # Errors
+    /// As [`Policy::parse`].
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, ProofError> {
+        Self::parse(&decode_text(FORMAT, bytes)?)
     }
 
     /// Which log.
@@ -123,14 +136,24 @@ impl fmt::Display for Policy {
     }
 }
 
-/// The lines that say something, in words.
+/// The text without a byte order mark and with LF line ends.
+fn normalize(text: &str) -> Result<String, ProofError> {
+    reject_nul(FORMAT, text.as_bytes())?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    if text.trim_ascii().is_empty() {
+        return Err(ProofError::Empty { format: FORMAT });
+    }
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// The lines that are neither blank nor comments, split into words.
 struct Reader<'a> {
     lines: std::vec::IntoIter<(usize, Vec<&'a str>)>,
     line: usize,
 }
 
 impl<'a> Reader<'a> {
-    fn new(text: &'a str) -> Self {
+    fn new(text: &'a str) -> Result<Self, ProofError> {
         let words = |line: &'a str| line.split([' ', '\t']).filter(|word| !word.is_empty());
         let lines = text
             .split('\n')
@@ -138,14 +161,26 @@ impl<'a> Reader<'a> {
             .enumerate();
         let says = |words: &[&str]| words.first().is_some_and(|word| !word.starts_with('#'));
         let lines: Vec<_> = lines.filter(|(_, words)| says(words)).collect();
-        Self {
+        for (index, words) in &lines {
+            let mut characters = words.iter().flat_map(|word| word.chars());
+            if let Some(character) = characters.find(|it| !it.is_ascii()) {
+                return Err(ProofError::Character {
+                    format: FORMAT,
+                    line: index + 1,
+                    character,
+                });
+            }
+        }
+        Ok(Self {
             lines: lines.into_iter(),
             line: 0,
-        }
+        })
     }
 
     fn next(&mut self, expected: &'static str) -> Result<Vec<&'a str>, ProofError> {
         let next = self.lines.next();
+        // A missing line is reported after the last one that was read.
+        self.line += 1;
         let (number, words) = next.ok_or_else(|| self.error(expected))?;
         self.line = number + 1;
         Ok(words)
@@ -222,7 +257,7 @@ impl<'a> Reader<'a> {
         if words == ["quorum", "q"] && last {
             Ok(())
         } else {
-            Err(self.error("quorum q, the end"))
+            Err(self.error("quorum q as the last line"))
         }
     }
 }

@@ -13,6 +13,7 @@ mod generated;
 mod hostile;
 mod legacy;
 mod mutations;
+mod policies;
 mod request_digests;
 mod service;
 mod vector;

@@ -30,6 +30,10 @@ fn texts() -> BTreeMap<&'static str, String> {
         ("legacy/edges.jsonl", crate::legacy::edges()),
         ("membership.txt", log.membership.to_text()),
         ("policy.txt", Policy::of(&log.membership).to_string()),
+        (
+            "policies/variants.json",
+            pretty(&crate::policies::variants(&Policy::of(&log.membership))),
+        ),
         ("transfer.leaf.txt", proof.leaf.clone()),
         ("transfer.fields.txt", proof.fields.clone()),
         ("transfer.note.txt", proof.note.to_string()),

@@ -3,10 +3,7 @@
 use byzantine_proof::Policy;
 
 pub(super) fn check(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else {
-        return;
-    };
-    if let Ok(policy) = Policy::parse(text) {
+    if let Ok(policy) = Policy::from_bytes(bytes) {
         let written = policy.to_string();
         assert_eq!(Policy::parse(&written), Ok(policy), "{written}");
     }

@@ -50,7 +50,7 @@ const POLICIES: &[(&str, &str, &str)] = &[
     ("group q", "group p", "E_POLICY"),
     ("quorum q", "quorum none", "E_POLICY"),
     ("quorum q", "quorum q # why", "E_POLICY"),
-    ("quorum q", "quorum q\r", "E_POLICY"),
+    ("quorum q", "quorum q\r", VERIFIED),
     ("quorum q", "quorum q\nquorum q", "E_POLICY"),
     ("quorum q", "", "E_POLICY"),
 ];
