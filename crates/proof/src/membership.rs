@@ -11,7 +11,7 @@ use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::keys::PublicKey;
 use crate::service::{Origin, ServiceName};
-use crate::text::{Lines, decimal, public_key, small_decimal};
+use crate::text::{Lines, decimal, public_key, reject_edits, small_decimal};
 
 /// The most members: C2SP tlog-policy asks implementations to support 32 witnesses.
 pub const MAX_MEMBERS: usize = 32;
@@ -102,7 +102,7 @@ impl Membership {
     /// Reads the text; only the exact form that [`Membership::to_text`] writes is accepted.
     ///
     /// # Errors
-    /// [`ProofError::Grammar`], or as [`Membership::new`].
+    /// [`ProofError::Grammar`], [`ProofError::Empty`], or as [`Membership::new`].
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         if text.len() > MAX_TEXT_BYTES {
             let (length, limit) = (text.len(), MAX_TEXT_BYTES);
@@ -112,6 +112,7 @@ impl Membership {
                 limit,
             });
         }
+        reject_edits(FORMAT, text)?;
         let mut lines = Lines::new(FORMAT, text);
         lines.exactly("byzantine-membership/v1")?;
         let service = ServiceName::parse(lines.field("service")?)?;
@@ -314,6 +315,28 @@ pub(crate) mod tests {
     pub(crate) fn membership(n: u8, f: u8, k: u8) -> Result<Membership, ProofError> {
         let service = ServiceName::parse("wallet.bank.example.org").unwrap();
         Membership::new(service, 0, f, k, (0..n).map(member).collect())
+    }
+
+    #[test]
+    fn what_an_editor_changed_is_named() {
+        let text = membership(4, 1, 3).unwrap().to_text();
+        let cases = [
+            (text.replace('\n', "\r\n"), "line 1:", "Windows line end"),
+            (text.replace('\n', "\r"), "line 1:", "carriage return"),
+            (text.trim_end().to_owned(), "line 9:", "final newline"),
+            (format!("{text}\n\n"), "line 10:", "empty line"),
+            (format!("\u{feff}{text}"), "line 1:", "byte order mark"),
+            (text.replace("faults 1", "faults 1 "), "line 4:", "space"),
+            (text.replace("epoch ", "epoch\u{a0}"), "line 3:", "ASCII"),
+            (String::new(), "membership", "is empty"),
+        ];
+        for (edited, line, cause) in cases {
+            let message = Membership::parse(&edited).unwrap_err().to_string();
+            assert!(
+                message.contains(line) && message.contains(cause),
+                "{message}"
+            );
+        }
     }
 
     #[test]

@@ -103,6 +103,32 @@ impl<'a> Lines<'a> {
     }
 }
 
+/// Names what an editor did to an ASCII text that has neither empty lines nor padding. The grammar
+/// would reject all of it too, but by pointing at a line that looks correct.
+pub(crate) fn reject_edits(format: &'static str, text: &str) -> Result<(), ProofError> {
+    if text.is_empty() {
+        return Err(ProofError::Empty { format });
+    }
+    for (line, content) in (1..).zip(text.split_inclusive('\n')) {
+        let expected = match content.strip_suffix('\n') {
+            _ if content.starts_with('\u{feff}') => "text, found a byte order mark (BOM)",
+            _ if content.ends_with("\r\n") => "an LF line end, found a Windows line end (CRLF)",
+            _ if content.contains('\r') => "an LF line end, found a carriage return (CR)",
+            _ if !content.is_ascii() => "ASCII text, found another character",
+            None => "a final newline, found the end of the file",
+            Some("") => "text or the end of the file, found an empty line",
+            Some(words) if words.trim_ascii() != words => "no leading or trailing spaces",
+            Some(_) => continue,
+        };
+        return Err(ProofError::Grammar {
+            format,
+            line,
+            expected,
+        });
+    }
+    Ok(())
+}
+
 /// A decimal number without sign or leading zeroes, below 2^63.
 pub(crate) fn decimal(text: &str) -> Option<u64> {
     let canonical = text == "0" || !text.starts_with('0');
