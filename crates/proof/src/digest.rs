@@ -40,6 +40,7 @@ impl Digest {
 
     /// [`Digest::tagged`] of one part that comes in pieces, `length` bytes in all: it need not be in
     /// memory at once.
+    #[deprecated(note = "use `Digest::tagged`")]
     pub fn tagged_pieces<T: AsRef<[u8]>>(
         tag: &str,
         length: u64,

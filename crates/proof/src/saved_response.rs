@@ -35,13 +35,13 @@ pub enum SavedResponseError {
     #[error("it does not start with a status line such as `HTTP/1.1 200 OK`")]
     NoStatusLine,
     /// The status is no number of three digits.
-    #[error("`{0}` is not a status")]
+    #[error("`{0}` is not a status code")]
     Status(String),
     /// A header line is none; they count from 1.
-    #[error("header line {0} is not `name: value`, or one more than the {MAX_FIELDS} allowed")]
+    #[error("header line {0} is not `name: value`, or exceeds the limit of {MAX_FIELDS} lines")]
     Field(usize),
     /// The bytes end before the body.
-    #[error("no empty line ends its header fields")]
+    #[error("there is no empty line after its headers")]
     Unfinished,
     /// Redirects or interim responses without end.
     #[error("more than {MAX_HOPS} responses come before the last one")]

@@ -176,7 +176,7 @@ struct Advice {
 }
 
 const RETRY_ELSEWHERE: &str =
-    "send the same request with the same key to another gateway, and keep this response";
+    "send the request to another gateway with the same key, and keep this response as evidence";
 
 impl VerifyError {
     /// `E_…`, the same in every verifier and in `docs/proof-format.md`.
@@ -197,9 +197,9 @@ impl VerifyError {
     /// What the replicas certified, where there is such a thing to show.
     pub fn certified(&self) -> Option<String> {
         match self {
-            Self::Origin { policy, .. } => Some(format!("{policy} (the policy's)")),
+            Self::Origin { policy, .. } => Some(format!("{policy} (from the policy)")),
             Self::Quorum { needed, .. } => Some(format!(
-                "exactly {needed} cosignatures of distinct replicas are needed"
+                "exactly {needed} cosignatures from distinct replicas are required"
             )),
             Self::Key { certified, .. } => Some(format!("key hash {certified}")),
             Self::Request {
@@ -221,7 +221,7 @@ impl VerifyError {
                 ..
             } => Some(format!("{certified_length} bytes, sha-256 {certified}")),
             Self::Stale { max_age_ms, .. } => Some(format!("at most {max_age_ms} ms old")),
-            Self::Rollback { seen, .. } => Some(format!("a tree of {seen} leaves, seen before")),
+            Self::Rollback { seen, .. } => Some(format!("a tree of {seen} leaves, seen earlier")),
             _ => None,
         }
     }
@@ -232,9 +232,9 @@ impl VerifyError {
             Self::NoProof { link } => link.as_ref().map(|link| format!("a link to {link}")),
             Self::ProofFormat { cause } | Self::Leaf { cause } => Some(cause.to_string()),
             Self::Origin { proof, .. } => Some(proof.to_string()),
-            Self::Signature { name } => Some(format!("a signature line of {name}")),
+            Self::Signature { name } => Some(format!("an invalid signature from {name}")),
             Self::Quorum { found, lines, .. } => {
-                Some(format!("{lines} lines, {found} of them of known replicas"))
+                Some(format!("{lines} cosignatures, {found} from known replicas"))
             }
             Self::Inclusion { index, size } => Some(format!("leaf {index} of {size}")),
             Self::Redirected => None,
@@ -273,25 +273,25 @@ impl VerifyError {
         match self {
             Self::NoProof { link: Some(_) } => Advice {
                 name: "E_NO_PROOF",
-                meaning: "the proof was too long for a header and is behind the link",
+                meaning: "the response links to its proof instead of including it",
                 next: "fetch the linked proof from the same gateway and verify with it",
             },
             Self::NoProof { link: None } => Advice {
                 name: "E_NO_PROOF",
-                meaning: "the response says nothing about what the replicas agreed on; an error \
-                          of the gateway itself (503, 504, 429) has no proof",
-                next: "save headers and body (curl -si), or send the same request again with the \
-                       same key",
+                meaning: "the response has no proof; errors from the gateway itself (503, 504, \
+                          429) never have one",
+                next: "save the response with its headers (curl -si -o FILE URL), or send the \
+                       request again with the same key",
             },
             Self::Origin { .. } => Advice {
                 name: "E_ORIGIN",
-                meaning: "the proof is of another service, or of another epoch of this one",
-                next: "take the policy of that service and epoch from its operator, not from the \
+                meaning: "the proof is for a different service, or a different epoch of this one",
+                next: "get the policy for that service and epoch from its operator, not from the \
                        gateway",
             },
             _ => Advice {
                 name: "E_PROOF_FORMAT",
-                meaning: "the proof was damaged or written by something else",
+                meaning: "the proof is malformed",
                 next: RETRY_ELSEWHERE,
             },
         }
@@ -301,17 +301,17 @@ impl VerifyError {
         match self {
             Self::Signature { .. } => Advice {
                 name: "E_SIGNATURE",
-                meaning: "a signature does not fit the checkpoint: one of them was altered",
+                meaning: "a signature does not match the checkpoint: one of them was altered",
                 next: RETRY_ELSEWHERE,
             },
             Self::Quorum { .. } => Advice {
                 name: "E_QUORUM",
-                meaning: "too few of the policy's replicas vouch for this answer",
+                meaning: "the response is not signed by a quorum of the policy's replicas",
                 next: RETRY_ELSEWHERE,
             },
             Self::Leaf { .. } => Advice {
                 name: "E_LEAF",
-                meaning: "what was certified is no response of this service",
+                meaning: "the certified log entry is not a response from this service",
                 next: RETRY_ELSEWHERE,
             },
             _ => Advice {
@@ -326,19 +326,20 @@ impl VerifyError {
         match self {
             Self::Redirected => Advice {
                 name: "E_REDIRECTED",
-                meaning: "the response belongs to a URL that was not asked for",
+                meaning: "a redirect was followed, so the response is not for the requested URL",
                 next: "follow the redirect yourself, with a new key, if you trust its target",
             },
             Self::Key { .. } => Advice {
                 name: "E_KEY",
-                meaning: "the proof is of a request with another idempotency key or client",
-                next: "verify with the key that was sent; if it was, this gateway replays answers",
+                meaning: "the proof is for a request with a different idempotency key or client",
+                next: "verify with the key that was sent; if you did, this gateway is replaying an \
+                       old response",
             },
             _ => Advice {
                 name: "E_REQUEST",
-                meaning: "the replicas answered another request than yours",
+                meaning: "the proof is for a different request than yours",
                 next: "compare method, URL, body and headers with what was sent; if they are \
-                       right, the gateway or a proxy before it altered the request",
+                       correct, the gateway or a proxy in front of it altered the request",
             },
         }
     }
@@ -357,13 +358,13 @@ impl VerifyError {
             },
             Self::Stale { .. } => Advice {
                 name: "E_STALE",
-                meaning: "the answer is genuine but older than you allow",
+                meaning: "the response is authentic but older than the maximum age",
                 next: "send the request again with a new key",
             },
             Self::Rollback { .. } => Advice {
                 name: "E_ROLLBACK",
-                meaning: "the log was rolled back or shows different clients different pasts",
-                next: "keep both checkpoints: together they convict their signers",
+                meaning: "the log was rolled back, or clients are shown different histories",
+                next: "keep both checkpoints as evidence, and report them to the operator",
             },
             _ => Advice {
                 name: "E_BODY",
@@ -413,18 +414,18 @@ impl fmt::Display for RequestMismatch {
                 let base = base.join("\n    ");
                 write!(
                     formatter,
-                    "request sha-256 {rebuilt} (yours), that is of\n    {base}"
+                    "request sha-256 {rebuilt} (yours), computed from\n    {base}"
                 )
             }
             Self::Dropped { name } => {
                 write!(
                     formatter,
-                    "your request has `{name}`, the certified one has not"
+                    "your request has `{name}`, but the certified one does not"
                 )
             }
             Self::Added { name } => write!(
                 formatter,
-                "the certified request has `{name}`, yours has not"
+                "the certified request has `{name}`, but yours does not"
             ),
             Self::Altered { names } => {
                 write!(formatter, "the certified request differs in one of:{names}")
@@ -462,8 +463,8 @@ mod tests {
         assert_eq!(
             error.to_string(),
             "E_STATUS: the status was altered after the replicas certified it\n  \
-             certified: 200\n  received:  500\n  next:      send the same request with the same \
-             key to another gateway, and keep this response"
+             certified: 200\n  received:  500\n  next:      send the request to another \
+             gateway with the same key, and keep this response as evidence"
         );
     }
 
