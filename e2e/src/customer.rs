@@ -1,5 +1,5 @@
-//! A client in the background, as PROOFS demands one: it believes what verifies, retries everything
-//! else under the same key on a fresh connection, and counts.
+//! A background client: it accepts only responses that verify, retries everything else with the
+//! same key on a new connection, and counts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

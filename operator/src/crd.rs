@@ -103,7 +103,7 @@ impl ByzantineService {
         self.namespace().unwrap_or_else(|| "default".to_owned())
     }
 
-    /// The origin under which its replicas sign in an epoch (PROOFS section 2).
+    /// The origin under which its replicas sign in an epoch (`docs/proof-format.md` §3).
     pub fn origin_stem(&self) -> String {
         let (name, namespace) = (self.name_any(), self.namespace_name());
         format!("{name}.{namespace}.{}", self.spec.proofs.domain)

@@ -1,5 +1,5 @@
-//! A client as PROOFS demands it: it believes what verifies, and takes everything else, with the
-//! same key, to the next gateway.
+//! A verifying client: it accepts only responses that verify, and otherwise retries at the next
+//! gateway with the same key.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -203,6 +203,8 @@ fn a_window_that_is_kept_full_of_the_primarys_own_requests_is_no_excuse_either()
     assert!(group.nodes[2].host.app.calls.contains(&censored.id()));
 }
 
+/// Evidence must be checked even for a sequence that is already certified, or it could be any bytes
+/// of any length.
 #[test]
 fn a_resolve_whose_entry_would_fit_no_frame_is_not_agreed_to() {
     let mut group = Group::of_four();

@@ -195,6 +195,7 @@ fn a_request_that_made_no_leaf_and_is_demanded_again_can_be_proposed_anew() {
     assert_eq!(ask(&mut group, 2, &request), Some(Dropped::Gone));
 }
 
+/// The backup must show the others all of them, not only the first few.
 #[test]
 fn requests_that_one_backup_alone_was_told_all_run_whether_the_primary_hears_or_not() {
     for (deaf, view) in [(false, 0), (true, 1)] {

@@ -61,6 +61,7 @@ fn one_resolve_settles_a_window_that_a_slow_app_filled_with_random_answers() {
     assert_eq!(group.statuses(1), [502; 31]);
 }
 
+/// A faulty replica sends different RESULTs to different replicas, which must not stall the service.
 #[test]
 fn a_window_that_one_replica_cosigned_and_the_others_promised_is_certified() {
     for (settler, liar_promises) in [(0, false), (0, true), (1, false), (1, true)] {

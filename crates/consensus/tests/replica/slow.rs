@@ -11,6 +11,8 @@ fn group(window: u64) -> Group {
     group
 }
 
+/// With one busy gateway, the idle backups must measure the newest waiting request: the oldest is
+/// the one that a slow primary is about to propose.
 #[test]
 fn a_primary_that_stalls_within_the_timeout_is_left_and_throughput_comes_back() {
     for (gateways, count) in [(ALL, 4), (&[2], 4), (&[2], 32), (&[3], 1)] {
