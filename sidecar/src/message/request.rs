@@ -1,4 +1,4 @@
-//! From an incoming HTTP request to the canonical one that is ordered (PROOFS §1).
+//! From an incoming HTTP request to the canonical one that is ordered (proof format §5).
 //!
 //! Whether a request is canonical is a pure function of its bytes and the service's settings:
 //! the gateway applies it to what clients send, the executor to what other gateways had ordered.

@@ -1,4 +1,4 @@
-//! From the app's response to the canonical answer that replicas compare and certify (PROOFS §2).
+//! From the app's response to the canonical one that replicas certify (proof format §6).
 //!
 //! Every function here is deterministic: the same response gives the same bytes on every
 //! replica. What cannot be certified becomes a certified problem that says why.

@@ -1,4 +1,4 @@
-//! Which header fields of the app's response are certified (PROOFS §2).
+//! Which header fields of the app's response are certified (proof format §6).
 
 use std::collections::BTreeSet;
 
