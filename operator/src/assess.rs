@@ -23,8 +23,8 @@ use crate::crd::status::{AppVersionStatus, Member, MemberState, Phase};
 use crate::crd::{ByzantineService, Status};
 use crate::facts::count;
 use crate::observed::Observed;
-use crate::plan::{Claims, Course, Situation};
 use crate::render::AppVersion;
+use crate::situation::{Claims, Course, Situation};
 use conditions::Conditions;
 use verdict::Verdict;
 

@@ -30,3 +30,4 @@ pub mod report;
 pub mod revisions;
 pub mod settings;
 pub mod sidecars;
+mod situation;

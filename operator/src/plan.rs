@@ -4,10 +4,7 @@
 //! touched; a template changes only for the replica in replacement; what is not ours stays as it
 //! is; a pinned replica's lost ledger volume is not replaced, not even by an old plan.
 
-mod claims;
-mod desired;
 mod objects;
-mod replacement;
 mod retired;
 
 use kube::ResourceExt as _;
@@ -15,63 +12,17 @@ use kube::ResourceExt as _;
 use crate::action::{Action, Plan, Statement};
 use crate::assess;
 use crate::crd::Status;
-use crate::membership::Pinned;
 use crate::observed::Observed;
-use crate::pod::PodView;
-use crate::render::{self, Subject};
-use crate::revisions::Revisions;
+use crate::render;
+use crate::situation::course;
 
-pub use claims::{ClaimTrouble, Claims};
-pub use desired::{Desired, HeldBack};
-pub use replacement::{Course, Step};
+pub use crate::situation::{ClaimTrouble, Claims, Course, Desired, HeldBack, Situation, Step};
 
 /// Seconds between reconciles of a service with which nothing is wrong.
 const STEADY: u64 = 15;
 
 /// Seconds between reconciles of one that is changing.
 const BUSY: u64 = 2;
-
-/// What the plan and the status are both made from.
-pub struct Situation<'a> {
-    /// What was observed.
-    pub observed: &'a Observed,
-    /// The revisions that replicas have.
-    pub revisions: Revisions,
-    /// What they should run.
-    pub desired: Desired,
-    /// Their pods.
-    pub pods: std::collections::BTreeMap<u32, PodView>,
-    /// Whose keys are pinned.
-    pub pinned: Pinned,
-}
-
-impl<'a> Situation<'a> {
-    /// Reads what was observed.
-    pub fn new(observed: &'a Observed) -> Self {
-        let revisions = Revisions::of(observed);
-        let desired = Desired::new(observed, &revisions);
-        Self {
-            observed,
-            revisions,
-            desired,
-            pods: observed.pods(),
-            pinned: Pinned::of(observed),
-        }
-    }
-
-    /// The service, for rendering.
-    pub fn subject(&self) -> Subject<'a> {
-        Subject {
-            service: &self.observed.service,
-            settings: &self.observed.settings,
-        }
-    }
-
-    /// n.
-    pub fn replicas(&self) -> u32 {
-        self.observed.service.spec.replica_count()
-    }
-}
 
 /// What is to be done.
 pub fn plan(observed: &Observed) -> Plan {
@@ -85,7 +36,7 @@ pub fn plan(observed: &Observed) -> Plan {
     }
     let situation = Situation::new(observed);
     let claims = Claims::new(&situation);
-    let course = replacement::course(&situation);
+    let course = course(&situation);
     let wanted = objects::wanted(&situation, &course);
     let (mut actions, conflicts) = objects::compare(observed, wanted);
     actions.extend(claims.actions.iter().cloned());

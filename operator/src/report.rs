@@ -1,6 +1,6 @@
 //! What one sidecar says at `/status`, as far as the operator needs it.
 //!
-//! A single report proves nothing: it may come from a liar. See [`crate::facts`].
+//! A single report proves nothing: it may come from a faulty replica. See module `facts`.
 
 use serde::Deserialize;
 

@@ -1,8 +1,8 @@
 //! Condition `KeysPinned`: whether the replicas are those that the service began with.
 
 use super::{Picture, Reason, Verdict};
-use crate::plan::ClaimTrouble;
 use crate::report::EnrolmentState;
+use crate::situation::ClaimTrouble;
 
 /// Whose keys are missing or wrong.
 pub(super) fn pinned(picture: &Picture<'_>) -> Verdict {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::crd::status::{Member, MemberState};
 use crate::names;
-use crate::plan::{ClaimTrouble, Claims, Situation};
 use crate::pod::{PodView, Trouble};
+use crate::situation::{ClaimTrouble, Claims, Situation};
 
 /// All replicas, by ordinal.
 pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member> {

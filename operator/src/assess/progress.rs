@@ -1,8 +1,8 @@
 //! Condition Progressing: whether the replicas run what the spec asks for.
 
 use super::{Picture, Reason, Verdict};
-use crate::plan::{HeldBack, Step};
 use crate::render::Volume;
+use crate::situation::{HeldBack, Step};
 
 /// Whether a change is coming in, and what keeps it.
 pub(super) fn progressing(picture: &Picture<'_>) -> Verdict {

@@ -8,7 +8,7 @@ use crate::observed::Observed;
 use crate::render::{self, Revision};
 use crate::revisions::Kept;
 
-use super::{Course, Situation};
+use crate::situation::{Course, Situation};
 
 /// Everything but volumes.
 pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> {

@@ -1,9 +1,8 @@
 //! Revisions that no replica needs any more.
 
-use super::Situation;
-use super::replacement::Course;
 use crate::action::Action;
 use crate::object::Kind;
+use crate::situation::{Course, Situation};
 
 /// The assigned revision, and as many before it, are kept for each replica.
 const HISTORY: usize = 3;

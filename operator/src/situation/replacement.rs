@@ -50,7 +50,7 @@ pub enum Step {
 }
 
 /// Decides about replacements.
-pub(super) fn course(situation: &Situation<'_>) -> Course {
+pub(crate) fn course(situation: &Situation<'_>) -> Course {
     let status = situation.observed.service.status.as_ref();
     let current = status.and_then(|status| status.replacing.clone());
     let current = current.filter(|turn| turn.ordinal < situation.replicas());
