@@ -1,5 +1,5 @@
-# All images, a target each. `cargo xtask images` puts the programs and their C library beside each
-# other, builds from there, and needs nothing from a registry.
+# One target for each image. `cargo xtask images` prepares the build context, with the binaries and
+# their C library, and builds the targets. No base image is pulled.
 
 FROM scratch AS base
 LABEL org.opencontainers.image.licenses="Apache-2.0" \
@@ -9,39 +9,39 @@ USER 65532:65532
 
 FROM base AS sidecar
 LABEL org.opencontainers.image.title="Byzantine sidecar" \
-      org.opencontainers.image.description="One replica of a Byzantine service: gateway, agreement, ledger"
+      org.opencontainers.image.description="Gateway, consensus and ledger for one replica of a ByzantineService"
 COPY byzantine-sidecar /byzantine-sidecar
 ENTRYPOINT ["/byzantine-sidecar"]
 
 FROM base AS operator
 LABEL org.opencontainers.image.title="Byzantine operator" \
-      org.opencontainers.image.description="Turns ByzantineService resources into replicas that agree"
+      org.opencontainers.image.description="Kubernetes operator for ByzantineService resources"
 COPY byzantine-operator /byzantine-operator
 ENTRYPOINT ["/byzantine-operator"]
 
 FROM base AS sidecar-test
 LABEL org.opencontainers.image.title="Byzantine sidecar for tests" \
-      org.opencontainers.image.description="A sidecar that lies or is cut off on demand; never for production"
+      org.opencontainers.image.description="Sidecar with fault injection; not for production"
 COPY byzantine-sidecar-test /byzantine-sidecar-test
 ENTRYPOINT ["/byzantine-sidecar-test"]
 
 FROM base AS byz
 LABEL org.opencontainers.image.title="byz" \
-      org.opencontainers.image.description="Asks a Byzantine service and verifies its answers"
+      org.opencontainers.image.description="CLI that calls a Byzantine service and verifies its responses"
 COPY byz /byz
 ENTRYPOINT ["/byz"]
 
 FROM base AS e2e
 LABEL org.opencontainers.image.title="Byzantine end-to-end tool" \
-      org.opencontainers.image.description="What end-to-end stories cannot do from outside a cluster; never for production"
+      org.opencontainers.image.description="In-cluster helper for the end-to-end tests; not for production"
 COPY byzantine-e2e-tool /byzantine-e2e-tool
 ENTRYPOINT ["/byzantine-e2e-tool"]
 
 FROM base AS wallet
 LABEL org.opencontainers.image.title="Wallet" \
-      org.opencontainers.image.description="The example app: balances in one SQLite file, sums that never change"
+      org.opencontainers.image.description="Example app that keeps account balances in SQLite"
 COPY wallet /wallet
 ENTRYPOINT ["/wallet"]
-# The kubelet asks for its health from outside the pod's loopback; a NetworkPolicy keeps others away.
-# Its volume is mounted at /data, as the example manifest has it.
+# This image listens on all interfaces, so only the NetworkPolicy prevents direct access. Production
+# apps should bind to 127.0.0.1. The example manifest mounts the app's volume at /data.
 CMD ["--listen", "0.0.0.0", "--data", "/data"]

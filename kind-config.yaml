@@ -1,4 +1,4 @@
-# One node that is control plane and worker, as the end-to-end stories need it:
+# A single-node cluster for the examples and the end-to-end tests:
 #   cargo xtask kind up && cargo xtask kind load
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4

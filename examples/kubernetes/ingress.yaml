@@ -1,12 +1,11 @@
-# The wallet of ../wallet/byzantineservice.yaml at https://wallet.example.org, for ingress-nginx and
-# cert-manager. Other controllers need the same three things under other names: room for the
-# proof's header, bodies passed on as they are, and no repetition of requests that are not safe.
+# Exposes ../wallet/byzantineservice.yaml at https://wallet.example.org with ingress-nginx and
+# cert-manager. docs/operations/ingress.md lists the requirements for other controllers.
 #
 # Create the service with its public host, so that the app's redirects and links point there:
 #   spec.http.hosts: ["https://wallet.example.org"]
 #
-# New services drop the request fields that ingress-nginx adds. A service of behavior version 1
-# must name them, or no response verifies:
+# New services drop the request headers that ingress-nginx adds. A service with behavior version 1
+# must list them, or no response verifies:
 #   spec.http.dropRequestHeaders: [x-scheme, x-original-forwarded-for, x-original-forwarded-host]
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -15,11 +14,11 @@ metadata:
   namespace: default
   annotations:
     cert-manager.io/cluster-issuer: letsencrypt
-    # A proof is a header of some 3 kB; the default buffer holds 4 kB of headers in all.
+    # The proof header is about 3 kB, and the default buffer holds only 4 kB of headers.
     nginx.ingress.kubernetes.io/proxy-buffer-size: 16k
-    # As much as spec.http.maxBodyBytes.
+    # Match spec.http.maxBodyBytes.
     nginx.ingress.kubernetes.io/proxy-body-size: 1m
-    # A request that was sent may have been executed: repeating it is the client's, with its key.
+    # Do not retry after a timeout: the request may have been executed. Clients retry with their key.
     nginx.ingress.kubernetes.io/proxy-next-upstream: error
 spec:
   ingressClassName: nginx

@@ -1,11 +1,11 @@
-# The wallet on four replicas, of which one may crash, lie or be owned by an attacker.
+# The wallet on four replicas. It tolerates one crashed or malicious replica.
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:
   name: wallet
   namespace: default
   annotations:
-    # Used by `byz run` alone, which sets PORT and looks for the program beside itself, then in PATH.
+    # Only `byz run` uses this. It sets PORT, and looks for the program next to byz, then in PATH.
     byzantine.dev/local-command: "wallet --data {data}"
 spec:
   app:
@@ -15,7 +15,7 @@ spec:
     state:
       type: Durable
       appliedPath: /byzantine/applied
-      # GET gives the whole state, PUT replaces it: a wallet that lost its data is rebuilt from a
-      # snapshot, and bodies are kept for storage.ledger.keepBodies instead of for ever.
+      # GET exports the whole state and PUT replaces it. A replica that loses its data is rebuilt
+      # from a snapshot, so the ledger can prune bodies after storage.ledger.keepBodies.
       snapshotPath: /byzantine/snapshot
       mountPath: /data

@@ -1,11 +1,11 @@
 apiVersion: v2
 name: byzantine-operator
-description: Deterministic HTTP services that keep giving correct answers while replicas crash or lie
+description: Kubernetes operator that replicates HTTP services with PBFT and client-verifiable proofs
 type: application
 version: 0.1.0
-# The tag of the images; `cargo xtask images --release` builds these.
+# The default image tag. `cargo xtask images --release` builds images with this tag.
 appVersion: dev
-# Native sidecars are on by default since 1.29.
+# Native sidecar containers are enabled by default since 1.29.
 kubeVersion: ">= 1.29.0-0"
 home: https://byzantine.dev
 sources:
@@ -22,7 +22,7 @@ annotations:
       version: v1alpha1
       name: byzantineservices.byzantine.dev
       displayName: Byzantine service
-      description: A deterministic HTTP service on 3f+1 replicas, of which f may crash or lie
+      description: An HTTP service on 3f+1 replicas that tolerates f crashed or malicious ones
   artifacthub.io/crdsExamples: |
     - apiVersion: byzantine.dev/v1alpha1
       kind: ByzantineService

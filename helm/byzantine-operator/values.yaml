@@ -1,123 +1,123 @@
-# -- Namespaces the operator looks after, each with a Role of its own; empty means all of them,
-# with one ClusterRole.
+# -- Namespaces to watch, each through its own Role. If empty, the operator watches all namespaces
+# through a ClusterRole.
 watchNamespaces: []
-# -- The name of all objects of this chart, the operator's Service among them; empty means
-# byzantine-operator. A change rolls every service, since sidecars enrol under that name.
+# -- Name of the chart's objects, including the operator's Service. Defaults to byzantine-operator.
+# Changing it starts a rollout of every service, because sidecars enrol at that name.
 nameOverride: ""
-# -- The cluster's DNS domain, as the kubelets know it.
+# -- DNS domain of the cluster.
 clusterDomain: cluster.local
-# -- Secrets with credentials for the operator's image. Those for an app's image go into its
-# resource, at spec.template.imagePullSecrets.
+# -- Pull secrets for the operator's image. For app and sidecar images, set
+# spec.template.imagePullSecrets in the ByzantineService.
 imagePullSecrets: []
-# -- Labels on every object of this chart.
+# -- Labels added to the chart's objects.
 commonLabels: {}
 
 crds:
-  # -- Install and upgrade the definition of ByzantineService together with the chart.
+  # -- Install and upgrade the ByzantineService CRD with the chart.
   enabled: true
-  # -- Keep it, and so every ByzantineService, when the chart is uninstalled.
+  # -- Keep the CRD, and therefore every ByzantineService, when the chart is uninstalled.
   keep: true
 
 image:
-  # -- Where the operator's image is.
+  # -- Repository of the operator image.
   repository: byzantine/operator
-  # -- Its tag; empty means the chart's appVersion.
+  # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
-  # -- Its digest, such as sha256:…; wins over the tag.
+  # -- Image digest (sha256:…). Takes precedence over the tag.
   digest: ""
-  # -- IfNotPresent, Always or Never.
+  # -- Image pull policy: IfNotPresent, Always or Never.
   pullPolicy: IfNotPresent
 
 sidecar:
-  # -- The sidecar that services get which name none themselves at spec.sidecar.image. A change here
-  # rolls them, one replica at a time.
+  # -- Sidecar image for services that do not set spec.sidecar.image. Changing it starts a rollout
+  # of those services, one replica at a time.
   image:
-    # -- Where the sidecar's image is.
+    # -- Repository of the sidecar image.
     repository: byzantine/sidecar
-    # -- Its tag; empty means the chart's appVersion.
+    # -- Image tag. Defaults to the chart's appVersion.
     tag: ""
-    # -- Its digest, such as sha256:…; wins over the tag.
+    # -- Image digest (sha256:…). Takes precedence over the tag.
     digest: ""
 
-# -- trace, debug, info, warn or error.
+# -- Log level of the operator: trace, debug, info, warn or error.
 logLevel: info
-# -- json or text.
+# -- Log format of the operator: json or text.
 logFormat: json
 
-# -- What the operator's container asks for. There is no limit of CPU, on purpose: throttling would
-# delay enrolment and repair.
+# -- Resources of the operator container. There is no CPU limit, because throttling would delay
+# enrolment and reconciliation.
 resources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 256Mi}
 
-# -- Passes the restricted Pod Security standard.
+# -- Pod security context. The default meets the restricted Pod Security Standard.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
   runAsGroup: 65532
   seccompProfile: {type: RuntimeDefault}
-# -- Passes the restricted Pod Security standard.
+# -- Container security context. The default meets the restricted Pod Security Standard.
 containerSecurityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
 
 serviceAccount:
-  # -- Make the operator's account.
+  # -- Create the operator's ServiceAccount.
   create: true
-  # -- Its name; an existing one if `create` is false.
+  # -- Name of the ServiceAccount. It must already exist if `create` is false.
   name: byzantine-operator
-  # -- Its annotations.
+  # -- Annotations on the ServiceAccount.
   annotations: {}
 rbac:
-  # -- Make the roles; else their contents must exist already.
+  # -- Create the RBAC roles and bindings. If false, grant the same permissions yourself.
   create: true
 
 # -- Annotations on the operator's pod.
 podAnnotations: {}
 # -- Labels on the operator's pod.
 podLabels: {}
-# -- Where the operator may run.
+# -- Node selector of the operator's pod.
 nodeSelector: {}
-# -- What it tolerates.
+# -- Tolerations of the operator's pod.
 tolerations: []
-# -- Whom it is near.
+# -- Affinity of the operator's pod.
 affinity: {}
-# -- The priority class of the operator's pod; system-cluster-critical is a good one where it is allowed.
+# -- Priority class of the operator's pod, for example system-cluster-critical.
 priorityClassName: ""
-# -- How long it has to finish what it began, in seconds.
+# -- Termination grace period of the operator's pod, in seconds.
 terminationGracePeriodSeconds: 15
 
 metrics:
-  # -- prometheus.io/scrape annotations on the operator's pod, for a Prometheus without its operator.
+  # -- Add prometheus.io/scrape annotations to the operator's pod.
   annotations: true
 
 podMonitor:
-  # -- PodMonitors for the operator and all sidecars; needs prometheus-operator, and the label
-  # byzantine.dev/monitoring=true on the namespace of Prometheus.
+  # -- Create PodMonitors for the operator and all sidecars. Requires prometheus-operator, and the
+  # label byzantine.dev/monitoring=true on the namespace in which Prometheus runs.
   enabled: false
-  # -- How often to scrape.
+  # -- Scrape interval.
   interval: 30s
-  # -- Labels by which your Prometheus selects them.
+  # -- Labels by which Prometheus selects the PodMonitors.
   labels: {}
 prometheusRule:
-  # -- The alerts of docs/runbook.md; needs prometheus-operator.
+  # -- Create a PrometheusRule with the alerts in docs/runbook.md. Requires prometheus-operator.
   enabled: false
-  # -- Labels by which your Prometheus selects it.
+  # -- Labels by which Prometheus selects the PrometheusRule.
   labels: {}
 dashboard:
-  # -- A ConfigMap with the Grafana dashboard, found by Grafana's sidecar.
+  # -- Create a ConfigMap with the Grafana dashboard, for Grafana's dashboard sidecar.
   enabled: false
-  # -- The label it is found by.
+  # -- Labels by which Grafana selects the ConfigMap.
   labels: {grafana_dashboard: "1"}
-  # -- Its annotations, such as the folder's.
+  # -- Annotations on the ConfigMap, for example to choose a folder.
   annotations: {}
 
-# `helm test` makes a service of four replicas, asks it through a quorum, and checks the proof.
+# `helm test` creates a service with four replicas, sends it a request and verifies the proof.
 test:
-  # -- Make the test.
+  # -- Include the test.
   enabled: true
-  # -- The app it runs.
+  # -- Image of the wallet example, which the test runs.
   appImage: byzantine/wallet:dev
-  # -- An image of the program byz.
+  # -- Image of the byz CLI, which sends the request.
   byzImage: byzantine/byz:dev

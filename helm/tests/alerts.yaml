@@ -67,24 +67,27 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w replaced its primary
-              description: The replicas left a view in the last ten minutes. That is what they are for.
+              summary: 'n/w replaced its primary'
+              description: >-
+                There was a view change in the last ten minutes. This is expected after a restart.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineprimaryreplaced
       - eval_time: 6m
         alertname: ByzantineFaultBudgetSpent
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w tolerates no further fault
-              description: Only 3 replicas reach each other. The service answers, and may stop at the next fault.
+              summary: 'n/w cannot tolerate another fault'
+              description: >-
+                Connected replicas: 3. One more fault may stop the service.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinefaultbudgetspent
       - eval_time: 9m
         alertname: ByzantineReplicaUnreachable
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w misses a replica
-              description: Only 3 replicas reach each other, for five minutes.
+              summary: 'n/w has an unreachable replica'
+              description: >-
+                A replica has been unreachable for five minutes. Connected replicas: 3.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicaunreachable
       - {eval_time: 9m, alertname: ByzantineQuorumLost, exp_alerts: []}
       - {eval_time: 9m, alertname: ByzantineNoPrimary, exp_alerts: []}
@@ -108,19 +111,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w has no quorum
+              summary: 'n/w has no quorum'
               description: >-
-                Replicas reach only 2 of their number, themselves included. Requests are refused with
-                503 until a quorum is back. Nothing that was certified is lost.
+                Connected replicas: 2. Requests fail until a quorum is restored. No certified data is lost.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlost
       - eval_time: 5m
         alertname: ByzantineNoPrimary
         exp_alerts:
           - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w has no primary
+              summary: 'n/w has no primary'
               description: >-
-                No replica says that it is primary: a view change does not finish, or too few are left to begin one.
+                No replica reports itself as primary. A view change is not completing, or too few replicas remain to
+                start one.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinenoprimary
 
   - name: a liar is outvoted, then contradicts itself, and sends signatures of nobody
@@ -139,28 +142,28 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w, replica: "2"}
             exp_annotations:
-              summary: replica 2 of n/w answers wrongly
+              summary: 'Replica 2 of n/w diverged'
               description: >-
-                2 replicas saw answers of replica 2 that differ from the settled ones. Clients
-                did not get them. A single witness may be the liar itself.
+                Responses of replica 2 differed from the quorum's. Clients did not receive them. Replicas that
+                report this: 2. A lone reporter may itself be faulty.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicadiverged
       - eval_time: 5m
         alertname: ByzantineReplicaEquivocates
         exp_alerts:
           - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w, replica: "2"}
             exp_annotations:
-              summary: replica 2 of n/w signed contradictions
+              summary: 'Replica 2 of n/w signed conflicting messages'
               description: >-
-                1 replicas hold two statements signed by replica 2 where one is allowed. Treat its
-                node as owned by an attacker.
+                Treat the node of replica 2 as compromised. Replicas that report proof: 1.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicaequivocates
       - eval_time: 5m
         alertname: ByzantineInvalidMessages
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, pod: w-0-0, kind: signature}
             exp_annotations:
-              summary: w-0-0 receives messages that no correct replica sends (signature)
-              description: 2 in ten minutes. The pod's /status names the sender.
+              summary: 'w-0-0 received invalid messages (signature)'
+              description: >-
+                Invalid messages in the last ten minutes: 2. The pod's /status names the sender.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineinvalidmessages
 
   - name: a primary that is too slow is replaced again and again
@@ -176,8 +179,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w keeps replacing its primary
-              description: 15 views were left in 15 minutes; each costs a pause.
+              summary: 'n/w has frequent view changes'
+              description: >-
+                There were 15 view changes in 15 minutes. Each one pauses requests.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineviewchangesfrequent
 
   - name: rollouts under load end views, and certificates follow a little behind
@@ -207,16 +211,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, pod: w-3-0}
             exp_annotations:
-              summary: w-3-0 lags behind
-              description: It has 200 sequences to catch up with, for five minutes.
+              summary: 'w-3-0 is lagging'
+              description: >-
+                The replica has lagged for five minutes and is 200 sequences behind the median.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicalagging
       - eval_time: 15m
         alertname: ByzantineCheckpointsStalled
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w certifies nothing
-              description: 30 executed sequences wait for a certificate, and their clients with them.
+              summary: 'n/w has stopped certifying responses'
+              description: >-
+                Clients are waiting. Executed sequences without a certificate: 30.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinecheckpointsstalled
 
   - name: a disk that syncs in a second makes agreement slow, and clients are refused
@@ -236,28 +242,27 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w, pod: w-0-0}
             exp_annotations:
-              summary: the disk of w-0-0 is slow
+              summary: 'w-0-0 has a slow disk'
               description: >-
-                The slowest hundredth of syncs takes 995ms. Each answer waits for three in a row,
-                so the replica answers no faster than that.
+                The 99th percentile of journal fsync time is 995ms. Every response needs three consecutive fsyncs.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinejournalslow
       - eval_time: 20m
         alertname: ByzantineQuorumLatencyHigh
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w agrees slowly
+              summary: 'n/w has high quorum latency'
               description: >-
-                The slowest hundredth of batches takes 1.99s from proposal to certificate,
-                half of the default requestTimeout or more.
+                The 99th percentile of the time from proposal to certificate is 1.99s.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlatencyhigh
       - eval_time: 20m
         alertname: ByzantineRequestsRefused
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, byzantine_dev_service: w}
             exp_annotations:
-              summary: n/w refuses requests
-              description: 10% of requests end in 503 or 504.
+              summary: 'n/w is failing requests'
+              description: >-
+                10% of requests fail with 503 or 504.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinerequestsrefused
 
   - name: an operator that fails, then goes; and one stranger who tried once
@@ -275,23 +280,25 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: s}
             exp_annotations:
-              summary: the operator in s cannot do its work
-              description: For ten minutes it could not do all that a service needs. Condition Stalled and the Events of the services say what, and why.
+              summary: 'The operator in s is failing to reconcile'
+              description: >-
+                Reconciliation has been failing for ten minutes. See the services' Stalled condition and Events.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinereconcilesfailing
       - eval_time: 16m
         alertname: ByzantineEnrolmentRefused
         exp_alerts:
           - exp_labels: {severity: warning, namespace: s, result: ForeignPod}
             exp_annotations:
-              summary: somebody was refused as a replica (ForeignPod)
-              description: The Events of the service say which replica was asked for, and from where.
+              summary: 'A replica enrolment was rejected (ForeignPod)'
+              description: >-
+                The service's Events name the replica and the source of the request.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineenrolmentrefused
       - eval_time: 30m
         alertname: ByzantineOperatorAbsent
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: no operator looks after the Byzantine services
+              summary: 'The Byzantine operator is down or not scraped'
               description: >-
-                Services answer and heal without the operator. Enrolment, repair of their objects and rollouts wait for it.
+                Services keep serving without the operator. Enrolment, repair of objects and rollouts wait for it.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineoperatorabsent

@@ -1,9 +1,9 @@
-# The alerts, as a rules file of Prometheus. docs/runbook.md has an entry for each.
+# Prometheus alerting rules. docs/runbook.md has an entry for each alert.
 #
-# Series are told apart by the pod's namespace and its label byzantine.dev/service, which both the
-# PodMonitor and the usual scraping by annotations turn into `byzantine_dev_service`. A replica may
-# lie in its metrics as well: what the replicas should agree on is their median, which up to f liars
-# cannot move beyond what a correct replica says. What one replica says of another is shown with it.
+# A service is identified by the labels `namespace` and `byzantine_dev_service`; the latter comes
+# from the pod label byzantine.dev/service. A faulty replica can report false metrics, so values on
+# which replicas should agree use the median, which up to f faulty replicas cannot move outside the
+# range of the correct ones. Reports about another replica are shown with the number of reporters.
 groups:
   - name: byzantine-service
     rules:
@@ -16,8 +16,8 @@ groups:
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has no quorum'
           description: >-
-            Replicas reach only {{ $value }} of their number, themselves included. Requests are refused with
-            503 until a quorum is back. Nothing that was certified is lost.
+            Connected replicas: {{ $value }}. Requests fail until a quorum is restored. No certified data is
+            lost.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlost
       - alert: ByzantineFaultBudgetSpent
         expr: |
@@ -28,9 +28,9 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} tolerates no further fault'
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} cannot tolerate another fault'
           description: >-
-            Only {{ $value }} replicas reach each other. The service answers, and may stop at the next fault.
+            Connected replicas: {{ $value }}. One more fault may stop the service.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinefaultbudgetspent
       - alert: ByzantineReplicaUnreachable
         expr: |
@@ -40,8 +40,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} misses a replica'
-          description: Only {{ $value }} replicas reach each other, for five minutes.
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has an unreachable replica'
+          description: >-
+            A replica has been unreachable for five minutes. Connected replicas: {{ $value }}.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicaunreachable
       - alert: ByzantineNoPrimary
         expr: |
@@ -51,7 +52,8 @@ groups:
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has no primary'
           description: >-
-            No replica says that it is primary: a view change does not finish, or too few are left to begin one.
+            No replica reports itself as primary. A view change is not completing, or too few replicas remain to
+            start one.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinenoprimary
       - alert: ByzantinePrimaryReplaced
         expr: |
@@ -60,17 +62,19 @@ groups:
         labels: {severity: info}
         annotations:
           summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} replaced its primary'
-          description: The replicas left a view in the last ten minutes. That is what they are for.
+          description: >-
+            There was a view change in the last ten minutes. This is expected after a restart.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineprimaryreplaced
       - alert: ByzantineViewChangesFrequent
-        # Every rollout ends some views, since a restarted replica sits out the one that it was in.
+        # Restarts are excluded, because every rollout causes view changes.
         expr: |
           quantile by (namespace, byzantine_dev_service) (0.5,
             sum without (reason) (increase(byzantine_view_changes_total{reason!="restart"}[15m]))) >= 4
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} keeps replacing its primary'
-          description: '{{ $value | printf "%.0f" }} views were left in 15 minutes; each costs a pause.'
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has frequent view changes'
+          description: >-
+            There were {{ $value | printf "%.0f" }} view changes in 15 minutes. Each one pauses requests.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineviewchangesfrequent
       - alert: ByzantineQuorumLatencyHigh
         expr: |
@@ -79,10 +83,9 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} agrees slowly'
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has high quorum latency'
           description: >-
-            The slowest hundredth of batches takes {{ $value | humanizeDuration }} from proposal to certificate,
-            half of the default requestTimeout or more.
+            The 99th percentile of the time from proposal to certificate is {{ $value | humanizeDuration }}.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinequorumlatencyhigh
       - alert: ByzantineRequestsRefused
         expr: |
@@ -93,8 +96,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} refuses requests'
-          description: '{{ $value | humanizePercentage }} of requests end in 503 or 504.'
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} is failing requests'
+          description: >-
+            {{ $value | humanizePercentage }} of requests fail with 503 or 504.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinerequestsrefused
   - name: byzantine-replica
     rules:
@@ -104,10 +108,10 @@ groups:
             increase(byzantine_divergences_total[10m]) > 0) > 0
         labels: {severity: critical}
         annotations:
-          summary: 'replica {{ $labels.replica }} of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} answers wrongly'
+          summary: 'Replica {{ $labels.replica }} of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} diverged'
           description: >-
-            {{ $value }} replicas saw answers of replica {{ $labels.replica }} that differ from the settled ones. Clients
-            did not get them. A single witness may be the liar itself.
+            Responses of replica {{ $labels.replica }} differed from the quorum's. Clients did not receive them.
+            Replicas that report this: {{ $value }}. A lone reporter may itself be faulty.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicadiverged
       - alert: ByzantineReplicaEquivocates
         expr: |
@@ -115,10 +119,10 @@ groups:
             increase(byzantine_equivocations_total[1h]) > 0) > 0
         labels: {severity: critical}
         annotations:
-          summary: 'replica {{ $labels.replica }} of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} signed contradictions'
+          summary: 'Replica {{ $labels.replica }} of {{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} signed conflicting messages'
           description: >-
-            {{ $value }} replicas hold two statements signed by replica {{ $labels.replica }} where one is allowed. Treat its
-            node as owned by an attacker.
+            Treat the node of replica {{ $labels.replica }} as compromised. Replicas that report proof:
+            {{ $value }}.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicaequivocates
       - alert: ByzantineInvalidMessages
         expr: |
@@ -126,8 +130,10 @@ groups:
             increase(byzantine_rejections_total{kind=~"signature|cosignature|certificate|malformed"}[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.pod }} receives messages that no correct replica sends ({{ $labels.kind }})'
-          description: '{{ $value | printf "%.0f" }} in ten minutes. The pod''s /status names the sender.'
+          summary: '{{ $labels.pod }} received invalid messages ({{ $labels.kind }})'
+          description: >-
+            Invalid messages in the last ten minutes: {{ $value | printf "%.0f" }}. The pod's /status names the
+            sender.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineinvalidmessages
       - alert: ByzantineReplicaLagging
         expr: |
@@ -137,8 +143,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.pod }} lags behind'
-          description: It has {{ $value }} sequences to catch up with, for five minutes.
+          summary: '{{ $labels.pod }} is lagging'
+          description: >-
+            The replica has lagged for five minutes and is {{ $value }} sequences behind the median.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereplicalagging
       - alert: ByzantineCheckpointsStalled
         expr: |
@@ -148,8 +155,9 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} certifies nothing'
-          description: '{{ $value }} executed sequences wait for a certificate, and their clients with them.'
+          summary: '{{ $labels.namespace }}/{{ $labels.byzantine_dev_service }} has stopped certifying responses'
+          description: >-
+            Clients are waiting. Executed sequences without a certificate: {{ $value }}.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinecheckpointsstalled
       - alert: ByzantineJournalSlow
         expr: |
@@ -158,10 +166,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'the disk of {{ $labels.pod }} is slow'
+          summary: '{{ $labels.pod }} has a slow disk'
           description: >-
-            The slowest hundredth of syncs takes {{ $value | humanizeDuration }}. Each answer waits for three in a row,
-            so the replica answers no faster than that.
+            The 99th percentile of journal fsync time is {{ $value | humanizeDuration }}. Every response needs
+            three consecutive fsyncs.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinejournalslow
   - name: byzantine-operator
     rules:
@@ -170,9 +178,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: no operator looks after the Byzantine services
+          summary: 'The Byzantine operator is down or not scraped'
           description: >-
-            Services answer and heal without the operator. Enrolment, repair of their objects and rollouts wait for it.
+            Services keep serving without the operator. Enrolment, repair of objects and rollouts wait for it.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineoperatorabsent
       - alert: ByzantineReconcilesFailing
         expr: |
@@ -180,11 +188,12 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'the operator in {{ $labels.namespace }} cannot do its work'
-          description: For ten minutes it could not do all that a service needs. Condition Stalled and the Events of the services say what, and why.
+          summary: 'The operator in {{ $labels.namespace }} is failing to reconcile'
+          description: >-
+            Reconciliation has been failing for ten minutes. See the services' Stalled condition and Events.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinereconcilesfailing
       - alert: ByzantineEnrolmentRefused
-        # A series that is new has no increase yet: its first value counts as one.
+        # A new series has no increase yet, so its first value counts instead.
         expr: |
           sum by (namespace, result) (
             increase(byzantine_operator_enrolments_total{result!~"complete|pinned|NotFound|Busy|Unavailable"}[10m]) > 0
@@ -192,6 +201,7 @@ groups:
                 unless byzantine_operator_enrolments_total offset 10m))
         labels: {severity: warning}
         annotations:
-          summary: 'somebody was refused as a replica ({{ $labels.result }})'
-          description: The Events of the service say which replica was asked for, and from where.
+          summary: 'A replica enrolment was rejected ({{ $labels.result }})'
+          description: >-
+            The service's Events name the replica and the source of the request.
           runbook_url: https://byzantine.dev/docs/runbook#byzantineenrolmentrefused

@@ -32,7 +32,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{/* What the operator may do with a service's objects; in a ClusterRole, or in a Role of each namespace. */}}
 {{- define "byzantine-operator.serviceRules" -}}
-# What the users write, and what is told them in return.
+# Read the resources and report their status.
 - apiGroups: [byzantine.dev]
   resources: [byzantineservices]
   verbs: [get, list, watch]
@@ -42,15 +42,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 - apiGroups: [byzantine.dev]
   resources: [byzantineservices/finalizers]
   verbs: [update]
-# What a service is made of: made, and put back when it drifts. What goes with the service is
-# removed by Kubernetes' own garbage collection, volumes included where they are to go.
+# Create and reconcile a service's objects. Kubernetes garbage collection deletes them.
 - apiGroups: [""]
   resources: [persistentvolumeclaims, services]
   verbs: [get, list, watch, create, patch]
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, list, watch, create, patch, update]
-# From which a service's randomness is made: once, and never read.
+# Create each service's randomness Secret. The operator never reads it.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [create]
@@ -63,11 +62,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
-# Revisions that no replica needs any more.
+# Store each replica's revisions, and delete unused ones.
 - apiGroups: [apps]
   resources: [controllerrevisions]
   verbs: [get, list, watch, create, patch, delete]
-# A rollout deletes one pod at a time; its StatefulSet makes the next.
+# A rollout deletes one pod at a time, and its StatefulSet recreates it.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, delete]
@@ -78,11 +77,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{/* What has no namespace. */}}
 {{- define "byzantine-operator.clusterRules" -}}
-# Whose token enrols: asked, never kept.
+# Authenticate sidecars that enrol.
 - apiGroups: [authentication.k8s.io]
   resources: [tokenreviews]
   verbs: [create]
-# Whether replicas share a node or a zone.
+# Check whether replicas share a zone.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get]

@@ -6,8 +6,8 @@ metadata:
   labels:
     {{- include "byzantine-operator.labels" . | nindent 4 }}
 spec:
-  # One is enough: replicas live without it. What a lost node might still run does no harm, since
-  # every write names the version that it rests on.
+  # One instance is enough, because services run without the operator. A stale instance on a lost
+  # node is harmless, because writes have preconditions.
   replicas: 1
   strategy: {type: Recreate}
   revisionHistoryLimit: 3

@@ -39,7 +39,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: byzantine
       app.kubernetes.io/managed-by: byzantine-operator
-  # The labels by which alerts and dashboard tell services apart.
+  # The alerts and the dashboard identify services by these labels.
   podTargetLabels: [byzantine.dev/service, byzantine.dev/replica]
   podMetricsEndpoints:
     - portNumber: 15082

@@ -48,7 +48,7 @@ subjects:
   - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ $release }}}
 {{- end }}
 ---
-# In its own namespace: the authority that signs its enrolment certificate.
+# The Secret with the enrolment CA, in the operator's own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

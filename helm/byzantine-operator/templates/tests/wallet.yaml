@@ -1,6 +1,6 @@
 {{- if .Values.test.enabled }}
 {{- $namespace := first .Values.watchNamespaces | default .Release.Namespace }}
-# A service of four replicas, for this test alone; its volumes go with it.
+# A temporary service with four replicas. Its volumes are deleted with it.
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:
@@ -18,8 +18,8 @@ spec:
     state: {type: Durable, appliedPath: /byzantine/applied, mountPath: /data}
   storage: {retention: Delete}
 ---
-# Asks it through a quorum, and believes nothing that does not verify. The pod starts once the
-# membership's keys are pinned, which is when its volume exists, and asks again until it is served.
+# Sends a request and verifies the proof. The pod starts once the ConfigMap with the policy exists,
+# and restarts until the request succeeds.
 apiVersion: v1
 kind: Pod
 metadata:
