@@ -210,7 +210,7 @@ impl Drop for Prometheus {
 
 /// The scrape configuration that the operations guide shows, taken from there.
 fn configured() -> String {
-    let guide = fs::read_to_string(programs::repository().join("docs/operations/install.md"));
+    let guide = fs::read_to_string(programs::repository().join("docs/operations/monitoring.md"));
     let guide = guide.expect("the guide is there");
     let block = guide
         .split("```yaml\n")
