@@ -3,17 +3,21 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 16] = [
+const SOURCES: [&str; 20] = [
     "clock.c",
     "directories.c",
+    "identity.c",
+    "listing.c",
     "numbered.c",
     "opening.c",
     "owner.c",
+    "paths.c",
     "polling.c",
     "python.c",
     "random.c",
     "reading.c",
     "sleeping.c",
+    "space.c",
     "stamps.c",
     "start.c",
     "status.c",

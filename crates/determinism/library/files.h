@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "identity.h"
+
 /// Descriptors from here on are not followed.
 enum { MAX_DESCRIPTORS = 65536 };
 
@@ -39,6 +41,13 @@ void settle_all(void);
 /// The same for the file with that inode. Returns whether it is followed and has the agreed time now.
 int settle_inode(dev_t device, ino_t inode);
 
-/// Replaces the times that cannot be set on disk in the result of a `stat` or `statx`.
-void adjust_stat(struct stat *about);
-void adjust_statx(void *about);
+/// Puts the agreed times and numbers in the result of a `stat` or `statx`.
+void adjust_stat(struct place place, struct stat *about);
+void adjust_statx(struct place place, void *about);
+
+/// The same for the results of `getdents64` and `statfs`. The latter returns `result`.
+void adjust_entries(int directory, char *entries, long length);
+int adjust_statfs(int result, void *about);
+
+/// `utimensat` that leaves the access time alone, since it holds the file's number.
+long set_times(struct place place, const struct timespec *times);

@@ -7,6 +7,7 @@
 #include "system.h"
 
 PUBLIC long wrap_syscall(long, long, long, long, long, long, long) __asm__("syscall");
+PUBLIC int wrap_renameat2(int, const char *, int, const char *, unsigned) __asm__("renameat2");
 
 static long futex(long word, long operation, long value, long timeout, long other, long mask) {
     enum { WAIT = 0, WAIT_BITSET = 9, COMMAND = 127, ON_WALL_CLOCK = 256 };
@@ -31,12 +32,15 @@ static __attribute__((noinline)) long observed(long number, long a, long b, long
                                                long f) {
     if (number == SYS_futex) return futex(a, b, c, d, e, f);
     if (number == SYS_close) settle(a);
+    if (number == SYS_utimensat) return with_errno(set_times((struct place){a, (char *)b, d}, (void *)c));
+    if (number == SYS_renameat2) return wrap_renameat2(a, (char *)b, c, (char *)d, e);
     long result = ORIGINAL(syscall)(number, a, b, c, d, e, f);
     if (number == SYS_epoll_pwait) note_wait(WAIT_EVENTS, (int64_t)(int)d * NS_PER_MS, result == 0);
-    if (number == SYS_statx && result == 0) adjust_statx((void *)e);
-    if (number == SYS_newfstatat && result == 0) adjust_stat((void *)c);
-    if (number == SYS_fstat && result == 0) adjust_stat((void *)b);
-    if (number == SYS_renameat2 && result == 0) stamp_parent(a, (char *)b), stamp_parent(c, (char *)d);
+    if (number == SYS_statx && result == 0) adjust_statx((struct place){a, (char *)b, c}, (void *)e);
+    if (number == SYS_newfstatat && result == 0) adjust_stat((struct place){a, (char *)b, d}, (void *)c);
+    if (number == SYS_fstat && result == 0) adjust_stat((struct place){a, NULL, 0}, (void *)b);
+    if (number == SYS_getdents64) adjust_entries(a, (char *)b, result);
+    if (number == SYS_statfs || number == SYS_fstatfs) adjust_statfs(result, (void *)b);
     return result;
 }
 
@@ -48,10 +52,14 @@ long wrap_syscall(long number, long a, long b, long c, long d, long e, long f) {
     case SYS_close:
     case SYS_epoll_pwait:
     case SYS_fstat:
+    case SYS_fstatfs:
     case SYS_futex:
+    case SYS_getdents64:
     case SYS_newfstatat:
     case SYS_renameat2:
+    case SYS_statfs:
     case SYS_statx:
+    case SYS_utimensat:
         if (shared_v2()) return observed(number, a, b, c, d, e, f);
     }
     return ORIGINAL(syscall)(number, a, b, c, d, e, f);

@@ -5,6 +5,7 @@
 
 #include "files.h"
 #include "page.h"
+#include "paths.h"
 #include "system.h"
 
 // ---- Random devices ----
@@ -38,24 +39,44 @@ struct opening {
     int directory;
     const char *path;
     int flags, creates;
+    int64_t lock;
 };
 
-static struct opening before(int directory, const char *path, int flags) {
+static int is_missing(int directory, const char *path) {
     struct stat about;
-    int creates = flags & O_CREAT && shared_v2() &&
-                  kernel(SYS_newfstatat, directory, (long)path, (long)&about, 0, 0, 0) == -ENOENT;
-    return (struct opening){directory, path, flags, creates};
+    return kernel(SYS_newfstatat, directory, (long)path, (long)&about, 0, 0, 0) == -ENOENT;
+}
+
+/// Every call must be followed by `after`, which releases the lock.
+static struct opening before(int directory, const char *path, int flags) {
+    struct opening opening = {directory, path, flags, 0, 0};
+    if (!(flags & O_CREAT) || !shared_v2() || !is_missing(directory, path)) return opening;
+    opening.lock = lock_creation();
+    opening.creates = is_missing(directory, path);
+    return opening;
+}
+
+static void number(struct opening opening, int file) {
+    char parent[parent_size(opening.path)];
+    parent_of(opening.path, parent);
+    // The path of an unnamed file is its directory.
+    struct place directory = {opening.directory, opening.creates ? parent : opening.path, 0};
+    number_new_file((struct place){file, NULL, 0}, directory);
 }
 
 static int after(struct opening opening, int file, FILE *stream) {
-    if (file < 0 || !shared_v2()) return file;
+    int is_unnamed = (opening.flags & O_TMPFILE) == O_TMPFILE, is_followed = file >= 0 && shared_v2();
+    if (is_followed && (opening.creates || is_unnamed)) number(opening, file);
+    unlock_creation(opening.lock);
+    if (!is_followed) return file;
     struct stat about;
-    int is_empty = opening.flags & O_TRUNC || (opening.flags & O_TMPFILE) == O_TMPFILE;
+    int writes = opening.flags & (O_WRONLY | O_RDWR), is_empty = opening.flags & O_TRUNC || is_unnamed;
+    int is_regular = (writes || is_empty) && !kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) &&
+                     S_ISREG(about.st_mode);
     if (opening.creates) stamp_parent(opening.directory, opening.path);
-    if (opening.creates ||
-        (is_empty && !kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) && S_ISREG(about.st_mode)))
-        stamp_file(file);
-    if (opening.flags & (O_WRONLY | O_RDWR)) watch(file, stream), log_write(file);
+    else if (is_regular) pin_inode((struct place){file, NULL, 0});
+    if (opening.creates || (is_empty && is_regular)) stamp_file(file);
+    if (writes) watch(file, stream), log_write(file);
     else unwatch(file);
     return file;
 }
@@ -93,7 +114,7 @@ WRAP(int, __open_2, const char *path, int flags) {
 WRAP(int, __open64_2, const char *path, int flags) { return wrap___open_2(path, flags); }
 
 static int made_temporary(int file, const char *path) {
-    return after((struct opening){AT_FDCWD, path, O_RDWR, 1}, file, NULL);
+    return after((struct opening){AT_FDCWD, path, O_RDWR, 1, 0}, file, NULL);
 }
 
 #define TEMPORARY(name, arguments, ...)                                                    \
@@ -148,8 +169,9 @@ static ssize_t fill(void *page, char *buffer, size_t length) {
 WRAP(FILE *, fopen, const char *path, const char *mode) {
     struct opening opening = before(AT_FDCWD, path, flags_of(mode));
     FILE *stream = ORIGINAL(fopen)(path, mode);
+    int file = after(opening, stream ? fileno(stream) : -1, stream);
     struct page *page = stream ? shared() : NULL;
-    if (!page || !is_random(after(opening, fileno(stream), stream))) return stream;
+    if (!page || !is_random(file)) return stream;
     fclose(stream);
     return fopencookie(page, mode, (cookie_io_functions_t){.read = fill});
 }
@@ -159,7 +181,7 @@ WRAP(FILE *, freopen, const char *path, const char *mode, FILE *old) {
     struct opening opening = before(AT_FDCWD, path, flags_of(mode));
     release_stream(old);
     FILE *stream = ORIGINAL(freopen)(path, mode, old);
-    if (stream) after(opening, fileno(stream), stream);
+    after(opening, stream ? fileno(stream) : -1, stream);
     return stream;
 }
 WRAP(FILE *, freopen64, const char *path, const char *mode, FILE *old) {
@@ -174,7 +196,7 @@ WRAP(FILE *, fdopen, int file, const char *mode) {
 
 WRAP(FILE *, tmpfile, void) {
     FILE *stream = ORIGINAL(tmpfile)();
-    if (stream) after((struct opening){.flags = O_RDWR | O_TRUNC}, fileno(stream), stream);
+    if (stream) after((struct opening){AT_FDCWD, "/tmp", O_RDWR | O_TMPFILE, 0, 0}, fileno(stream), stream);
     return stream;
 }
 WRAP(FILE *, tmpfile64, void) { return wrap_tmpfile(); }

@@ -11,8 +11,20 @@ struct moment {
     int64_t stands;            // for how many milliseconds; then it runs on
     uint8_t key[32];           // of the stream of random bytes
     _Atomic uint64_t blocks;   // of the stream, taken so far
-    _Atomic uint64_t looks;    // at the clock, so far
+    union {
+        _Atomic uint64_t looks;       // behavior V1: at the clock, so far
+        _Atomic uint64_t side_blocks; // behavior V2: taken from the stream of secondary threads
+    };
     _Atomic int64_t first;     // look at it, by the monotonic clock
+};
+
+enum { CREATION_COUNTERS = 256 };
+
+/// The state of identity.c.
+struct numbering {
+    _Atomic int64_t creating;                    // a lock
+    _Atomic uint32_t created[CREATION_COUNTERS]; // files in this request, by directory
+    char origin[2048];                           // the working directory at the app's start
 };
 
 struct page {
@@ -27,10 +39,12 @@ struct page {
 
     // Written by the sidecar. A page of behavior V1 ends before this field, which then reads as 0.
     _Atomic uint64_t behavior;
+
+    struct numbering files;
 };
 
 enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2 };
-_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 328, "src/page.rs differs");
+_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 3408, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 
 /// The page, or NULL for a program that has none. Takes it into use at the first call.
@@ -41,6 +55,9 @@ struct moment *present(struct page *page);
 
 /// Fills a buffer from the stream that is in force.
 void draw(struct page *page, void *buffer, size_t length);
+
+/// A secret function of the key in force and the arguments. It takes nothing from the streams.
+uint64_t derive(struct page *page, uint64_t subject, uint32_t count);
 
 /// The page if the service has behavior V2, else NULL.
 static inline struct page *shared_v2(void) {

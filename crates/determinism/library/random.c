@@ -28,10 +28,37 @@ static void block(const uint8_t key[32], uint64_t counter, uint32_t out[16]) {
     for (int i = 0; i < 16; i++) out[i] += first[i];
 }
 
+/// The high bits of a block's counter keep the uses of one key apart.
+static const uint64_t SIDE_STREAM = 1ULL << 63, DERIVED = 1ULL << 62;
+
+static int is_node;
+
+__attribute__((constructor)) static void detect_node(void) {
+    is_node = find_anywhere("node_module_register") != NULL;
+}
+
+/// Behavior V2: secondary threads share a second stream, so that what the main thread draws does not
+/// depend on their timing. During a request this holds for Node.js only: in other runtimes the main
+/// thread may be one of several that take turns to handle requests.
+static int uses_side_stream(struct page *page) {
+    if (page->behavior < BEHAVIOR_V2 || !(page->starting || is_node)) return 0;
+    return kernel(SYS_gettid, 0, 0, 0, 0, 0, 0) != kernel(SYS_getpid, 0, 0, 0, 0, 0, 0);
+}
+
+uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
+    uint32_t key[16], words[16];
+    block(present(page)->key, DERIVED | count, key);
+    block((uint8_t *)key, subject, words);
+    return (uint64_t)words[0] << 32 | words[1];
+}
+
 /// Each call takes whole blocks: no two processes or threads ever get the same bytes.
 void draw(struct page *page, void *buffer, size_t length) {
     struct moment *now = present(page);
-    uint64_t counter = __atomic_fetch_add(&now->blocks, (length + 63) / 64, __ATOMIC_RELAXED);
+    int is_side = uses_side_stream(page);
+    _Atomic uint64_t *taken = is_side ? &now->side_blocks : &now->blocks;
+    uint64_t counter = __atomic_fetch_add(taken, (length + 63) / 64, __ATOMIC_RELAXED);
+    if (is_side) counter |= SIDE_STREAM;
     for (uint8_t *out = buffer; length > 0; counter++) {
         uint32_t words[16];
         size_t part = length < 64 ? length : 64;

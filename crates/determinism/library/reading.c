@@ -46,6 +46,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     if (resumes && (matched == MARKER || !(flags & MSG_PEEK))) partial[file] = matched % MARKER;
     if (matched < MARKER) return length;
     settle_all();
+    continue_numbering(page);
     page->running = page->sent;
     page->starting = 0;
     return length;

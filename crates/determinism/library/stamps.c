@@ -4,11 +4,10 @@
 // followed file is also checked when it is inspected or closed, before the next request, and at exit.
 // An entry may be stale, since not every close is seen either; each use checks the inode first.
 #include <fcntl.h>
-#include <limits.h>
-#include <string.h>
 
 #include "clock.h"
 #include "files.h"
+#include "paths.h"
 #include "system.h"
 
 static struct followed {
@@ -47,9 +46,8 @@ int file_time(struct timespec *out) {
 
 /// Only a file's owner may set its times; others' files keep the kernel's.
 void stamp_path(int directory, const char *path, int flags) {
-    struct timespec times[2];
-    if (!file_time(&times[0])) return;
-    times[1] = times[0];
+    struct timespec times[2] = {{0, UTIME_OMIT}};
+    if (!file_time(&times[1])) return;
     kernel(SYS_utimensat, directory, (long)path, (long)times, flags, 0, 0);
 }
 
@@ -57,14 +55,9 @@ void stamp_file(int file) { stamp_path(file, NULL, 0); }
 
 void stamp_parent(int directory, const char *path) {
     if (!shared_v2()) return;
-    size_t length = strlen(path);
-    while (length && path[length - 1] == '/') length--;
-    while (length && path[length - 1] != '/') length--;
-    if (length >= PATH_MAX) return;
-    char parent[length + 1];
-    memcpy(parent, path, length);
-    parent[length] = 0;
-    stamp_path(directory, length ? parent : ".", 0);
+    char parent[parent_size(path)];
+    parent_of(path, parent);
+    stamp_path(directory, parent, 0);
 }
 
 // ---- Following ----

@@ -35,6 +35,7 @@ static struct page *map(const char *path) {
 static void begin(struct page *new) {
     new->start = new->initial;
     if (!new->start.time) kernel(SYS_getrandom, (long)new->start.key, 32, 0, 0, 0, 0);
+    start_numbering(new);
     new->starting = 1;
     new->running = new->sent;
 }

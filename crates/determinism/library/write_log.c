@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "files.h"
+#include "paths.h"
 #include "system.h"
 
 enum { SLOTS = 256, SLOT_BYTES = 1024 };
@@ -20,24 +21,13 @@ __attribute__((constructor)) static void find_table(void) {
     if (path && strlen(path) < sizeof table) memcpy(table, path, strlen(path));
 }
 
-/// The length of the descriptor's path, or a negative error.
-static long path_of(int file, char *path, long size) {
-    char link[32] = "/proc/self/fd/";
-    char *end = link + strlen(link);
-    for (int rest = file; rest >= 10; rest /= 10) end++;
-    do *end-- = '0' + file % 10;
-    while (file /= 10);
-    return kernel(SYS_readlinkat, AT_FDCWD, (long)link, (long)path, size, 0, 0);
-}
-
 void log_write(int file) {
     struct stat about;
     if (!*table || kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0)) return;
     if (!S_ISREG(about.st_mode) || !about.st_nlink) return;
     char path[SLOT_BYTES];
     long length = path_of(file, path, sizeof path);
-    if (length <= 0 || length == sizeof path) return;
-    path[length] = 0;
+    if (length <= 0) return;
     uint32_t hash = 0;
     for (long at = 0; at < length; at++) hash = hash * 31 + (unsigned char)path[at];
     long log = kernel(SYS_openat, AT_FDCWD, (long)table, O_WRONLY | O_CLOEXEC, 0, 0, 0);

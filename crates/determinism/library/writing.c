@@ -2,6 +2,7 @@
 // while it is still open. Also gives the agreed time to a program that sets a file's time to "now".
 #include <fcntl.h>
 #include <sys/time.h>
+#include <utime.h>
 
 #include "files.h"
 #include "page.h"
@@ -39,36 +40,65 @@ WRAP(int, truncate64, const char *path, off_t length) { return wrap_truncate(pat
 
 // ---- Setting times ----
 
-/// The kernel goes first, since "now" needs fewer permissions than a given time.
-static int touched(int result, int is_now, int directory, const char *path, int flags) {
-    if (!result && is_now) stamp_path(directory, path, flags);
+long set_times(struct place place, const struct timespec *times) {
+    struct timespec kept[2] = {{0, UTIME_OMIT}, times ? times[1] : (struct timespec){0, UTIME_NOW}};
+    long at = place.directory, path = (long)place.path;
+    if (kept[1].tv_nsec == UTIME_OMIT) {
+        // With nothing to set, the kernel would not report a missing file.
+        struct stat about;
+        return path ? kernel(SYS_newfstatat, at, path, (long)&about, place.flags, 0, 0)
+                    : kernel(SYS_fstat, at, (long)&about, 0, 0, 0, 0);
+    }
+    long result = kernel(SYS_utimensat, at, path, (long)kept, place.flags, 0, 0);
+    // Who does not own a file may still set both of its times to "now".
+    if (result == -EPERM) result = kernel(SYS_utimensat, at, path, (long)times, place.flags, 0, 0);
+    if (!result && kept[1].tv_nsec == UTIME_NOW) stamp_path(at, place.path, place.flags);
     return result;
 }
 
-static int means_now(const struct timespec *times) { return !times || times[1].tv_nsec == UTIME_NOW; }
+static int set_microseconds(struct place place, const struct timeval *times) {
+    if (!times) return with_errno(set_times(place, NULL));
+    struct timespec exact[2];
+    for (int i = 0; i < 2; i++) {
+        if (times[i].tv_usec < 0 || times[i].tv_usec >= 1000000) return with_errno(-EINVAL);
+        exact[i] = (struct timespec){times[i].tv_sec, times[i].tv_usec * 1000};
+    }
+    return with_errno(set_times(place, exact));
+}
 
 WRAP(int, utimensat, int at, const char *path, const struct timespec *times, int flags) {
-    int result = ORIGINAL(utimensat)(at, path, times, flags);
-    return touched(result, !result && means_now(times), at, path, flags);
+    if (!shared_v2() || !path) return ORIGINAL(utimensat)(at, path, times, flags);
+    return with_errno(set_times((struct place){at, path, flags}, times));
 }
 
 WRAP(int, futimens, int file, const struct timespec *times) {
-    int result = ORIGINAL(futimens)(file, times);
-    return touched(result, !result && means_now(times), file, NULL, 0);
+    if (!shared_v2() || file < 0) return ORIGINAL(futimens)(file, times);
+    return with_errno(set_times((struct place){file, NULL, 0}, times));
 }
 
-WRAP(int, utime, const char *path, const void *times) {
-    return touched(ORIGINAL(utime)(path, times), !times, AT_FDCWD, path, 0);
+WRAP(int, utime, const char *path, const struct utimbuf *times) {
+    if (!shared_v2()) return ORIGINAL(utime)(path, times);
+    struct place place = {AT_FDCWD, path, 0};
+    if (!times) return set_microseconds(place, NULL);
+    return set_microseconds(place, (struct timeval[]){{times->actime, 0}, {times->modtime, 0}});
 }
 
 WRAP(int, utimes, const char *path, const struct timeval *times) {
-    return touched(ORIGINAL(utimes)(path, times), !times, AT_FDCWD, path, 0);
+    if (!shared_v2()) return ORIGINAL(utimes)(path, times);
+    return set_microseconds((struct place){AT_FDCWD, path, 0}, times);
 }
 
 WRAP(int, lutimes, const char *path, const struct timeval *times) {
-    return touched(ORIGINAL(lutimes)(path, times), !times, AT_FDCWD, path, AT_SYMLINK_NOFOLLOW);
+    if (!shared_v2()) return ORIGINAL(lutimes)(path, times);
+    return set_microseconds((struct place){AT_FDCWD, path, AT_SYMLINK_NOFOLLOW}, times);
 }
 
 WRAP(int, futimes, int file, const struct timeval *times) {
-    return touched(ORIGINAL(futimes)(file, times), !times, file, NULL, 0);
+    if (!shared_v2() || file < 0) return ORIGINAL(futimes)(file, times);
+    return set_microseconds((struct place){file, NULL, 0}, times);
+}
+
+WRAP(int, futimesat, int at, const char *path, const struct timeval *times) {
+    if (!shared_v2()) return ORIGINAL(futimesat)(at, path, times);
+    return set_microseconds((struct place){at, path, 0}, times);
 }

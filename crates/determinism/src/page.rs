@@ -22,10 +22,10 @@ const INITIAL: u64 = 16;
 const REQUESTS: [u64; 2] = [INITIAL + MOMENT as u64, INITIAL + 2 * MOMENT as u64];
 const LENGTH: usize = 320;
 
-/// A page of behavior V2 has one more number, the version. That of V1 keeps its length, the only
-/// one that a sidecar without versions accepts.
+/// A page of behavior V2 continues with the version and the state of `library/identity.c`. That of
+/// V1 keeps its length, the only one that a sidecar without versions accepts.
 const BEHAVIOR: u64 = LENGTH as u64;
-const LENGTH_V2: u64 = BEHAVIOR + 8;
+const LENGTH_V2: u64 = 3408;
 
 /// The app may run as another user than the sidecar. The directory limits who has access.
 const SHARED_MODE: u32 = 0o666;
@@ -56,7 +56,8 @@ pub enum Start {
 pub enum Behavior {
     /// The agreed wall clock and randomness.
     V1,
-    /// In addition, a wait on the wall clock ends, and written files get the agreed time.
+    /// In addition, a wait on the wall clock ends, written files get the agreed time, and inode
+    /// numbers and free space are the same on every replica.
     V2,
 }
 
@@ -66,6 +67,7 @@ pub struct Page {
     file: File,
     sent: u64,
     stands: Duration,
+    behavior: Behavior,
 }
 
 impl Page {
@@ -95,13 +97,21 @@ impl Page {
         };
         match behavior {
             Behavior::V1 => file.set_len(LENGTH as u64)?,
-            Behavior::V2 => file.write_all_at(&2_u64.to_ne_bytes(), BEHAVIOR)?,
+            Behavior::V2 => {
+                file.set_len(LENGTH_V2)?;
+                file.write_all_at(&2_u64.to_ne_bytes(), BEHAVIOR)?;
+            }
         }
         if !owner_record(path).try_exists()? {
             expect_start(path)?;
         }
         let sent = number(&file, SENT)?;
-        let page = Self { file, sent, stands };
+        let page = Self {
+            file,
+            sent,
+            stands,
+            behavior,
+        };
         let start_stands = match behavior {
             Behavior::V1 => stands,
             Behavior::V2 => stands.max(START_STANDS),
@@ -142,7 +152,11 @@ impl Page {
     /// What the system says.
     pub fn random_blocks(&self) -> io::Result<u64> {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
-        number(&self.file, place + SAID as u64)
+        let side_stream = match self.behavior {
+            Behavior::V1 => 0,
+            Behavior::V2 => number(&self.file, place + SAID as u64 + 8)?,
+        };
+        Ok(number(&self.file, place + SAID as u64)?.wrapping_add(side_stream))
     }
 }
 

@@ -19,7 +19,13 @@ impl Libc {
     pub(crate) fn app(self) -> &'static Path {
         static BUILT: [OnceLock<PathBuf>; 3] = [const { OnceLock::new() }; 3];
         BUILT[self as usize].get_or_init(|| {
-            let sources = ["main.c", "files.c", "receiving.c", "waiting.c"];
+            let sources = [
+                "main.c",
+                "files.c",
+                "identity.c",
+                "receiving.c",
+                "waiting.c",
+            ];
             compile(self.compiler(), &sources, &format!("app-{self:?}"))
         })
     }
@@ -53,6 +59,13 @@ pub(crate) fn launcher() -> &'static Path {
         compiler.arg("-static");
         compile(compiler, &["launcher.c"], "launcher")
     })
+}
+
+/// A program that stops at a memory error or undefined behavior.
+pub(crate) fn sanitized(name: &str) -> PathBuf {
+    let mut compiler = Command::new("cc");
+    compiler.args(["-fsanitize=address,undefined", "-fno-sanitize-recover=all"]);
+    compile(compiler, &[name], "sanitized")
 }
 
 pub(crate) fn source(name: &str) -> PathBuf {

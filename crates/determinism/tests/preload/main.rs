@@ -4,12 +4,15 @@
 //! `.ci/run` installs what they need.
 
 mod files;
+mod identity;
 mod libc;
 mod loading;
+mod parsers;
 mod processes;
 mod receiving;
 mod replica;
 mod runtimes;
+mod threads;
 mod waiting;
 
 /// Makes a test for each C library from each of the given functions.

@@ -42,6 +42,24 @@ fn node() {
     check("node", "app.mjs", &cases);
 }
 
+/// A worker, such as that of the logger pino, seeds its own V8 whenever it happens to start.
+#[test]
+#[ignore = "needs Node.js; `cargo xtask ci` runs it"]
+fn a_node_worker_does_not_change_what_the_main_thread_draws() {
+    for is_request in [false, true] {
+        let [alone, after_worker] = ["draw", "worker"].map(|command| {
+            let mut replica = Replica::new(Behavior::V2);
+            let mut app = start(&replica, "node", "app.mjs");
+            if is_request {
+                numbers(&replica.request(&mut app, command))
+            } else {
+                numbers(&app.ask(command))
+            }
+        });
+        assert_eq!(alone, after_worker, "in a request: {is_request}");
+    }
+}
+
 #[test]
 #[ignore = "needs Python; `cargo xtask ci` runs it"]
 fn python() {

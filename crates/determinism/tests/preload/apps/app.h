@@ -33,3 +33,6 @@ void work(const char *how, long ms);
 void wake(void);
 void write_file(const char *how, const char *path);
 void show_times(const char *path);
+void show_identity(const char *path);
+void check_identity(const char *what, const char *path);
+void show_space(void);

@@ -1,7 +1,10 @@
 // Runs one command for each line of its input, as the C app does.
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import fs from 'node:fs'
 import { createInterface } from 'node:readline'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
+import { Worker } from 'node:worker_threads'
 
 /** @type {Record<string, () => Promise<unknown>>} */
 const commands = {
@@ -23,6 +26,13 @@ const commands = {
     await sleep(3000)
     clearInterval(ticks)
     clearInterval(readings)
+  },
+  async draw() {
+    return [randomBytes(4).readUInt32BE()]
+  },
+  async worker() {
+    await once(new Worker('', { eval: true }), 'exit')
+    return commands.draw()
   },
   async files() {
     fs.mkdirSync('made')

@@ -1,3 +1,4 @@
+#include <pthread.h>
 #include <sys/random.h>
 #include <sys/wait.h>
 #ifdef __GLIBC__
@@ -10,6 +11,11 @@ static void show_moment(void) {
     uint64_t drawn;
     CHECK(getrandom(&drawn, sizeof drawn, 0) == sizeof drawn);
     printf("%ld %016lx", now(CLOCK_REALTIME), (unsigned long)__builtin_bswap64(drawn));
+}
+
+static void show_moment_in_thread(void) {
+    pthread_t thread;
+    CHECK(!pthread_create(&thread, NULL, (void *)show_moment, NULL) && !pthread_join(thread, NULL));
 }
 
 static void show_libraries(void) {
@@ -54,6 +60,10 @@ static void run(const char *program, const char *line) {
     else if (is(name, "wake")) wake();
     else if (is(name, "write")) write_file(first, second);
     else if (is(name, "times")) show_times(first);
+    else if (is(name, "identity")) show_identity(first);
+    else if (is(name, "check")) check_identity(first, second);
+    else if (is(name, "space")) show_space();
+    else if (is(name, "thread")) show_moment_in_thread();
     else CHECK(!"a known command");
     printf("\n");
     fflush(stdout);
