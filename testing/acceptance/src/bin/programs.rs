@@ -17,9 +17,6 @@ const REQUESTS: usize = 200;
 
 const COLUMNS: [&str; 6] = ["program", "answered", "killed", "differ", "own", "result"];
 
-/// The result of a server that fails in the documented way.
-const KNOWN_FAILURE: &str = "does not work, as docs/guides/app-compatibility.md says";
-
 const SERVER_COLUMNS: [&str; 8] = [
     "program", STAGES[0], STAGES[1], STAGES[2], "replayed", "changed", "seconds", "result",
 ];
@@ -69,9 +66,7 @@ fn main() -> ExitCode {
     let servers = servers.map(|server| server_row(*server, bare));
     let mut rows = table(&COLUMNS, programs, text);
     rows.extend(table(&SERVER_COLUMNS, servers, text));
-    let passed = rows
-        .iter()
-        .all(|row| row["result"] == "ok" || row["result"] == KNOWN_FAILURE);
+    let passed = rows.iter().all(|row| row["result"] == "ok");
     if !text {
         println!("{:#}", Value::from(rows));
     }
@@ -109,7 +104,6 @@ fn server_row(server: Server, bare: bool) -> Vec<Value> {
         }
     }));
     let result = match checked {
-        Ok(Some(())) if server.diverges_on.is_some() && !bare => KNOWN_FAILURE,
         Ok(Some(())) => "ok",
         Ok(None) => "NOT CHECKED: it cannot be installed",
         Err(_) => "FAILED: the reason is above",

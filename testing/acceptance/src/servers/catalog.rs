@@ -7,8 +7,6 @@ pub struct Server {
     pub name: &'static str,
     /// The command after `byz run --`.
     pub(super) command: &'static str,
-    /// For a server that is known not to work: the method on which its replicas disagree.
-    pub diverges_on: Option<&'static str>,
 }
 
 pub const SERVERS: &[Server] = &[
@@ -30,8 +28,7 @@ pub const SERVERS: &[Server] = &[
     Server::new(
         "wsgidav",
         "wsgidav --port {port} --root share --auth anonymous",
-    )
-    .diverging_on("PROPFIND"),
+    ),
     Server::new("moto", "moto_server --port {port}"),
     Server::new(
         "jupyter",
@@ -41,15 +38,6 @@ pub const SERVERS: &[Server] = &[
 
 impl Server {
     const fn new(name: &'static str, command: &'static str) -> Self {
-        Self {
-            name,
-            command,
-            diverges_on: None,
-        }
-    }
-
-    const fn diverging_on(mut self, method: &'static str) -> Self {
-        self.diverges_on = Some(method);
-        self
+        Self { name, command }
     }
 }

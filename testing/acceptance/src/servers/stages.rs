@@ -49,10 +49,6 @@ impl Server {
         for replica in service.replicas() {
             await_app(&service, replica, 0).await;
         }
-        if let Some(method) = self.diverges_on {
-            assert_divergence(&workspace, &service, method).await;
-            return Some(());
-        }
         let proxy = Proxy::start(&service).await;
         play_stage(&workspace, &mut service, &proxy, 0, outcome).await;
 
@@ -122,28 +118,6 @@ fn play(workspace: &Workspace, url: &str) {
     if let Err(error) = workspace.play(url) {
         panic!("the client failed at {url}: {error}");
     }
-}
-
-/// Checks that a known failure still has its documented cause, and that it is reported.
-async fn assert_divergence(workspace: &Workspace, service: &Service, method: &str) {
-    let played = workspace.play(&service.gateway(0));
-    assert!(
-        played.is_err(),
-        "it works now: update the catalog and docs/guides/app-compatibility.md"
-    );
-    eventually(
-        &format!("a replica reports that {method} differed"),
-        async || {
-            let mut divergences = Vec::new();
-            for replica in service.replicas() {
-                divergences.extend(service.status(replica).await?.divergences);
-            }
-            divergences
-                .into_iter()
-                .find(|one| one.request.starts_with(method))
-        },
-    )
-    .await;
 }
 
 /// Waits until a replica is ready and has replayed at least `calls`; returns how many it replayed.
