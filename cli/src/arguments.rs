@@ -1,5 +1,6 @@
 //! The command line.
 
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
@@ -8,16 +9,17 @@ use crate::bench::BenchArguments;
 use crate::call::CallArguments;
 use crate::doctor::DoctorArguments;
 use crate::keygen::KeygenArguments;
+use crate::output::printable;
 use crate::policy::PolicyArguments;
 use crate::proxy::ProxyArguments;
 use crate::run::{GuardArguments, RunArguments, SidecarArguments};
 use crate::status::StatusArguments;
 use crate::verify::VerifyArguments;
 
-/// Answers that stay right while replicas crash, lie or are owned by an attacker.
+/// Run, call and inspect HTTP services that tolerate crashed and malicious replicas.
 ///
-/// Byzantine runs 3f+1 replicas of a deterministic HTTP service, agrees on the order of requests,
-/// and gives every answer a proof that anyone can check offline.
+/// Byzantine runs 3f+1 replicas of a deterministic HTTP service and orders their requests with
+/// PBFT. Each response carries a proof that clients can verify offline.
 #[derive(Debug, Parser)]
 #[command(name = "byz", version, arg_required_else_help = true, after_help = EXAMPLES)]
 pub(crate) struct Arguments {
@@ -25,39 +27,74 @@ pub(crate) struct Arguments {
     pub(crate) command: Command,
 }
 
+impl Arguments {
+    /// Parses the process's arguments, or exits with help or an error.
+    pub(crate) fn from_command_line() -> Self {
+        Self::try_parse().unwrap_or_else(|mut error| {
+            if let Some(tip) = misplaced_word(&error) {
+                let tips = ContextValue::StyledStrs(vec![tip.into()]);
+                error.insert(ContextKind::Suggested, tips);
+            }
+            error.exit()
+        })
+    }
+}
+
+/// A tip for a manifest without `-f`, or for an app's command without `--`.
+fn misplaced_word(error: &clap::Error) -> Option<String> {
+    let word = error.get(ContextKind::InvalidArg)?.to_string();
+    if error.kind() != ErrorKind::UnknownArgument || word.starts_with('-') {
+        return None;
+    }
+    let mut endings = [".yaml", ".yml", ".json"].into_iter();
+    let is_manifest = endings.any(|ending| word.to_lowercase().ends_with(ending));
+    let word = printable(word);
+    match std::env::args_os().nth(1)?.to_str()? {
+        "run" if is_manifest => Some(format!("to run a manifest, use -f: byz run -f {word}")),
+        name @ ("run" | "doctor") => Some(format!(
+            "put `--` before the app's command: byz {name} -- {word} ..."
+        )),
+        _ => None,
+    }
+}
+
 const EXAMPLES: &str = "\
 Examples:
-  byz run -- ./my-service --port {port}          four replicas of a program, on this machine
-  byz run -f byzantineservice.yaml               the same from a manifest
+  byz run -- ./my-service --port {port}          run four replicas of a program
+  byz run -f byzantineservice.yaml               run the service in a manifest
   byz call http://127.0.0.1:15080/ --policy .byzantine/my-service/policy
   curl -si http://127.0.0.1:15090/ > response && byz verify --policy POLICY response
-  byz status --watch                             who is well, who lies, what was noticed
-  byz doctor -- ./my-service --port {port}       is the program deterministic?
+  byz status --watch                             watch the health of the replicas
+  byz doctor -- ./my-service --port {port}       check that a program is deterministic
 
-Exit codes: 0 done or verified, 1 failed or not verified, 2 wrong use, 3 cannot decide.";
+Exit codes:
+  0  success, or the response is verified
+  1  failure, or the response is not verified
+  2  invalid usage
+  3  no result: an input is unreadable, or the service is unreachable";
 
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a service's replicas on this machine
     Run(Box<RunArguments>),
-    /// Send a request, verify the answer, print it; go to the next gateway if one fails
+    /// Send a request and print the verified response
     Call(CallArguments),
-    /// Serve verified answers on this machine, to programs that check no proofs
+    /// Run a local proxy that verifies responses for ordinary HTTP clients
     Proxy(ProxyArguments),
     /// Verify a saved response offline
     Verify(VerifyArguments),
-    /// Print the policy: whose signatures a proof needs
+    /// Print the trust policy: the keys that proofs are checked against
     Policy(PolicyArguments),
-    /// Show replicas, faults left, and what was noticed
+    /// Show the health of the replicas and the faults they have observed
     Status(StatusArguments),
-    /// Find what makes a program's answers differ between replicas
+    /// Check whether a program behaves the same on every replica
     Doctor(DoctorArguments),
     /// Compare the ledgers of stopped replicas and check their checkpoints
     Audit(AuditArguments),
-    /// Measure latency and throughput beside the bare program
+    /// Compare latency and throughput with the unreplicated app
     Bench(BenchArguments),
-    /// Make the three secret keys of a replica
+    /// Generate the three secret keys of a replica
     Keygen(KeygenArguments),
     /// Print a completion script for a shell
     Completions(CompletionsArguments),
@@ -75,6 +112,6 @@ pub(crate) enum Command {
     after_help = "Example:\n  byz completions bash > ~/.local/share/bash-completion/completions/byz"
 )]
 pub(crate) struct CompletionsArguments {
-    /// The shell
+    /// The shell to generate the script for
     pub(crate) shell: Shell,
 }

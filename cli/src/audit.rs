@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
-use crate::files;
+use crate::membership;
 use crate::output::{self, OutputFormat};
 use replica::Audited;
 
@@ -23,23 +23,23 @@ const STRIDE: usize = 1024;
 /// Arguments of `byz audit`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Stop the service first. Every sequence that two replicas have must be the same, byte for byte;
-every checkpoint must carry a quorum's signatures; every answer must be in the tree they signed.
+Stop the service first. The audit checks that the replicas' ledgers are identical where they
+overlap, that a quorum signed every checkpoint, and that every response is in the signed tree.
 
 Example:
   byz audit --data .byzantine/wallet")]
 pub(crate) struct AuditArguments {
-    /// The data directory of `byz run`; the only one in .byzantine if not given
+    /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// text or json
+    /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
 }
 
 pub(crate) fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliError> {
     let directory = data::find(arguments.data.as_deref())?;
-    let membership = Arc::new(files::read_membership(&directory)?);
+    let membership = Arc::new(membership::read(&directory)?);
     let replicas = ServiceRecord::read(&directory)?.identity.replicas;
     let mut audited = Vec::new();
     for replica in 0..replicas {
@@ -87,8 +87,8 @@ fn compare_place(parts: &[Part], place: usize, findings: &mut Vec<String>) -> bo
     for (other, found) in others {
         if found != expected {
             findings.push(format!(
-                "replica {first} has sequence {} with digest {}, replica {other} sequence {} with \
-                 digest {}",
+                "replica {first} has sequence {} with digest {}, but replica {other} has sequence {} \
+                 with digest {}",
                 expected.0.0, expected.1, found.0.0, found.1
             ));
         }
@@ -116,12 +116,12 @@ fn report(
             output::print(one);
         }
         output::print(format_args!(
-            "the ledgers agree: {compared} sequences are equal byte for byte, and {checkpoints} \
-             checkpoints carry a quorum's signatures"
+            "the ledgers agree: {compared} sequences are identical, and {checkpoints} checkpoints \
+             are signed by a quorum"
         ));
         return Ok(ExitCode::SUCCESS);
     }
-    let next = "keep the data directory; a replica whose ledger differs was faulty, or its disk is";
+    let next = "keep the data directory as evidence; the differing replica or its disk is faulty";
     Err(CliError::Audit {
         findings: output::list(findings),
         next,

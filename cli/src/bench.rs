@@ -23,36 +23,36 @@ use sample::Sample;
 /// Arguments of `byz bench`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The service must be running (`byz run`). The same requests go to the service and to one more
-instance of its app that stands alone, in turns, so that both see the same machine. Every request to
-the service is ordered, executed, made durable and signed by a quorum before it counts.
+The service must be running under `byz run`. Requests alternate between the service and a separate,
+unreplicated instance of its app, so both are measured under the same conditions. A request to the
+service counts once it has been ordered, executed, stored and signed by a quorum.
+
+{i} in a request is replaced by a unique number.
 
 Examples:
   byz bench
-  byz bench --request 'POST /accounts {\"name\":\"a{i}\"}' --output json
-
-{i} in a request is replaced by a number that never repeats.")]
+  byz bench --request 'POST /accounts {\"name\":\"a{i}\"}' --output json")]
 pub(crate) struct BenchArguments {
-    /// The data directory of `byz run`; the only one in .byzantine if not given
+    /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// The request: METHOD PATH [BODY]
     #[arg(long, default_value = "GET /", value_name = "REQUEST")]
     request: String,
-    /// A request to send once before, to both; may be repeated
+    /// A request to send to both targets before measuring; may be repeated
     #[arg(long, value_name = "REQUEST")]
     setup: Vec<String>,
-    /// How many requests the one client sends
+    /// The number of requests in the latency test, which uses one client
     #[arg(long, default_value_t = 1000)]
     #[arg(value_parser = clap::value_parser!(u32).range(10..=1_000_000))]
     requests: u32,
-    /// How many clients measure throughput
+    /// The number of clients in the throughput test
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=4096))]
     clients: u32,
-    /// How long they do
+    /// The duration of the throughput test
     #[arg(long, default_value = "10s", value_name = "DURATION")]
     duration: humantime::Duration,
-    /// text (a Markdown table) or json
+    /// The output format; text is a Markdown table
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
 }

@@ -174,7 +174,7 @@ pub(crate) fn gateway_port(first: u16, replica: usize) -> u16 {
 /// The data directory that was named, or the only one in its default place.
 ///
 /// # Errors
-/// [`CliError::NoData`].
+/// [`CliError::NoData`] or [`CliError::SeveralServices`].
 pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
     let is_data = |path: &Path| path.join(SERVICE_FILE).exists();
     let absent = |directory: &Path, next| CliError::NoData {
@@ -187,7 +187,7 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
         } else {
             Err(absent(
                 directory,
-                "name the directory that `byz run` uses with --data",
+                "pass the data directory of `byz run` to --data",
             ))
         };
     }
@@ -199,10 +199,11 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
         .collect();
     match (found.pop(), found.is_empty()) {
         (Some(only), true) => Ok(only),
-        (Some(_), false) => Err(absent(
-            place,
-            "several services are there: choose with --data",
-        )),
+        (Some(last), false) => {
+            found.push(last);
+            found.sort();
+            Err(CliError::SeveralServices { directories: found })
+        }
         (None, _) => Err(absent(
             place,
             "start a service with `byz run`, or use --data DIR",

@@ -22,7 +22,9 @@ mod written;
 
 use std::process::ExitCode;
 
+use byzantine_sidecar::config::{Http, MAX_BODY_LIMIT};
 use clap::Args;
+use clap::builder::RangedU64ValueParser;
 
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
@@ -38,43 +40,49 @@ const INTERRUPTED: i32 = 130;
 /// Arguments of `byz doctor`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Two instances of the program get the same requests, first as they are, then with the agreed time
-and randomness that `byz run` provides. One is then restarted and gets the requests again. The
-report shows statuses, responses that differ, shared files, a rejected host, work done after the
-response, event streams and static binaries. It covers only the requests that were sent: name the
-ones that matter with --request, a write first and then a read of its result.
+Two instances of the program get the same requests, first with their own time and randomness, then
+with the agreed values that `byz run` provides. One is then restarted and gets the requests again.
+The report shows statuses, responses that differ, shared files, a rejected host, work done after the
+response, event streams and static binaries. It covers only the requests that were sent, so list the
+important ones with --request: a write first, then a read of its result.
 
 Examples:
   byz doctor -- ./my-service --port {port}
   byz doctor --request 'POST /accounts {\"name\":\"a\"}' --request 'GET /accounts' -- ./my-service
 
-Exit codes: 0 nothing found or warnings only, 1 a response differed or a request failed, 2 wrong
-use.")]
+Exit codes:
+  0  nothing found, or only warnings
+  1  a response differed, or a request failed
+  2  invalid usage")]
 pub(crate) struct DoctorArguments {
-    /// A request to send: METHOD PATH [BODY]; may be repeated; GET / if not given
+    /// A request to send: METHOD PATH [BODY]; may be repeated [default: GET /]
     #[arg(long = "request", value_name = "REQUEST")]
     requests: Vec<String>,
     /// A header field for every request, such as 'Accept: application/json'; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE")]
     headers: Vec<String>,
-    /// The Host that the app receives
-    #[arg(long, value_name = "HOST[:PORT]", default_value = exchange::GATEWAY)]
+    /// The Host that the app receives; with https://, it also gets X-Forwarded-Proto: https
+    #[arg(long, value_name = "[SCHEME://]HOST[:PORT]", default_value = exchange::GATEWAY)]
     host: String,
-    /// Its health path: compared like a request, and also probed between requests
+    /// The app's health path: compared like a request, and also probed between requests
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
-    /// A response header to leave out, as spec.http.dropResponseHeaders does; may be repeated
+    /// A response header to ignore, like spec.http.dropResponseHeaders in a manifest; may be repeated
     #[arg(long, value_name = "NAME")]
     drop_response_header: Vec<String>,
     /// How long to watch for background work after each response
     #[arg(long, value_name = "DURATION", default_value = "500ms")]
     pause: humantime::Duration,
-    /// How long a response may take, as spec.app.timeout
+    /// How long a response may take, like spec.app.timeout in a manifest
     #[arg(long, value_name = "DURATION", default_value = "30s")]
     timeout: humantime::Duration,
+    /// The size limit of response bodies, as in `byz run`
+    #[arg(long, value_name = "BYTES", default_value_t = Http::default().max_body_bytes)]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..=MAX_BODY_LIMIT as u64))]
+    max_body_bytes: usize,
     #[command(flatten)]
     project: ProjectArguments,
-    /// text or json
+    /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
     /// The app's command, with {port}, {replica} and {data}

@@ -13,18 +13,18 @@ use byzantine_sidecar::ledger::LedgerError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
     #[error(
-        "cannot start: {source}\n  next: raise the limits of processes and open files (ulimit)"
+        "cannot start: {source}\n  next: raise the limits on processes and open files (ulimit)"
     )]
     Runtime { source: io::Error },
     #[error(
-        "cannot read {}: {source}\n  next: check the name and your permission",
+        "cannot read {}: {source}\n  next: check the path and its permissions",
         .path.display()
     )]
     Read { path: PathBuf, source: io::Error },
-    #[error("cannot write {}: {source}\n  next: check permission and free space", .path.display())]
+    #[error("cannot write {}: {source}\n  next: check the permissions and the free disk space", .path.display())]
     Write { path: PathBuf, source: io::Error },
     #[error(
-        "{} has more than {limit} bytes\n  next: check that it is the right file",
+        "{} is larger than {limit} bytes\n  next: check that it is the right file",
         .path.display()
     )]
     InputTooLong { path: PathBuf, limit: u64 },
@@ -46,10 +46,13 @@ pub(crate) enum CliError {
          is operated"
     )]
     Policy { place: String, source: ProofError },
-    #[error(
-        "the membership is not usable: {source}\n  next: start with --fresh, or restore the \
-             data directory"
-    )]
+    #[error("{} is not a valid membership file: {why}\n  next: {next}", .path.display())]
+    MembershipFile {
+        path: PathBuf,
+        why: String,
+        next: &'static str,
+    },
+    #[error("cannot create the membership: {source}\n  next: check the service's name and size")]
     Membership { source: ProofError },
     #[error(
         "`{text}` is not a header field\n  next: write 'Name: value' in quotes, such as \
@@ -102,23 +105,28 @@ pub(crate) enum CliError {
         missing: &'static str,
     },
     #[error(
-        "nothing to run\n  next: name a manifest (`byz run -f byzantineservice.yaml`) or a \
+        "nothing to run\n  next: give a manifest (`byz run -f byzantineservice.yaml`) or a \
          command (`byz run -- ./my-service --port {{port}}`)"
     )]
     NothingToRun,
     #[error(
-        "{} names no command for this machine\n  next: put it after --, or into the manifest as \
-         annotation `byzantine.dev/local-command`", .path.display()
+        "{} has no command to run locally\n  next: put the command after --, or in the annotation `byzantine.dev/local-command`", .path.display()
     )]
     NoLocalCommand { path: PathBuf },
-    #[error("the command `{command}` ends inside quotes\n  next: close them")]
+    #[error("the command `{command}` has an unclosed quote\n  next: close it")]
     OpenQuote { command: String },
-    #[error("the command `{program}` does not exist: it is neither beside {} nor on PATH\n  \
+    #[error("command `{program}` not found: it is neither in {} nor on PATH\n  \
              next: {next}", .beside.display())]
     NoProgram {
         program: String,
         beside: PathBuf,
         next: String,
+    },
+    #[error("`{word}` is {why}, not a program\n  next: {next}")]
+    ShellSyntax {
+        word: String,
+        why: &'static str,
+        next: &'static str,
     },
     #[error("{} cannot be executed: {why}\n  next: {next}", .path.display())]
     NotExecutable {
@@ -127,8 +135,8 @@ pub(crate) enum CliError {
         next: String,
     },
     #[error(
-        "the command holds the unknown placeholder `{{{name}}}`\n  next: use {{port}}, \
-             {{replica}} or {{data}}; write {{{{ and }}}} for braces"
+        "the command contains the unknown placeholder `{{{name}}}`\n  next: use {{port}}, \
+             {{replica}} or {{data}}; write {{{{ and }}}} for literal braces"
     )]
     Placeholder { name: String },
     #[error("{option} {given}: {why}\n  next: {next}")]
@@ -140,7 +148,7 @@ pub(crate) enum CliError {
     },
     #[error(
         "port {port} ({purpose} of replica {replica}) cannot be used: {source}\n  next: stop \
-         what listens there, or choose another range with --port, such as --port {suggestion}"
+         the process that uses it, or choose another range with --port, such as --port {suggestion}"
     )]
     PortInUse {
         port: u16,
@@ -162,20 +170,22 @@ pub(crate) enum CliError {
         ours: String,
     },
     #[error(
-        "{} is not empty and was not made by `byz run`\n  next: choose another directory with \
+        "{} is not empty and was not created by `byz run`\n  next: choose another directory with \
          --data", .directory.display()
     )]
     NotOurs { directory: PathBuf },
-    #[error("{} is in use by another `byz run`\n  next: stop that one, or choose another \
+    #[error("{} is in use by another `byz run`\n  next: stop that run, or choose another \
              directory with --data and other ports with --port", .directory.display())]
     DataInUse { directory: PathBuf },
-    #[error("no data of `byz run` in {}\n  next: {next}", .directory.display())]
+    #[error("no service found in {}\n  next: {next}", .directory.display())]
     NoData {
         directory: PathBuf,
         next: &'static str,
     },
+    #[error("found several services\n  next: choose one with{}", data_options(.directories))]
+    SeveralServices { directories: Vec<PathBuf> },
     #[error(
-        "{} is damaged: {why}\n  next: restore it from a copy, or start with --fresh",
+        "{} is corrupt: {why}\n  next: restore it from a backup, or delete all data with --fresh",
         .path.display()
     )]
     DamagedData { path: PathBuf, why: String },
@@ -191,19 +201,21 @@ pub(crate) enum CliError {
     },
     #[error("cannot mount the replica's view of the project: {source}\n  next: use --view copy")]
     Mount { source: io::Error },
-    #[error("cannot start {what}: {source}\n  next: check the limits of processes and memory")]
+    #[error("cannot start {what}: {source}\n  next: check the limits on processes and memory")]
     Spawn { what: String, source: io::Error },
     #[error(
-        "{what} ended {count} times within a minute, the last time {how}\n{stderr}  next: {next}"
+        "{what} crashed {count} times within a minute; the last time, it {how}\n{output}  log: \
+         {}\n  next: {next}", .log.display()
     )]
     Crashing {
         what: String,
         count: usize,
         how: String,
-        stderr: String,
+        output: String,
+        log: PathBuf,
         next: &'static str,
     },
-    #[error("{what} ended {how}\n{stderr}  next: {next}")]
+    #[error("{what} {how}\n{stderr}  next: {next}")]
     Ended {
         what: String,
         how: String,
@@ -211,7 +223,7 @@ pub(crate) enum CliError {
         next: &'static str,
     },
     #[error(
-        "{what} did not answer on port {port} within {}\n{stderr}  next: {next}",
+        "{what} did not listen on port {port} within {}\n{stderr}  next: {next}",
         humantime::format_duration(*.waited)
     )]
     Unhealthy {
@@ -222,16 +234,15 @@ pub(crate) enum CliError {
         next: &'static str,
     },
     #[error(
-        "no replica answers on its administration port:\n{attempts}\n  next: start the \
-             service with `byz run`, or name a port with --admin http://127.0.0.1:15082"
+        "no replica responds on its admin port:\n{attempts}\n  next: start the \
+             service with `byz run`, or give an address with --admin http://127.0.0.1:15082"
     )]
     NoStatus { attempts: String },
-    #[error("no policy from {url}: {why}\n  next: check the address; it must be a gateway's")]
-    NoPolicy { url: String, why: String },
     #[error(
-        "`{text}` is not a request\n  next: write METHOD and path, such as 'GET /accounts', \
-             and after them a body if there is one"
+        "cannot fetch the policy from {url}: {why}\n  next: check that this is the address of a gateway"
     )]
+    NoPolicy { url: String, why: String },
+    #[error("`{text}` is not a request\n  next: write METHOD PATH [BODY], such as 'GET /accounts'")]
     RequestText { text: String },
     #[error("the ledgers do not agree:\n{findings}\n  next: {next}")]
     Audit {
@@ -244,6 +255,12 @@ pub(crate) enum CliError {
     Keystore(#[from] KeystoreError),
     #[error("{0}")]
     Ledger(#[from] LedgerError),
+}
+
+fn data_options(directories: &[PathBuf]) -> String {
+    let option = |path: &PathBuf| format!("\n    --data {}", path.display());
+    let options: Vec<String> = directories.iter().map(option).collect();
+    options.concat()
 }
 
 impl CliError {
@@ -263,6 +280,7 @@ impl CliError {
             | Self::NoLocalCommand { .. }
             | Self::OpenQuote { .. }
             | Self::NoProgram { .. }
+            | Self::ShellSyntax { .. }
             | Self::NotExecutable { .. }
             | Self::Placeholder { .. }
             | Self::Option { .. }
@@ -277,6 +295,7 @@ impl CliError {
             | Self::Policy { .. }
             | Self::Checkpoint { .. }
             | Self::NoData { .. }
+            | Self::SeveralServices { .. }
             | Self::NoStatus { .. }
             | Self::NoPolicy { .. }
             | Self::NoAuthorities { .. }

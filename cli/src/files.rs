@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
-use byzantine_proof::{Membership, Policy};
+use byzantine_proof::Policy;
 
 use crate::error::CliError;
 
@@ -46,12 +46,6 @@ pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
         place: path.display().to_string(),
         source,
     })
-}
-
-/// Reads the membership in the data directory of `byz run`.
-pub(crate) fn read_membership(directory: &Path) -> Result<Membership, CliError> {
-    let text = read_text(&directory.join("membership"))?;
-    Membership::parse(&text).map_err(|source| CliError::Membership { source })
 }
 
 /// Writes a file whole or not at all.

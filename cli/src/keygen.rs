@@ -14,15 +14,15 @@ use crate::output::{self, OutputFormat};
 /// Arguments of `byz keygen`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The directory receives vote.key, cosigner.key and link.key, readable by you only. Keys are never
-overwritten. Make them where the replica lives: a key that travelled is a key that others may have.
+Writes vote.key, cosigner.key and link.key, readable only by their owner. Existing keys are never
+overwritten. Generate the keys on the replica's own machine, so that they never have to be copied.
 
 Example:
   byz keygen /var/lib/byzantine/keys")]
 pub(crate) struct KeygenArguments {
-    /// The directory; it is made if needed
+    /// The directory for the keys; created if missing
     directory: PathBuf,
-    /// text or json
+    /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
 }
@@ -36,7 +36,7 @@ pub(crate) fn execute(arguments: &KeygenArguments) -> Result<ExitCode, CliError>
             output::print_json(&json!({"vote": vote, "cosigner": cosigner, "link": link}));
         }
         OutputFormat::Text => output::print(format_args!(
-            "public keys, as a membership lists them (secret ones are in {}):\n\
+            "public keys for the membership (the secret keys are in {}):\n\
              vote      {vote}\ncosigner  {cosigner}\nlink      {link}",
             arguments.directory.display()
         )),

@@ -15,6 +15,7 @@ mod files;
 mod http_client;
 mod instant;
 mod keygen;
+mod membership;
 mod output;
 mod policy;
 mod proxy;
@@ -25,13 +26,13 @@ mod verify;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::CommandFactory as _;
 
 use crate::arguments::{Arguments, Command};
 use crate::error::CliError;
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::from_command_line();
     match dispatch(arguments.command) {
         Ok(code) => code,
         Err(error) => {

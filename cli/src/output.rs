@@ -17,7 +17,7 @@ const LISTED: usize = 20;
 /// For people or for programs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub(crate) enum OutputFormat {
-    /// For people
+    /// Human-readable text
     #[default]
     Text,
     /// One JSON document

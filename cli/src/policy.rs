@@ -12,6 +12,7 @@ use crate::data;
 use crate::error::CliError;
 use crate::files;
 use crate::http_client::{HttpClient, parse_url};
+use crate::membership;
 use crate::output;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,21 +23,21 @@ const WELL_KNOWN: &str = "/.well-known/byzantine/policy";
 /// Arguments of `byz policy`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The policy says whose signatures make a proof. Trust the one from where the service is operated; a
-gateway's copy is good for comparison only, since a lying gateway would show its own.
+The policy lists the keys that a proof is checked against. Get it from the operator of the service.
+Use a gateway's copy only for comparison, because a faulty gateway can serve a forged one.
 
 Examples:
   byz policy > policy
   byz policy --data .byzantine/wallet
   byz policy http://127.0.0.1:15080 --compare policy")]
 pub(crate) struct PolicyArguments {
-    /// A gateway whose copy to fetch, for comparison
+    /// Fetch this gateway's copy of the policy instead
     #[arg(conflicts_with = "data")]
     url: Option<String>,
-    /// The data directory of `byz run`; the only one in .byzantine if not given
+    /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// A pinned policy that must be the same
+    /// Compare with this trusted policy instead of printing
     #[arg(long, value_name = "FILE")]
     compare: Option<PathBuf>,
 }
@@ -46,13 +47,15 @@ pub(crate) async fn execute(arguments: PolicyArguments) -> Result<ExitCode, CliE
         fetched(url).await?
     } else {
         let directory = data::find(arguments.data.as_deref())?;
-        Policy::of(&files::read_membership(&directory)?)
+        Policy::of(&membership::read(&directory)?)
     };
     if let Some(pinned) = &arguments.compare {
         return compare(&policy, pinned);
     }
     if arguments.url.is_some() {
-        output::warn("this copy is the gateway's own: compare it with --compare, do not trust it");
+        output::warn(
+            "a gateway can forge this copy; check it against a trusted one with --compare",
+        );
     }
     output::print_bytes(policy.to_string().as_bytes());
     Ok(ExitCode::SUCCESS)
@@ -71,7 +74,10 @@ async fn fetched(address: &str) -> Result<Policy, CliError> {
         .await;
     let answer = answer.map_err(|error| failed(error.to_string()))?;
     if answer.status() != 200 {
-        return Err(failed(format!("it answers {}", answer.status().as_u16())));
+        return Err(failed(format!(
+            "the response has status {}",
+            answer.status().as_u16()
+        )));
     }
     let text = String::from_utf8_lossy(answer.body());
     Policy::parse(&text).map_err(|source| CliError::Policy {
@@ -88,7 +94,7 @@ fn compare(policy: &Policy, pinned: &Path) -> Result<ExitCode, CliError> {
     }
     output::note(format_args!(
         "error: the policies differ: {} is pinned, {} was found\n  next: ask the operator which \
-         one holds, by another way than this gateway",
+         one is current, without going through this gateway",
         pinned.origin(),
         policy.origin(),
     ));

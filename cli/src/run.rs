@@ -13,6 +13,7 @@ mod console;
 mod creation;
 mod directory;
 mod exposure;
+mod flags;
 mod guard;
 mod instance;
 mod log_file;
@@ -24,6 +25,7 @@ mod replay;
 mod shared_files;
 mod sidecar;
 mod supervisor;
+mod transcript;
 mod view;
 mod write_log;
 
@@ -54,80 +56,81 @@ pub(crate) use view::{Base, ProjectArguments, View, remove};
 /// Arguments of `byz run`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Replica i listens on PORT + 10*i for clients, +1 for its peers, +2 for administration, all on
-127.0.0.1. Its app gets the environment variables PORT and BYZANTINE_REPLICA, and starts in a
-private, writable view of the project directory; {port}, {replica} and {data} (a directory of its
-own) in the command are replaced. A program beside byz is found first, then PATH is searched. The
-same data directory resumes where it stopped: with --state memory, the app's files are reset and
-all requests are replayed.
+Replica i listens on 127.0.0.1: on --port + 10*i for clients, on the next port for peers, and on
+the one after that for administration.
+
+Each replica starts its own copy of the app in a private, writable view of the project directory,
+with the environment variables PORT and BYZANTINE_REPLICA. In the command, {port}, {replica} and
+{data} (a private directory) are replaced. The program is looked up next to byz, then on PATH.
+
+A run with the same data directory resumes the service. With --state memory, the app's files are
+reset and the stored requests are replayed.
 
 Examples:
   byz run -- npm start
   byz run -- python manage.py runserver {port}
   byz run -- python3 -m http.server {port} --bind 127.0.0.1 --directory /usr/share/doc
   byz run -f byzantineservice.yaml
-  byz run -f byzantineservice.yaml --fault 2=wrong-answer    watch it survive a liar
-  byz run --state none --health-path /healthz -- ./my-service --port {port}
-
-Faults: crash, mute, slow, equivocate, wrong-answer, lying-gateway, corrupt-votes,
-false-snapshot.")]
+  byz run -f byzantineservice.yaml --fault 2=wrong-answer
+  byz run --state none --health-path /healthz -- ./my-service --port {port}")]
 pub(crate) struct RunArguments {
-    /// The manifest
+    /// The service's manifest, in YAML or JSON
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// The service's name; with several services in a manifest, which one
+    /// The service's name; with -f, selects one of several services [default: the program's name]
     #[arg(long)]
     name: Option<String>,
-    /// How many replicas; 3f+1 if not given
+    /// The number of replicas [default: 3f+1]
     #[arg(long, value_name = "N")]
     replicas: Option<u32>,
-    /// f: how many of them may fail in any way
+    /// The number of faulty replicas to tolerate, f [default: 1]
     #[arg(long, value_name = "F")]
     faults: Option<u32>,
     /// The first gateway's port
     #[arg(long, default_value_t = 15080)]
     port: u16,
-    /// Where everything is kept; .byzantine/NAME if not given
+    /// The data directory [default: .byzantine/NAME]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Give up what the data directory holds and start anew
+    /// Delete the service's data and keys, and create a new service
     #[arg(long)]
     fresh: bool,
-    /// Make replica I misbehave; may be repeated
+    /// Inject a fault into replica I: crash, mute, slow, equivocate, wrong-answer, lying-gateway,
+    /// corrupt-votes or false-snapshot; may be repeated
     #[arg(long = "fault", value_name = "I=KIND")]
     misbehaviour: Vec<Misbehaviour>,
-    /// What the app remembers between requests, when there is no manifest
+    /// Where the app keeps its state; not with -f [default: memory]
     #[arg(long, value_enum)]
     state: Option<StateOption>,
-    /// Whose clock and random numbers the app sees; `provided` if not given and its state is in
-    /// memory
+    /// The source of the app's time and random numbers [default: provided with --state memory,
+    /// otherwise own]
     #[arg(long, value_enum)]
     determinism: Option<DeterminismOption>,
-    /// Where a durable app tells the last ordinal it stored
+    /// The path at which a durable app reports the last request it stored; ignored with -f
     #[arg(long, value_name = "PATH")]
     applied_path: Option<String>,
-    /// A path without side effects that answers 2xx while the app is well; it is asked often and
-    /// outside the order; without one any answer to GET / will do, but for a 5xx
+    /// A path without side effects that returns 2xx while the app is healthy; probes are not
+    /// ordered [default: any response to GET / except a 5xx]
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
-    /// What happens when a replayed write gives another response than the certified one; `strict`
-    /// for new services
+    /// What to do when the response to a replayed write differs from the certified one [default:
+    /// strict for new services]
     #[arg(long, value_enum)]
     replay: Option<ReplayOption>,
-    /// A host by which clients reach the service, such as shop.example; may be repeated; loopback
-    /// if not given
+    /// A host by which clients reach the service, such as shop.example; may be repeated [default:
+    /// loopback]
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
-    /// The largest request or response body; 1048576 if not given; can be raised later
+    /// The size limit of request and response bodies; can be raised later [default: 1048576]
     #[arg(long, value_name = "BYTES")]
     max_body_bytes: Option<u64>,
     #[command(flatten)]
     project: ProjectArguments,
-    /// What the sidecars log
+    /// The sidecars' log level
     #[arg(long, default_value = "warn", value_name = "LEVEL")]
     #[arg(value_parser = ["error", "warn", "info", "debug", "trace"])]
     log_level: String,
-    /// Keep the logs in their files only
+    /// Write logs only to their files, not to the terminal
     #[arg(short, long)]
     quiet: bool,
     /// The app's command
@@ -138,9 +141,9 @@ pub(crate) struct RunArguments {
 /// `--state`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum StateOption {
-    /// Nothing
+    /// The app is stateless
     None,
-    /// In memory: a restarted app is fed all requests again
+    /// In memory: requests are replayed to a restarted app
     Memory,
     /// On disk, together with the number of the last request
     Durable,
@@ -149,9 +152,9 @@ enum StateOption {
 /// `--determinism`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum DeterminismOption {
-    /// Those that the replicas agree on, by a library loaded into it; one request at a time
+    /// A preloaded library provides agreed values; the app gets one request at a time
     Provided,
-    /// Its own: it reads the headers Byzantine-Time and Byzantine-Seed, or needs neither
+    /// The app reads the headers Byzantine-Time and Byzantine-Seed, or needs neither
     Own,
 }
 
@@ -179,7 +182,7 @@ impl std::str::FromStr for Misbehaviour {
             .split_once('=')
             .ok_or("write I=KIND, such as 2=equivocate")?;
         let replica = replica.parse().map_err(|_| {
-            format!("`{replica}` is not a replica's number; write I=KIND, such as 2=equivocate")
+            format!("`{replica}` is not a replica number; write I=KIND, such as 2=equivocate")
         })?;
         let fault = fault
             .parse()
@@ -203,13 +206,14 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         console.clone(),
     ));
     let watcher = readiness::Watcher::new(&plan, &directory, console.clone());
+    let ready = watcher.ready();
     let watching = tokio::spawn(watcher.run(phase.subscribe()));
     let apps = (0..plan.replicas()).map(|replica| directory.replica(replica).0);
     let shared = SharedFiles::new(apps.collect());
     tokio::spawn(shared.report(console.clone(), phase.subscribe()));
     let apps = ports.apps.clone();
     tokio::spawn(exposure::report(apps, console.clone()));
-    let ended = supervisor::run(&plan, &directory, &ports, &console, &phase).await;
+    let ended = supervisor::run(&plan, &directory, &ports, &console, &phase, ready).await;
     // The watcher ends with the phase; a panic of its own changes nothing here.
     let _ = watching.await;
     console.end().await;

@@ -24,24 +24,24 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Arguments of `byz status`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A replica is named as faulty only on proof or by what another one measured itself. One that is not
-heard is shown as not heard; who is to blame for that, nobody can know.
+A replica is reported as faulty only with proof, or by a peer that observed the fault itself. A
+replica that does not respond is shown as unreachable; the cause may be the replica or the network.
 
 Examples:
   byz status
   byz status --watch --data .byzantine/wallet
   byz status --admin http://127.0.0.1:15082 --output json")]
 pub(crate) struct StatusArguments {
-    /// The data directory of `byz run`; the only one in .byzantine if not given
+    /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR", conflicts_with = "admin")]
     data: Option<PathBuf>,
-    /// Administration ports to ask instead; may be repeated
+    /// Admin addresses to query instead of those in the data directory; may be repeated
     #[arg(long, value_name = "URL", num_args = 1..)]
     admin: Vec<String>,
-    /// Show it again every second
+    /// Refresh every second
     #[arg(short, long)]
     watch: bool,
-    /// text or json
+    /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
 }

@@ -91,8 +91,8 @@ impl Audited {
         let needed = membership.order_quorum().max(membership.reply_quorum());
         if signers.len() < needed {
             findings.push(format!(
-                "replica {}: the checkpoint of sequence {} has {} valid signatures, {needed} are \
-                 needed",
+                "replica {}: the checkpoint of sequence {} has {} valid signatures but needs \
+                 {needed}",
                 self.replica,
                 certificate.sequence.0,
                 signers.len()
@@ -114,7 +114,7 @@ impl Audited {
             });
             if !included {
                 findings.push(format!(
-                    "replica {}: the answer at {place} is not in the tree that was signed",
+                    "replica {}: the response at index {place} is not in the signed tree",
                     self.replica
                 ));
             }

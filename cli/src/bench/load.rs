@@ -75,7 +75,7 @@ impl Target {
         let took = start.elapsed();
         let failed = |why: String| CliError::NoAnswer {
             attempts: format!("  {}: {why}", request.uri()),
-            next: "start the service with `byz run` and look at `byz status`".to_owned(),
+            next: "start the service with `byz run` and check `byz status`".to_owned(),
             refused: false,
         };
         let answer = answer.map_err(|error| failed(error.to_string()))?;

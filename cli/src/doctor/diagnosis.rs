@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use byzantine_sidecar::config;
-
 use super::call::Outcome;
 use super::comparison::Comparison;
 use super::examination::{Examination, Pair};
@@ -135,7 +133,7 @@ fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
 
 /// Responses that are equal everywhere but of no use.
 fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
-    let defaults = Comparison::new(&[], config::Http::default().max_body_bytes);
+    let limited = Comparison::new(&[], settings.max_body_bytes);
     let exchanges = settings.exchanges.iter().enumerate();
     let accepted = exchanges.filter(|(index, _)| !pair.rejections.contains_key(index));
     let warnings = accepted.filter_map(|(index, exchange)| {
@@ -149,7 +147,7 @@ fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
             return Some(Warning::error_status(exchange, best.as_u16()));
         }
         let mut responses = responses.into_iter();
-        let why = responses.find_map(|response| defaults.refusal(exchange, response))?;
+        let why = responses.find_map(|response| limited.refusal(exchange, response))?;
         Some(Warning::refused(exchange, &why))
     });
     warnings.collect()

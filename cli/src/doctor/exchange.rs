@@ -4,6 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use byzantine_proof::Digest;
+use http::uri::Scheme;
 use http::{HeaderMap, HeaderValue, Request, Uri, header};
 
 use crate::client::fresh_key;
@@ -84,13 +85,19 @@ impl Exchange {
     /// [`CliError::Url`].
     pub(crate) fn stamped(&self, address: &str, ordinal: u64) -> Result<Request<Bytes>, CliError> {
         let host = HeaderValue::from_static(GATEWAY);
-        Ok(self.stamp(self.request(address, ordinal)?, ordinal, host))
+        Ok(self.stamp(
+            self.request(address, ordinal)?,
+            ordinal,
+            &Scheme::HTTP,
+            host,
+        ))
     }
 
     /// The same for a connection that is already open, with the user's `host` and `fields`.
     pub(super) fn customized(
         &self,
         ordinal: u64,
+        scheme: &Scheme,
         host: &HeaderValue,
         fields: &HeaderMap,
     ) -> Result<Request<Bytes>, CliError> {
@@ -98,20 +105,21 @@ impl Exchange {
         let target = request.uri().path_and_query().cloned();
         *request.uri_mut() = target.map(Uri::from).unwrap_or_default();
         request.headers_mut().extend(fields.clone());
-        Ok(self.stamp(request, ordinal, host.clone()))
+        Ok(self.stamp(request, ordinal, scheme, host.clone()))
     }
 
     fn stamp(
         &self,
         mut request: Request<Bytes>,
         ordinal: u64,
+        scheme: &Scheme,
         host: HeaderValue,
     ) -> Request<Bytes> {
         let mut own = std::mem::take(request.headers_mut());
         let mut stamps = vec![
             // The preloaded library recognises a request by this first field.
             ("byzantine-time", time(ordinal).to_string()),
-            ("x-forwarded-proto", "http".to_owned()),
+            ("x-forwarded-proto", scheme.to_string()),
             ("accept-encoding", "identity".to_owned()),
             ("idempotency-key", format!("\"{ordinal}\"")),
             ("byzantine-seed", seed(ordinal).to_string()),

@@ -160,7 +160,8 @@ fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
             Kind::NoResponse,
             format!("{outcome}; every other client would wait that long too"),
             "replicas run one request at a time, so a handler must not wait for another request \
-             or stream without end; if it is only slow, raise --timeout and spec.app.timeout",
+             or stream without end; if it is only slow, raise --timeout here, and \
+             spec.app.timeout in a manifest",
         ),
         Outcome::Unreachable(_) => (
             Kind::NoResponse,
@@ -176,16 +177,16 @@ fn advice(differs: &Differs) -> &'static str {
         "this looks like a clock: use the request header Byzantine-Time (milliseconds since \
          1970), on which the replicas agree"
     } else if is_random(ours) && is_random(theirs) {
-        "this looks random: derive it from the request header Byzantine-Seed, which is equal on \
-         all replicas and fresh (and public: never a secret)"
+        "this looks random: derive it from the request header Byzantine-Seed, which is the same \
+         on all replicas and new for each request; it is public, so do not use it for secrets"
     } else if differs.name.is_some() {
-        "if it may be left out, list it in spec.http.dropResponseHeaders; else make it depend on \
-         the requests only"
+        "make it depend only on the requests; or, if clients do not need it, drop it with \
+         --drop-response-header here, and spec.http.dropResponseHeaders in a manifest"
     } else if differs.part == "content" && differs.pointer.is_none() {
         "the values are equal: write the members in a fixed order (sorted keys, an ordered map), \
          with fixed spacing"
     } else {
-        "make it depend on the requests only: not on process id, port, directory, address, the \
+        "make it depend only on the requests: not on process id, port, directory, address, the \
          order of a hash table, or a file or database outside the working directory"
     }
 }

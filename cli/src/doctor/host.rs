@@ -37,8 +37,7 @@ impl Rejection {
         format!(
             "add {name} to the app's allowed hosts, with any port (Django: ALLOWED_HOSTS; \
              Starlette and the MCP SDK: allowed_hosts; Rails: config.hosts). Or let clients use a \
-             host that the app accepts: give it with --host, here and to `byz run`, or list it in \
-             spec.http.hosts"
+             host that the app accepts: pass it to --host, here and in `byz run`"
         )
     }
 }

@@ -139,7 +139,8 @@ impl<'a> Subject<'a> {
         host: &HeaderValue,
     ) -> Result<Outcome, CliError> {
         self.ordinal += 1;
-        let request = exchange.customized(self.ordinal, host, &self.settings.fields)?;
+        let Settings { scheme, fields, .. } = self.settings;
+        let request = exchange.customized(self.ordinal, scheme, host, fields)?;
         if let Some(agreed) = &mut self.agreed {
             agreed.begin(self.ordinal).map_err(runtime)?;
         }

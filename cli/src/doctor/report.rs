@@ -30,7 +30,7 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
 pub(super) fn text(diagnosis: &Diagnosis) -> String {
     let (requests, host) = (requests(diagnosis).join(", "), &diagnosis.host);
     let mut lines = vec![format!(
-        "asked      {requests}, {ROUNDS} times, as host {host}"
+        "requests   {requests}, {ROUNDS} times, as host {host}"
     )];
     let statuses = diagnosis.statuses.iter();
     lines.extend(
@@ -127,10 +127,10 @@ fn next(diagnosis: &Diagnosis) -> &'static str {
     } else if !diagnosis.warnings.is_empty() {
         "no response differed, but check the warnings above before you rely on that"
     } else if diagnosis.own.is_empty() {
-        "run it with `byz run`; this is no proof, so name more requests with --request, above all \
-         those that change something"
+        "run it with `byz run`; only these requests were checked, so add more with --request, \
+         especially writes"
     } else {
-        "run it with `byz run`, which provides both where the state is in memory; for other kinds \
-         of state say --determinism provided"
+        "run it with `byz run`, which provides the agreed time and randomness by default; with \
+         --state none or durable, add --determinism provided"
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use byzantine_sidecar::config::MAX_BODY_LIMIT;
-use http::uri::Authority;
+use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, header};
 
 use super::DoctorArguments;
@@ -20,6 +20,8 @@ pub(super) struct Settings {
     pub(super) exchanges: Vec<Exchange>,
     pub(super) health: Option<Exchange>,
     pub(super) host: HeaderValue,
+    pub(super) scheme: Scheme,
+    pub(super) max_body_bytes: usize,
     pub(super) fields: HeaderMap,
     pub(super) pause: Duration,
     pub(super) timeout: Duration,
@@ -34,15 +36,17 @@ impl Settings {
         let health = health.transpose()?;
         let mut exchanges = exchanges(&arguments.requests)?;
         exchanges.extend(health.clone());
-        let (host, fields) = (host(&arguments.host)?, fields(&arguments.headers)?);
+        let ((scheme, host), fields) = (host(&arguments.host)?, fields(&arguments.headers)?);
         for exchange in &exchanges {
-            exchange.customized(1, &host, &fields)?;
+            exchange.customized(1, &scheme, &host, &fields)?;
         }
         Ok(Self {
             template,
             exchanges,
             health,
             host,
+            scheme,
+            max_body_bytes: arguments.max_body_bytes,
             fields,
             pause: *arguments.pause,
             timeout: timeout(arguments.timeout)?,
@@ -58,15 +62,22 @@ fn exchanges(texts: &[String]) -> Result<Vec<Exchange>, CliError> {
     texts.iter().map(|text| Exchange::parse(text)).collect()
 }
 
-fn host(text: &str) -> Result<HeaderValue, CliError> {
-    let is_host = text.parse::<Authority>().is_ok() && !text.contains('@');
-    let value = text.parse().ok().filter(|_| is_host);
-    value.ok_or_else(|| CliError::Option {
-        option: "--host",
-        given: text.to_owned(),
-        why: "it is not a host".to_owned(),
-        next: "write a name or address with an optional port, such as shop.example:8443".to_owned(),
-    })
+fn host(text: &str) -> Result<(Scheme, HeaderValue), CliError> {
+    let (scheme, authority) = match text.strip_prefix("https://") {
+        Some(authority) => (Scheme::HTTPS, authority),
+        None => (Scheme::HTTP, text.strip_prefix("http://").unwrap_or(text)),
+    };
+    let is_host = authority.parse::<Authority>().is_ok() && !authority.contains('@');
+    let value = authority.parse().ok().filter(|_| is_host);
+    value
+        .map(|host| (scheme, host))
+        .ok_or_else(|| CliError::Option {
+            option: "--host",
+            given: text.to_owned(),
+            why: "it is not a host".to_owned(),
+            next: "write a host without a path, such as shop.example or https://shop.example:8443"
+                .to_owned(),
+        })
 }
 
 fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {
@@ -79,7 +90,7 @@ fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {
         return Err(CliError::Option {
             option: "--header",
             given: "Host".to_owned(),
-            why: "the host has an option of its own".to_owned(),
+            why: "the host has its own option".to_owned(),
             next: "use --host".to_owned(),
         });
     }

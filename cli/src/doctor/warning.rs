@@ -84,7 +84,7 @@ impl Warning {
                 "check the body and add headers with --header; if the app accepts only certain \
                  hosts, try one with --host"
             }
-            ..500 => "name requests that succeed with --request, and add headers with --header",
+            ..500 => "give requests that succeed with --request, and add headers with --header",
             _ => "run the app by hand and send this request to see why it fails",
         };
         let message = format!("the status is {status}, so only an error response was compared");
@@ -93,13 +93,14 @@ impl Warning {
 
     pub(super) fn unhealthy(exchange: &Exchange, status: u16) -> Self {
         let message = format!("the health path returns {status}, so no replica would be ready");
-        let advice = "name a path that returns 2xx with --health-path, or leave the option out";
+        let advice = "give a path that returns 2xx with --health-path, or omit the option";
         Self::new("unhealthy", message, advice).of(exchange)
     }
 
     pub(super) fn refused(exchange: &Exchange, why: &str) -> Self {
-        let message = format!("with default settings clients will get 502. {why}");
-        let advice = "change the response, or raise the limit if one is named";
+        let message = format!("clients will get 502. {why}");
+        let advice = "change the response; if its body is too large, raise --max-body-bytes, here \
+                      and in `byz run`";
         Self::new("refused-response", message, advice).of(exchange)
     }
 

@@ -1,12 +1,11 @@
 //! One process: started in a group of its own, its output collected, ended with all it started.
 
-use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill, killpg};
@@ -18,10 +17,11 @@ use tokio::task::JoinHandle;
 use super::console::{Console, Label};
 use super::log_file::LogFile;
 use super::replay;
+use super::transcript::Transcript;
 use crate::error::CliError;
 
-/// Lines of standard error kept for a report.
-const TAIL: usize = 12;
+/// The most lines that are withheld; a process that prints more is shown from then on.
+const MAX_WITHHELD: usize = 1000;
 
 /// A longer line is cut into several, in bytes.
 const LONGEST_LINE: usize = 8 * 1024;
@@ -46,14 +46,20 @@ pub(super) struct Process {
     child: Child,
     group: Pid,
     stdin: Option<ChildStdin>,
-    tail: Tail,
+    sink: Arc<Mutex<Sink>>,
     readers: Vec<JoinHandle<()>>,
 }
 
-type Tail = Arc<Mutex<VecDeque<String>>>;
+/// When the output of a process appears on the console. It always goes to the log file at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Echo {
+    Immediately,
+    /// From [`Process::show_output`] on.
+    OnRequest,
+}
 
 impl Process {
-    pub(super) fn start(launch: &Launch, console: &Console) -> Result<Self, CliError> {
+    pub(super) fn start(launch: &Launch, console: &Console, echo: Echo) -> Result<Self, CliError> {
         let failed = |source: io::Error| CliError::Spawn {
             what: launch.what.clone(),
             source,
@@ -74,31 +80,36 @@ impl Process {
         let mut child = command.spawn().map_err(failed)?;
         let id = child.id().and_then(|id| i32::try_from(id).ok());
         let group = Pid::from_raw(id.expect("a process that was not waited for has an id"));
-        let tail = Tail::default();
-        let sink = Sink {
+        let sink = Arc::new(Mutex::new(Sink {
             console: console.clone(),
             label: launch.label.clone(),
-            log: Arc::new(Mutex::new(log)),
-            tail: Arc::clone(&tail),
-        };
+            log,
+            transcript: Transcript::default(),
+            withheld: (echo == Echo::OnRequest).then(Vec::new),
+        }));
         let readers = [
             child
                 .stdout
                 .take()
-                .map(|pipe| tokio::spawn(collect(pipe, sink.clone()))),
+                .map(|pipe| tokio::spawn(collect(pipe, Arc::clone(&sink)))),
             child
                 .stderr
                 .take()
-                .map(|pipe| tokio::spawn(collect(pipe, sink))),
+                .map(|pipe| tokio::spawn(collect(pipe, Arc::clone(&sink)))),
         ];
         let (stdin, readers) = (child.stdin.take(), readers.into_iter().flatten().collect());
         Ok(Self {
             child,
             group,
             stdin,
-            tail,
+            sink,
             readers,
         })
+    }
+
+    /// Shows the output that was withheld, and all further output.
+    pub(super) fn show_output(&self) {
+        lock(&self.sink).release();
     }
 
     /// Waits for its end; dropping this future changes nothing.
@@ -107,7 +118,7 @@ impl Process {
     }
 
     /// Ends what it left behind and waits for the last words of its output.
-    pub(super) async fn bury(mut self) -> Vec<String> {
+    pub(super) async fn bury(mut self) -> Transcript {
         // Nobody is left in most cases.
         let _ = killpg(self.group, Signal::SIGKILL);
         let _ = self.child.wait().await;
@@ -119,8 +130,7 @@ impl Process {
                 reader.abort();
             }
         }
-        let tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
-        tail.iter().cloned().collect()
+        lock(&self.sink).transcript.clone()
     }
 
     /// Asks it to end, by SIGTERM or the end of its input, and waits for `timeout`.
@@ -151,64 +161,67 @@ pub(super) enum Ending {
     Input,
 }
 
-/// The last lines of a process as part of a message.
-pub(super) fn indented(tail: &[String]) -> String {
-    tail.iter().flat_map(|line| ["    ", line, "\n"]).collect()
-}
-
 /// How a process ended, in words.
 pub(super) fn in_words(status: &io::Result<ExitStatus>) -> String {
     match status {
-        Err(error) => format!("in a way that cannot be told ({error})"),
+        Err(error) => format!("exited with an unknown status ({error})"),
         Ok(status) => match (status.code(), status.signal()) {
             // The guard, like a shell, tells an app's signal as 128 + its number.
             (Some(code @ 129..=159), _) => signal_in_words(code - 128),
-            (Some(code), _) => format!("with exit code {code}"),
+            (Some(code), _) => format!("exited with code {code}"),
             (None, Some(signal)) => signal_in_words(signal),
-            (None, None) => "in an unknown way".to_owned(),
+            (None, None) => "exited with an unknown status".to_owned(),
         },
     }
 }
 
 fn signal_in_words(number: i32) -> String {
     match Signal::try_from(number) {
-        Ok(signal) => format!("by {signal}"),
-        Err(_) => format!("by signal {number}"),
+        Ok(signal) => format!("was killed by {signal}"),
+        Err(_) => format!("was killed by signal {number}"),
     }
 }
 
-#[derive(Clone)]
+/// Where the output of a process goes.
 struct Sink {
     console: Console,
     label: Label,
-    log: Arc<Mutex<LogFile>>,
-    tail: Tail,
+    log: LogFile,
+    transcript: Transcript,
+    /// `None` once the output is shown.
+    withheld: Option<Vec<String>>,
 }
 
 impl Sink {
-    fn line(&self, bytes: &[u8]) {
+    fn line(&mut self, bytes: &[u8]) {
         let line = String::from_utf8_lossy(bytes);
         let line = line.trim_end_matches(['\n', '\r']);
         // A full disk must not stop the process that writes.
-        let _ = self
-            .log
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .line(line);
-        let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
-        if tail.len() == TAIL {
-            tail.pop_front();
+        let _ = self.log.line(line);
+        self.transcript.push(line);
+        match &mut self.withheld {
+            _ if replay::is_reported(line) => {}
+            Some(lines) if lines.len() < MAX_WITHHELD => lines.push(line.to_owned()),
+            _ => {
+                self.release();
+                self.console.log(&self.label, line);
+            }
         }
-        tail.push_back(line.to_owned());
-        drop(tail);
-        if !replay::is_reported(line) {
-            self.console.log(&self.label, line);
+    }
+
+    fn release(&mut self) {
+        for line in self.withheld.take().into_iter().flatten() {
+            self.console.log(&self.label, &line);
         }
     }
 }
 
+fn lock(sink: &Mutex<Sink>) -> MutexGuard<'_, Sink> {
+    sink.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Reads lines until the end, with a limit on each.
-async fn collect(pipe: impl AsyncRead + Unpin, sink: Sink) {
+async fn collect(pipe: impl AsyncRead + Unpin, sink: Arc<Mutex<Sink>>) {
     let (mut reader, mut line) = (BufReader::new(pipe), Vec::new());
     while let Ok(buffer) = reader.fill_buf().await {
         if buffer.is_empty() {
@@ -223,11 +236,11 @@ async fn collect(pipe: impl AsyncRead + Unpin, sink: Sink) {
         line.extend_from_slice(&buffer[..taken]);
         reader.consume(taken);
         if line.ends_with(b"\n") || line.len() == LONGEST_LINE {
-            sink.line(&line);
+            lock(&sink).line(&line);
             line.clear();
         }
     }
     if !line.is_empty() {
-        sink.line(&line);
+        lock(&sink).line(&line);
     }
 }

@@ -51,7 +51,8 @@ impl Template {
             fill(word, &nothing)?;
         }
         Ok(Self {
-            program: find(program, beside)?,
+            program: find(program, beside)
+                .map_err(|error| shell_syntax(&words[0], beside).unwrap_or(error))?,
             words: words.to_vec(),
         })
     }
@@ -148,23 +149,52 @@ fn find(program: &str, beside: &Path) -> Result<PathBuf, CliError> {
     found.ok_or_else(|| absent(program, beside))
 }
 
+/// The error for a first word that only a shell would understand.
+fn shell_syntax(word: &str, beside: &Path) -> Option<CliError> {
+    let assigned = word.split_once('=').map(|(name, _)| name);
+    let (why, next) = match assigned.filter(|name| is_name(name)) {
+        Some("PORT") => (
+            "a variable assignment",
+            "remove it: byz sets PORT for each replica; set other variables before `byz`",
+        ),
+        Some(_) => (
+            "a variable assignment",
+            "set variables before `byz`; the app inherits them",
+        ),
+        None => {
+            let (first, _) = word.split_once(char::is_whitespace)?;
+            find(first, beside).ok()?;
+            (
+                "a whole command in one argument",
+                "remove the quotes, or use sh -c 'COMMAND'",
+            )
+        }
+    };
+    let word = word.to_owned();
+    Some(CliError::ShellSyntax { word, why, next })
+}
+
 fn executable(path: &Path) -> Result<(), CliError> {
     let refused = |why: String, next: &str| CliError::NotExecutable {
         path: path.to_owned(),
         why,
         next: next.to_owned(),
     };
-    let metadata = std::fs::metadata(path)
-        .map_err(|error| refused(error.to_string(), "check the path; build the program first"))?;
+    let metadata = std::fs::metadata(path).map_err(|error| {
+        refused(
+            error.to_string(),
+            "check the path, and that the program is built",
+        )
+    })?;
     if metadata.is_dir() {
         Err(refused(
             "it is a directory".to_owned(),
-            "name the program in it",
+            "give the path of the program",
         ))
     } else if metadata.permissions().mode() & 0o111 == 0 {
         Err(refused(
-            "its permissions do not allow it".to_owned(),
-            "chmod +x it",
+            "it lacks the execute permission".to_owned(),
+            "add it with chmod +x",
         ))
     } else {
         Ok(())

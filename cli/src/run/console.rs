@@ -138,10 +138,7 @@ fn write(mut items: mpsc::Receiver<Item>, dropped: &AtomicU64) {
         }
         let lost = dropped.swap(0, Ordering::Relaxed);
         if lost > 0 {
-            let _ = writeln!(
-                stderr,
-                "({lost} lines left out here; they are in the log files)"
-            );
+            let _ = writeln!(stderr, "({lost} lines omitted; they are in the log files)");
         }
         match item {
             Item::Announcement(text) => {

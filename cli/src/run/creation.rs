@@ -16,6 +16,7 @@ use super::plan::Plan;
 use super::view::{self, Base};
 use crate::data::{ReplicaDirectory, SERVICE_FILE};
 use crate::error::CliError;
+use crate::membership;
 use crate::{files, output};
 
 /// Exists from the creation of a service until it is first ready.
@@ -65,7 +66,7 @@ pub(super) fn never_served(directory: &Path) -> bool {
         let file = replica.ledger().join(LEDGER_FILE);
         let open = |membership| Ledger::open(&file, Arc::new(membership), ReplicaId(number)).ok();
         !file.exists()
-            || files::read_membership(directory)
+            || membership::read(directory)
                 .ok()
                 .and_then(open)
                 .is_some_and(|ledger| ledger.sequence().0 == 0)
@@ -77,6 +78,9 @@ pub(super) fn never_served(directory: &Path) -> bool {
 pub(super) fn mark_ready(directory: &Path) {
     // If the file stays, the ledgers still show whether the service has served.
     let _ = fs::remove_file(directory.join(STARTING_FILE));
+    if let Err(error) = Base::confirm(directory) {
+        output::warn(error);
+    }
 }
 
 /// Moves a service that never served out of the way of its replacement.

@@ -12,12 +12,13 @@ use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::keystore::Keystore;
 
-use super::creation;
 use super::plan::Plan;
 use super::view::{self, Base, View};
+use super::{creation, flags};
 use crate::data::{Identity, ReplicaDirectory, SERVICE_FILE, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
+use crate::membership;
 
 /// Held while a run uses the directory.
 pub(super) const LOCK_FILE: &str = "LOCK";
@@ -65,7 +66,7 @@ impl Claim {
             if creation::behavior(&path)? != Some(Behavior::V1) {
                 theirs.raise_body_limit_to(&ours);
             }
-            let same = check_same(&path, &theirs, &ours);
+            let same = check_same(plan, &theirs, &ours);
             replaces = same.is_err() && creation::never_served(&path);
             if !replaces {
                 same?;
@@ -294,11 +295,18 @@ fn secret(path: &Path) -> Result<(), CliError> {
     written.map_err(|source| CliError::Write { path: file, source })
 }
 
-fn check_same(path: &Path, theirs: &Identity, ours: &Identity) -> Result<(), CliError> {
-    match theirs.first_difference(ours) {
+fn check_same(plan: &Plan, theirs: &Identity, ours: &Identity) -> Result<(), CliError> {
+    let difference = theirs.first_difference(ours);
+    match difference.map(|field| {
+        if plan.has_manifest {
+            field
+        } else {
+            flags::changed(field)
+        }
+    }) {
         None => Ok(()),
         Some([what, theirs, ours]) => Err(CliError::ForeignData {
-            directory: path.to_owned(),
+            directory: plan.directory.clone(),
             what,
             theirs,
             ours,
@@ -311,7 +319,7 @@ fn membership(plan: &Plan, path: &Path) -> Result<Membership, CliError> {
     let file = path.join("membership");
     let unusable = |source| CliError::Membership { source };
     if file.exists() {
-        return files::read_membership(path);
+        return membership::read(path);
     }
     let service = &plan.service;
     let (name, domain) = (&service.metadata.name, &service.spec.proofs.domain);

@@ -128,7 +128,7 @@ fn code(status: std::io::Result<ExitStatus>) -> ExitCode {
             ExitCode::from(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
         }
         Err(error) => {
-            output::note(format_args!("the app's end cannot be told: {error}"));
+            output::note(format_args!("cannot get the app's exit status: {error}"));
             ExitCode::FAILURE
         }
     }

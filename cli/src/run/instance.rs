@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::app::{guarded, guarded_in};
-use super::child::{Ending, Process, in_words, indented};
+use super::child::{Echo, Ending, Process, in_words};
 use super::command::{Template, Values};
 use super::console::Console;
 use super::view::View;
@@ -52,7 +52,7 @@ impl Instance {
             data: &data,
         };
         let launch = guarded(template, &values, directory, provided)?;
-        let process = Process::start(&launch, &Console::start(true))?;
+        let process = Process::start(&launch, &Console::start(true), Echo::Immediately)?;
         Self { port, process }.listening().await
     }
 
@@ -70,7 +70,7 @@ impl Instance {
             data: &view.data_directory(),
         };
         let launch = guarded_in(view, template, &values, provided)?;
-        let process = Process::start(&launch, &Console::start(true))?;
+        let process = Process::start(&launch, &Console::start(true), Echo::Immediately)?;
         Self { port, process }.listening().await
     }
 
@@ -97,12 +97,12 @@ impl Instance {
             }
             tokio::select! {
                 status = self.process.ended() => {
-                    let (how, tail) = (in_words(&status), self.process.bury().await);
+                    let (how, output) = (in_words(&status), self.process.bury().await);
                     return Err(CliError::Ended {
                         what: "the app".to_owned(),
                         how,
-                        stderr: indented(&tail),
-                        next: "start it by hand with the same command and correct the cause",
+                        stderr: output.to_string(),
+                        next: "run the command by hand to see why it does not keep running",
                     });
                 }
                 () = sleep(PAUSE) => {}
@@ -113,8 +113,8 @@ impl Instance {
                     what: "the app".to_owned(),
                     port,
                     waited: START,
-                    stderr: indented(&self.process.bury().await),
-                    next: "let it listen on {port} or the variable PORT of 127.0.0.1",
+                    stderr: self.process.bury().await.to_string(),
+                    next: "make it listen on 127.0.0.1, on the port in the PORT variable or in {port}",
                 });
             }
         }

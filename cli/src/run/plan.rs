@@ -6,21 +6,20 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_determinism::is_static;
 use byzantine_resource::{
-    Application, ByzantineService, Determinism, Problem, Replay, ResourceError, StateType, read,
-    read_named,
+    Application, ByzantineService, Determinism, Replay, StateType, decode, read, read_named,
 };
 
 use super::{
-    DeterminismOption, ProjectArguments, ReplayOption, RunArguments, StateOption, Template,
+    DeterminismOption, ProjectArguments, ReplayOption, RunArguments, StateOption, Template, flags,
 };
 use crate::data::{PORT_STEP, gateway_port};
 use crate::error::CliError;
 use crate::files;
 
 /// What a program without a dynamic loader, such as most of those in Go, has to do itself.
-const STATIC: &str = "the app is a static program: the agreed time and randomness cannot be loaded \
-    into it. Take them from each request's headers, in Go: time.UnixMilli(n) of Byzantine-Time, and \
-    rand.NewChaCha8 of the 32 bytes in Byzantine-Seed; then use --determinism own";
+const STATIC: &str = "the app is a static binary, so it cannot load the library that provides the \
+    agreed time and randomness\n  next: read them from the request headers Byzantine-Time and \
+    Byzantine-Seed (in Go: time.UnixMilli and rand.NewChaCha8), and use --determinism own";
 
 /// A run that makes sense.
 pub(super) struct Plan {
@@ -28,6 +27,7 @@ pub(super) struct Plan {
     pub(super) command: Template,
     pub(super) directory: PathBuf,
     pub(super) project: ProjectArguments,
+    pub(super) has_manifest: bool,
     pub(super) fresh: bool,
     pub(super) port: u16,
     pub(super) faults: BTreeMap<usize, Fault>,
@@ -52,7 +52,7 @@ impl Plan {
             service.spec.app.determinism = Some(determinism.into());
         }
         override_requests(&mut service, arguments);
-        check(&service)?;
+        flags::check(&service)?;
         arguments.project.check()?;
         let beside = own_program_directory();
         let command = Template::in_project(&words, &beside, arguments.project.directory())?;
@@ -65,6 +65,7 @@ impl Plan {
             command,
             directory: std::path::absolute(&directory).unwrap_or(directory),
             project: arguments.project.clone(),
+            has_manifest: arguments.file.is_some(),
             fresh: arguments.fresh,
             port: arguments.port,
             faults: faults(arguments, service.spec.replica_count())?,
@@ -97,19 +98,19 @@ impl Plan {
         let (faulty, tolerated) = (self.faults.len(), self.faults_tolerated());
         if faulty > tolerated {
             warnings.push(format!(
-                "{faulty} replicas misbehave and {tolerated} may: answers may stop, or be wrong"
+                "{faulty} replicas are faulty but the service tolerates only {tolerated}: it may \
+                 stall or return wrong responses"
             ));
         }
         let app = &self.service.spec.app;
         if app.env.iter().any(|variable| variable.value_from.is_some()) {
-            warnings.push("variables with valueFrom exist only in Kubernetes: not set".to_owned());
+            warnings.push("variables with valueFrom require Kubernetes and are not set".to_owned());
         }
         if app.determinism() == Determinism::Provided && is_static(self.command.program()) {
             warnings.push(STATIC.to_owned());
         }
         if !app.files.is_empty() {
-            warnings
-                .push("spec.app.files exists only in Kubernetes: nothing is mounted".to_owned());
+            warnings.push("spec.app.files requires Kubernetes and is ignored".to_owned());
         }
         warnings
     }
@@ -122,8 +123,12 @@ impl Plan {
         Err(CliError::Option {
             option: "--port",
             given: self.port.to_string(),
-            why: format!("{} replicas take the ports up to {last}", self.replicas()),
-            next: "choose one from 1024 to 65000, such as 15080".to_owned(),
+            why: if self.port < 1024 {
+                "ports below 1024 are privileged".to_owned()
+            } else {
+                format!("{} replicas need the ports up to {last}", self.replicas())
+            },
+            next: "choose a port from 1024 to 65000, such as 15080".to_owned(),
         })
     }
 }
@@ -147,11 +152,10 @@ fn from_manifest(
     file: &Path,
     arguments: &RunArguments,
 ) -> Result<(ByzantineService, Vec<String>), CliError> {
-    let text = files::read_text(file)?;
-    let service = match &arguments.name {
+    let service = decode(&files::read(file)?).and_then(|text| match &arguments.name {
         Some(name) => read_named(&text, name),
         None => read(&text),
-    };
+    });
     let service = service.map_err(|source| CliError::Manifest {
         path: file.to_owned(),
         source: Box::new(source),
@@ -160,7 +164,7 @@ fn from_manifest(
         return Err(CliError::Option {
             option: "--state",
             given: format!("{given:?}").to_lowercase(),
-            why: "the manifest says it".to_owned(),
+            why: "the manifest sets the state type".to_owned(),
             next: "change spec.app.state in the manifest, or remove the option".to_owned(),
         });
     }
@@ -252,43 +256,6 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
     }
 }
 
-/// Options can break a manifest's rules; the messages name the option then.
-fn check(service: &ByzantineService) -> Result<(), CliError> {
-    let problems = service.problems();
-    let Some(first) = problems.first() else {
-        return Ok(());
-    };
-    let option = match first.path.as_str() {
-        "metadata.name" => "--name",
-        "spec.faultTolerance" => "--faults",
-        "spec.replicas" => "--replicas",
-        "spec.app.healthPath" => "--health-path",
-        "spec.app.state.appliedPath" => "--applied-path",
-        "spec.app.state.replay" => "--replay",
-        "spec.http.maxBodyBytes" => "--max-body-bytes",
-        path if path.starts_with("spec.http.hosts") => "--host",
-        _ => {
-            let source = Box::new(ResourceError::Invalid { problems });
-            return Err(CliError::Manifest {
-                path: PathBuf::from("the options"),
-                source,
-            });
-        }
-    };
-    let Problem {
-        given,
-        why,
-        next_step,
-        ..
-    } = first.clone();
-    Err(CliError::Option {
-        option,
-        given,
-        why,
-        next: next_step,
-    })
-}
-
 fn faults(arguments: &RunArguments, replicas: u32) -> Result<BTreeMap<usize, Fault>, CliError> {
     let mut faults = BTreeMap::new();
     for one in &arguments.misbehaviour {
@@ -300,11 +267,11 @@ fn faults(arguments: &RunArguments, replicas: u32) -> Result<BTreeMap<usize, Fau
         };
         if u32::try_from(one.replica).map_or(true, |replica| replica >= replicas) {
             let why = format!("replicas are numbered from 0 to {}", replicas - 1);
-            return Err(refused(why, "name one of those"));
+            return Err(refused(why, "choose a number in that range"));
         }
         if faults.insert(one.replica, one.fault).is_some() {
-            let why = "this replica has a fault already".to_owned();
-            return Err(refused(why, "give each replica one fault at most"));
+            let why = "this replica already has a fault".to_owned();
+            return Err(refused(why, "give each replica at most one fault"));
         }
     }
     Ok(faults)

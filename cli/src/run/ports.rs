@@ -6,7 +6,7 @@ use super::plan::Plan;
 use crate::error::CliError;
 
 /// What a sidecar listens for, by the distance from its gateway's port.
-const PURPOSES: [&str; 3] = ["clients", "peers", "administration"];
+const PURPOSES: [&str; 3] = ["gateway port", "peer port", "admin port"];
 
 /// The ports of one run.
 #[derive(Debug, Clone)]
@@ -37,7 +37,7 @@ pub(super) fn reserve(plan: &Plan) -> Result<Ports, CliError> {
         }
         let (listener, port) = app_port(first).map_err(|source| CliError::PortInUse {
             port: first + 3,
-            purpose: "the app",
+            purpose: "app port",
             replica,
             source,
             suggestion: suggestion(plan),

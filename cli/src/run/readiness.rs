@@ -71,6 +71,7 @@ pub(super) struct Watcher {
     directory: PathBuf,
     quorum: usize,
     tolerated: usize,
+    ready: watch::Sender<bool>,
 }
 
 impl Watcher {
@@ -90,7 +91,13 @@ impl Watcher {
             directory: run.path().to_owned(),
             quorum: run.membership().order_quorum(),
             tolerated: run.membership().f(),
+            ready: watch::Sender::new(false),
         }
+    }
+
+    /// Becomes true when a quorum first serves.
+    pub(super) fn ready(&self) -> watch::Receiver<bool> {
+        self.ready.subscribe()
     }
 
     /// Watches until the run is to end.
@@ -115,6 +122,7 @@ impl Watcher {
             if ready.count() >= self.quorum && !said {
                 creation::mark_ready(&self.directory);
                 self.console.announce(self.ready_text()).await;
+                self.ready.send_replace(true);
                 said = true;
             } else if replay::explains_wait(&statuses) {
                 slow_after = Instant::now() + SLOW_START;
@@ -138,12 +146,13 @@ impl Watcher {
         let (first, policy) = (&self.gateways[0], self.policy.display());
         let others = self.gateways[1..].join(" ");
         format!(
-            "ready: {} answers on {} gateways and tolerates {} faulty of {} replicas\n  \
+            "ready: {} is serving on {} gateways and tolerates {} faulty of {} replicas\n  \
              gateways  {first} {others}\n  \
+             page      {first}/.well-known/byzantine/\n  \
              call      byz call {first}/ {others} --policy {policy}\n  \
              curl      curl -si {first}/ > response && byz verify --policy {policy} response\n  \
              status    byz status --data {}\n  \
-             A bare curl trusts the replica that it asks; call and verify trust none alone.",
+             Plain curl trusts the replica it reaches; `byz call` and `byz verify` check the proof.",
             self.name,
             self.gateways.len(),
             self.tolerated,
@@ -176,7 +185,7 @@ impl Watcher {
         let mut text = String::from("still waiting for a quorum:");
         for (replica, status) in statuses.iter().enumerate() {
             let reason = match status {
-                None => "its sidecar does not answer; see its log".to_owned(),
+                None => "its sidecar does not respond; see its log".to_owned(),
                 Some(status) if status.ready => continue,
                 Some(status) => status.reasons.join(" "),
             };
@@ -185,8 +194,8 @@ impl Watcher {
         }
         if statuses.iter().flatten().any(|status| !status.app.healthy) {
             text.push_str(
-                "\n  next: does the app listen on {port} (or the variable PORT) of 127.0.0.1, and \
-                 does it answer GET / or its --health-path?",
+                "\n  next: check that the app listens on 127.0.0.1, on the port in the PORT variable \
+                 or in {port}, and that it responds to GET / or to its --health-path",
             );
         }
         text

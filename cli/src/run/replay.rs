@@ -52,6 +52,7 @@ impl Replays {
         self.differences_shown = differences.is_some() || (self.differences_shown && !complete);
         let is_recent = |shown: Instant| shown.elapsed() < PROGRESS_PERIOD;
         if let Some(text) = progress(statuses)
+            && !self.mismatch_shown
             && !self.last_progress.is_some_and(is_recent)
         {
             console.announce(text).await;
@@ -68,6 +69,8 @@ pub(super) fn is_reported(line: &str) -> bool {
 /// A sidecar's explanation, with the causes and the next step on lines of their own.
 fn in_lines(detail: &str) -> String {
     let detail = detail.replace(" Likely causes: ", "\n  likely causes: ");
+    // The flag that stands before this field works with and without a manifest.
+    let detail = detail.replace(" (spec.app.state.replay: Report)", "");
     detail.replace(" Next: ", "\n  next: ")
 }
 

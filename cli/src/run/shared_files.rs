@@ -80,9 +80,9 @@ impl SharedFiles {
             if !shared.is_empty() {
                 let paths: Vec<_> = shared.iter().map(|path| path.display()).collect();
                 let text = format!(
-                    "several replicas write to the same file: {}\n  Each write happens there once \
-                     for every replica, so responses can be wrong.\n  next: keep it in the \
-                     project or in {{data}}, of which each replica has its own",
+                    "several replicas write to the same file: {}\n  Every replica repeats each \
+                     write, so responses can be wrong.\n  next: keep the file in the project or in \
+                     {{data}}; both are private to each replica",
                     summary(&paths)
                 );
                 console.warn(text).await;

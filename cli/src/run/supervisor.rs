@@ -1,6 +1,7 @@
 //! Keeps every process of a run alive until the run is to end.
 
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -11,15 +12,17 @@ use http::Uri;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::{JoinSet, block_in_place};
+use tokio::time::timeout;
 
 use super::app;
 use super::backoff::Backoff;
-use super::child::{Ending, Launch, Process, in_words, indented};
+use super::child::{Echo, Ending, Launch, Process, in_words};
 use super::console::{Console, summary};
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
 use super::readiness::{Wanted, wants_restart};
+use super::transcript::Transcript;
 use super::view::View;
 use crate::error::CliError;
 use crate::http_client::parse_url;
@@ -29,6 +32,10 @@ const SIDECAR_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a guard may take to end its app.
 const APP_STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long an app's output is withheld while the service starts. An app that crashes in this time
+/// is reported once, not for every replica and every attempt.
+const WITHHOLD_OUTPUT: Duration = Duration::from_secs(10);
 
 /// How far the run has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,8 +66,8 @@ pub(super) async fn stop_on_signals(phase: Arc<watch::Sender<Phase>>, console: C
         }
         raise(&phase, next);
         let text = match next {
-            Phase::Killing => "stopping at once",
-            _ => "stopping: sidecars finish what they accepted; again to stop at once",
+            Phase::Killing => "stopping immediately",
+            _ => "stopping: finishing accepted requests; press Ctrl-C again to stop immediately",
         };
         console.announce(text).await;
     }
@@ -81,6 +88,8 @@ fn raise(phase: &watch::Sender<Phase>, next: Phase) {
 struct Shared {
     console: Console,
     phase: Arc<watch::Sender<Phase>>,
+    /// Whether the service has been ready in this run.
+    ready: watch::Receiver<bool>,
     /// Replicas of which a process was given up.
     given_up: AtomicUsize,
     tolerated: usize,
@@ -93,10 +102,12 @@ pub(super) async fn run(
     ports: &Ports,
     console: &Console,
     phase: &Arc<watch::Sender<Phase>>,
+    ready: watch::Receiver<bool>,
 ) -> Result<(), CliError> {
     let shared = Arc::new(Shared {
         console: console.clone(),
         phase: Arc::clone(phase),
+        ready,
         given_up: AtomicUsize::new(0),
         tolerated: plan.faults_tolerated(),
     });
@@ -196,40 +207,66 @@ impl Keeper {
         let mut phase = self.shared.phase.subscribe();
         loop {
             if let Err(error) = self.prepare().await {
-                return self.give_up(error).await;
+                return self.give_up(error.to_string(), error).await;
             }
-            let mut process = Process::start(&self.launch, &self.shared.console)?;
-            let end = tokio::select! {
-                status = process.ended() => End::Crash(status),
-                _ = phase.wait_for(|phase| *phase >= self.until) => End::Phase,
-                wanted = self.restart_wanted() => End::Restart(wanted),
+            let mut echo = match self.app {
+                Some(_) if !*self.shared.ready.borrow() => Echo::OnRequest,
+                _ => Echo::Immediately,
             };
+            let mut process = Process::start(&self.launch, &self.shared.console, echo)?;
+            let end = self.watch(&mut process, &mut echo).await;
             match end {
                 End::Phase => {
+                    if self.shared.given_up.load(Ordering::Relaxed) == 0 {
+                        process.show_output();
+                    }
                     let now = wait_for_killing(phase.clone());
                     process.stop(self.ending, self.stop_timeout, now).await;
                     return Ok(());
                 }
                 End::Restart(Wanted { why, without_data }) => {
-                    let text = format!("{} is started again: {why}", self.launch.what);
+                    let text = format!("{} has diverged; restarting it: {why}", self.launch.what);
                     self.shared.console.announce(text).await;
                     let now = wait_for_killing(phase.clone());
                     process.stop(self.ending, self.stop_timeout, now).await;
                     if let Some(app) = self.app.as_ref().filter(|_| without_data) {
                         let aside = app::put_data_aside(&app.data)?;
-                        let text = format!("its data were put aside, in {}", aside.display());
+                        let text = format!("its data was moved to {}", aside.display());
                         self.shared.console.announce(text).await;
                     }
                 }
                 End::Crash(status) => {
-                    let (how, tail) = (in_words(&status), process.bury().await);
-                    let Some(pause) = self.crashed(&how, tail).await? else {
+                    let (how, output) = (in_words(&status), process.bury().await);
+                    let Some(pause) = self.crashed(&how, &output, echo).await? else {
                         return Ok(());
                     };
                     tokio::select! {
                         () = tokio::time::sleep(pause) => {}
                         _ = phase.wait_for(|phase| *phase >= self.until) => return Ok(()),
                     }
+                }
+            }
+        }
+    }
+
+    /// Waits until the process exits or is to be stopped, and shows its output when that is due.
+    async fn watch(&self, process: &mut Process, echo: &mut Echo) -> End {
+        let (mut phase, mut ready) = (self.shared.phase.subscribe(), self.shared.ready.clone());
+        let mut started = pin!(timeout(WITHHOLD_OUTPUT, async {
+            // The sender is dropped when the run stops, which is no reason to show anything.
+            if ready.wait_for(|ready| *ready).await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        }));
+        let mut restart = pin!(self.restart_wanted());
+        loop {
+            tokio::select! {
+                status = process.ended() => return End::Crash(status),
+                _ = phase.wait_for(|phase| *phase >= self.until) => return End::Phase,
+                wanted = &mut restart => return End::Restart(wanted),
+                _ = &mut started, if *echo == Echo::OnRequest => {
+                    process.show_output();
+                    *echo = Echo::Immediately;
                 }
             }
         }
@@ -268,36 +305,53 @@ impl Keeper {
     async fn crashed(
         &mut self,
         how: &str,
-        tail: Vec<String>,
+        output: &Transcript,
+        echo: Echo,
     ) -> Result<Option<Duration>, CliError> {
-        let what = &self.launch.what;
+        let (what, log) = (&self.launch.what, self.launch.log.display());
         if let Some(pause) = self.backoff.crashed(Instant::now()) {
             let shown = humantime::format_duration(pause);
-            let text = format!("{what} ended {how}; it is started again in {shown}");
-            self.shared.console.announce(text).await;
+            let text = format!("{what} {how}; restarting it in {shown}");
+            match echo {
+                Echo::Immediately => self.shared.console.announce(text).await,
+                Echo::OnRequest if self.backoff.count() == 1 => {
+                    let text = format!("{text} (log: {log})");
+                    self.shared.console.announce(text).await;
+                }
+                Echo::OnRequest => {}
+            }
             return Ok(Some(pause));
         }
-        let lines = indented(&tail);
-        let next = "correct the cause shown above; the whole log is beside the data, in \
-                    replica-*/*.log";
+        let next = if self.app.is_some() && output.reports_port_in_use() {
+            "every replica runs its own copy of the app, so the app cannot use a fixed port: \
+             listen on the port in the PORT variable, or pass {port} in the command"
+        } else {
+            "fix the cause shown above"
+        };
         let error = CliError::Crashing {
             what: what.clone(),
             count: self.backoff.count(),
             how: how.to_owned(),
-            stderr: lines,
+            output: output.to_string(),
+            log: self.launch.log.clone(),
             next,
         };
-        self.give_up(error).await.map(|()| None)
+        let report = match echo {
+            Echo::Immediately => error.to_string(),
+            // The other apps usually fail in the same way, and the final error has the output.
+            Echo::OnRequest => format!("{what} cannot start (log: {log})"),
+        };
+        self.give_up(report, error).await.map(|()| None)
     }
 
-    /// Ends the run with `error` if too many replicas are gone, and otherwise only reports it.
-    async fn give_up(&self, error: CliError) -> Result<(), CliError> {
+    /// Ends the run with `error` if too many replicas are gone, and otherwise prints `report`.
+    async fn give_up(&self, report: String, error: CliError) -> Result<(), CliError> {
         let given_up = self.shared.given_up.fetch_add(1, Ordering::Relaxed) + 1;
         if given_up > self.shared.tolerated {
             raise(&self.shared.phase, Phase::StoppingSidecars);
             return Err(error);
         }
-        let text = format!("{error}\n  the other replicas go on without it");
+        let text = format!("{report}\n  the other replicas continue without it");
         self.shared.console.announce(text).await;
         Ok(())
     }

@@ -3,6 +3,7 @@
 //! Every case of `cases.txt` is a command line after `$ byz`, its exit code and what it prints to
 //! standard error. `BYZANTINE_REWRITE=1 cargo test -p byz --test command_lines` writes it anew;
 //! read the difference. PORT is a port in use, DIR the working directory, BIN where byz is.
+//! `␣` is a space within an argument, and `# in NAME` runs the line in a subdirectory.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -43,8 +44,40 @@ fn prepare(directory: &Path) {
     write("foreign/diary.txt", "not yours\n");
     write("other/service.json", RECORD);
     write("damaged/service.json", "{");
+    let larger = RECORD.replace(r#"Tolerance": 1"#, r#"Tolerance": 2"#);
+    let larger = larger.replace(r#""other", "--verbose""#, r#""sh""#);
+    write("larger/service.json", &larger);
+    write("several/.byzantine/shop/service.json", RECORD);
+    write("several/.byzantine/wallet/service.json", RECORD);
+    write("bom.yaml", &format!("\u{feff}{MANIFEST}"));
+    fs::write(directory.join("utf16.yaml"), utf16(MANIFEST)).unwrap();
+    edited_memberships(directory);
     let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/proof/vectors/policy.txt");
     fs::copy(policy, directory.join("policy")).unwrap();
+}
+
+fn utf16(text: &str) -> Vec<u8> {
+    let units = std::iter::once(0xfeff).chain(text.encode_utf16());
+    units.flat_map(u16::to_le_bytes).collect()
+}
+
+fn edited_memberships(directory: &Path) {
+    let vectors = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/proof/vectors");
+    let text = fs::read_to_string(vectors.join("membership.txt")).unwrap();
+    for (name, bytes) in [
+        ("crlf", text.replace('\n', "\r\n").into()),
+        ("bom", format!("\u{feff}{text}").into()),
+        ("utf16", utf16(&text)),
+        ("unterminated", text.trim_end().into()),
+        ("padded", format!("{text}\n").into()),
+        ("indented", format!(" {text}").into()),
+        ("truncated", text[..text.len() - 9].into()),
+    ] {
+        let data = directory.join(name);
+        fs::create_dir(&data).unwrap();
+        fs::write(data.join("service.json"), RECORD).unwrap();
+        fs::write(data.join("membership"), bytes).unwrap();
+    }
 }
 
 #[test]
@@ -75,12 +108,15 @@ fn each_broken_command_line_has_its_message() {
 fn told(line: &str, directory: &Path, port: u16) -> (i32, String) {
     let byz = Path::new(env!("CARGO_BIN_EXE_byz"));
     let port = port.to_string();
+    let (line, subdirectory) = line.split_once("# in ").unwrap_or((line, ""));
     let mut command = Command::new(byz);
-    command.args(
-        line.split_whitespace()
-            .map(|word| word.replace("PORT", &port)),
-    );
-    command.current_dir(directory).stdin(Stdio::null());
+    command.args(line.split_whitespace().map(|word| match word {
+        "PORT" => port.clone(),
+        word => word.replace('␣', " "),
+    }));
+    command
+        .current_dir(directory.join(subdirectory))
+        .stdin(Stdio::null());
     command
         .env("NO_COLOR", "1")
         .env("PATH", "/usr/bin:/bin")

@@ -51,7 +51,7 @@ impl FromStr for Fault {
 
 /// There is no liar of this name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("no fault is called {name:?}; choose one of {}", known())]
+#[error("unknown fault {name:?}; choose one of {}", known())]
 pub struct UnknownFault {
     /// What was asked for.
     pub name: String,

@@ -51,6 +51,10 @@ class Troubled(BaseHTTPRequestHandler):
             sent = [self.headers[name] for name in names]
             if sent != ["127.0.0.1:15080", "http", "0", "open"] or set(seen) != {"/strict"}:
                 return self.respond(422, f"{sent} {seen}")
+        elif self.path == "/secure":
+            site = f"{self.headers['X-Forwarded-Proto']}://{self.headers['Host']}"
+            if site != "https://shop.example":
+                return self.respond(422, site)
         return self.respond(201, "accepted")
 
     def do_GET(self) -> None:

@@ -74,7 +74,7 @@ impl Unmodified {
         let data = service.data().display().to_string();
         let told = byz(["status", "--data", &data]);
         service.stop().await;
-        let differ = told.code != Some(0) || told.output.contains("answers that differed");
+        let differ = told.code != Some(0) || told.output.contains("responses that differed");
         (undisturbed, before + after, differ)
     }
 

@@ -23,6 +23,9 @@ use crate::{files, output};
 /// Inside a directory that only the owner can read, since digests reveal short secrets.
 const RECORD_FILE: &str = "base/record.json";
 
+/// Exists while a run with another project has not become ready, and holds the project before it.
+const FALLBACK_FILE: &str = "base/fallback.json";
+
 const STORE_DIRECTORY: &str = "base/files";
 
 /// Earlier contents of edited project files.
@@ -50,6 +53,13 @@ struct Record {
     seed: Tree,
 }
 
+/// The project of a run: the part of a [`Record`] that the next run inherits.
+#[derive(Serialize, Deserialize)]
+struct Choice {
+    directory: StoredPath,
+    project: Option<StoredPath>,
+}
+
 impl Base {
     /// Records the project in the existing `directory`, and reports edits since the last record.
     /// The seed is recorded only if there is no record yet.
@@ -64,8 +74,7 @@ impl Base {
     ) -> Result<Arc<Self>, CliError> {
         let real = fs::canonicalize(directory).map_err(read_error(directory))?;
         let earlier: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
-        let known = earlier.as_ref().map(|record| record.project_for(&real));
-        let project = arguments.root(&real, known.unwrap_or(Earlier::Unknown))?;
+        let project = choose_project(arguments, &real, earlier.as_ref())?;
         let store = Store::open(directory.join(STORE_DIRECTORY))?;
         let recorder = Recorder {
             arguments,
@@ -96,7 +105,13 @@ impl Base {
 
     /// Drops the record, so that the next one is a first record.
     pub(in crate::run) fn forget(directory: &Path) -> Result<(), CliError> {
+        super::remove(&directory.join(FALLBACK_FILE))?;
         super::remove(&directory.join(RECORD_FILE))
+    }
+
+    /// Makes the recorded project the default of later runs.
+    pub(in crate::run) fn confirm(directory: &Path) -> Result<(), CliError> {
+        super::remove(&directory.join(FALLBACK_FILE))
     }
 
     /// The project's canonical path, if there is a project.
@@ -131,7 +146,29 @@ impl Base {
     }
 }
 
-impl Record {
+/// The project of this run. Without an option, it is that of the last run that became ready.
+fn choose_project(
+    arguments: &ProjectArguments,
+    directory: &Path,
+    earlier: Option<&Record>,
+) -> Result<Option<PathBuf>, CliError> {
+    let file = directory.join(FALLBACK_FILE);
+    let recorded = earlier.map(|record| Choice {
+        directory: record.directory.clone(),
+        project: record.project.clone(),
+    });
+    let Some(known) = read_record(&file)?.or(recorded) else {
+        return arguments.root(directory, Earlier::Unknown);
+    };
+    let project = arguments.root(directory, known.project_for(directory))?;
+    if project != known.project.as_ref().map(StoredPath::to_path) {
+        let text = serde_json::to_vec(&known).expect("paths are always valid JSON");
+        files::write_atomically(&file, &text)?;
+    }
+    Ok(project)
+}
+
+impl Choice {
     fn project_for(&self, directory: &Path) -> Earlier {
         match &self.project {
             None => Earlier::NoProject,

@@ -135,7 +135,7 @@ impl MountPoint {
             fs::symlink_metadata(&path).map_err(|error| created.err().unwrap_or(error))?;
         if !metadata.is_dir() || metadata.uid() != user {
             let path = path.display();
-            return Err(io::Error::other(format!("{path} is not this user's")));
+            return Err(io::Error::other(format!("{path} belongs to another user")));
         }
         let lock = File::open(&path)?;
         lock.lock_shared()?;

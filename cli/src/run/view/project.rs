@@ -11,7 +11,8 @@ use crate::output;
 /// Which files an app starts with.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ProjectArguments {
-    /// The directory of which each replica gets a private view; the current one if not given
+    /// The app's directory, of which each replica gets a private view [default: that of the last
+    /// successful run, or the current directory]
     #[arg(long, value_name = "DIR")]
     pub(super) project: Option<PathBuf>,
     /// Start each replica in an empty directory instead
@@ -21,10 +22,10 @@ pub(crate) struct ProjectArguments {
     /// may be repeated
     #[arg(long, value_name = "DIR")]
     pub(super) link: Vec<PathBuf>,
-    /// The data that the app has before its first request; recorded at the first start
+    /// The app's initial data; recorded when the service is created
     #[arg(long, value_name = "DIR")]
     pub(super) seed_dir: Option<PathBuf>,
-    /// How replicas see the project; `mount` if the kernel allows it
+    /// How replicas see the project [default: mount, if the kernel allows it]
     #[arg(long, value_enum)]
     pub(super) view: Option<ViewOption>,
 }
@@ -86,7 +87,7 @@ impl ProjectArguments {
                 if current.as_ref() != Some(&root) {
                     let root = root.display();
                     output::note(format_args!(
-                        "the project is {root}, as in the last run; --project DIR changes it"
+                        "the project is {root}, as in the last successful run; --project DIR changes it"
                     ));
                 }
                 Ok(Some(root))
@@ -138,8 +139,7 @@ fn is_project(current: &Path, data: &Path) -> bool {
         return true;
     }
     output::note(format_args!(
-        "{} is not treated as a project, so each replica starts in an empty directory; name the \
-         app's directory with --project DIR",
+        "{} is not treated as a project, so each replica starts in an empty directory; give the app's directory with --project DIR",
         current.display()
     ));
     false
@@ -150,6 +150,6 @@ fn refusal(option: &'static str, given: &Path, why: String) -> CliError {
         option,
         given: given.display().to_string(),
         why,
-        next: "name another directory".to_owned(),
+        next: "choose another directory".to_owned(),
     }
 }

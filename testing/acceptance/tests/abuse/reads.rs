@@ -25,7 +25,7 @@ async fn reads_that_change_something_run_one_after_the_other() {
         }
     }
     let console = service.console();
-    assert!(!console.contains("is started again"), "{console}");
+    assert!(!console.contains("; restarting it"), "{console}");
     service.stop().await;
 }
 

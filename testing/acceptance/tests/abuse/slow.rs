@@ -40,7 +40,7 @@ async fn a_slow_request_costs_others_no_answer_and_the_app_no_restart() {
     })
     .await;
     let console = service.console();
-    assert!(!console.contains("is started again: "), "{console}");
+    assert!(!console.contains("; restarting it: "), "{console}");
     service.stop().await;
 }
 

@@ -166,6 +166,21 @@ fn a_rejected_host_is_told_from_other_errors_and_from_nondeterminism() {
 }
 
 #[test]
+fn an_https_host_and_a_body_limit_apply_as_in_byz_run() {
+    let options = [
+        NO_PAUSE,
+        "--host=https://shop.example",
+        "--max-body-bytes=4",
+    ];
+    let (_, report) = Project::new().json(&["POST /secure"], &options);
+    assert_eq!(
+        kinds(&report["warnings"]),
+        ["refused-response POST /secure"]
+    );
+    assert_eq!(report["statuses"][0]["rounds"][0], "201");
+}
+
+#[test]
 fn another_host_can_be_tried() {
     let options = [NO_PAUSE, "--host=shop.example"];
     let (code, printed) = Project::new().text(&["GET /named-host"], &options);

@@ -117,7 +117,7 @@ async fn an_edited_script_stays_unready_until_differences_are_accepted() {
     }
     assert_eq!(console.matches("stays unready").count(), 1, "{console}");
     assert_eq!(console.matches("ready: node").count(), 1, "{console}");
-    assert!(!console.contains("started again"), "{console}");
+    assert!(!console.contains("; restarting it"), "{console}");
     for replica in service.replicas() {
         assert!(!service.status(replica).await.unwrap().ready);
     }
@@ -157,7 +157,7 @@ async fn a_corrected_command_replaces_a_service_that_never_became_ready() {
     let project = Project::copy_of("orders");
     let mut service = project.launch(&["node", "misspelled.js"]).prepare().await;
     service.spawn();
-    printed(&service, "ended with exit code 1").await;
+    printed(&service, "exited with code 1").await;
     service.kill_everything();
     service.reconfigure(project.launch(&["node", "server.js"]));
     service.start().await;
@@ -169,6 +169,53 @@ async fn a_corrected_command_replaces_a_service_that_never_became_ready() {
     service.reconfigure(project.launch(&["node", "./server.js"]));
     service.spawn();
     printed(&service, "holds the data of another service").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_at_start_is_shown_once_from_its_first_line() {
+    let console = failed_start("require('expres')").await;
+    let cause = "Cannot find module 'expres'";
+    assert_eq!(console.matches(cause).count(), 1, "{console}");
+    let (_, log) = console.split_once("\n  log: ").unwrap();
+    assert!(log.starts_with('/') && log.contains("/app.log\n"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_with_a_fixed_port_is_told_about_the_variable() {
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port();
+    let script = format!("require('http').createServer().listen({port}, '127.0.0.1')");
+    let console = failed_start(&script).await;
+    assert!(console.contains("cannot use a fixed port"), "{console}");
+}
+
+/// All that `byz run` prints for a Node.js script that crashes at start.
+async fn failed_start(script: &str) -> String {
+    let project = Project::copy_of("orders");
+    fs::write(project.path("server.js"), script).unwrap();
+    let mut service = project.launch(&["node", "server.js"]).prepare().await;
+    service.spawn();
+    printed(&service, "\n  next: ").await;
+    service.console()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_project_of_a_run_that_never_became_ready_is_forgotten() {
+    let (project, wrong) = (Project::copy_of("orders"), Project::copy_of("sqlite"));
+    let command = ["node", "server.js"];
+    let mut service = project.launch(&command).start().await;
+    post(&service, "/orders", "order").await;
+    printed(&service, "ready:").await;
+    service.stop().await;
+    let option = ["--project", wrong.0.path().to_str().unwrap()];
+    service.reconfigure(project.launch(&command).with_options(&option));
+    service.spawn();
+    printed(&service, "exited with code 1").await;
+    service.kill_everything();
+    service.reconfigure(project.launch(&command));
+    service.start().await;
+    assert_eq!(get(&service, "/orders", "list").await, "tea\n");
+    service.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,97 @@
+//! Describes invalid and changed settings by their flags, for users who wrote no manifest.
+
+use std::path::PathBuf;
+
+use byzantine_resource::{ByzantineService, Problem, ResourceError, Spec, StateType};
+
+use crate::error::CliError;
+
+/// Checks a service to which the flags have been applied.
+pub(super) fn check(service: &ByzantineService) -> Result<(), CliError> {
+    let problems = service.problems();
+    let Some(first) = problems.first() else {
+        return Ok(());
+    };
+    Err(
+        explain(&service.spec, first).unwrap_or_else(|| CliError::Manifest {
+            path: PathBuf::from("with the given options"),
+            source: Box::new(ResourceError::Invalid { problems }),
+        }),
+    )
+}
+
+/// The error for a field that has a flag.
+fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
+    let error = |option, given: &str, why: &str, next: &str| CliError::Option {
+        option,
+        given: given.to_owned(),
+        why: why.to_owned(),
+        next: next.to_owned(),
+    };
+    let (given, state) = (&problem.given, &spec.app.state);
+    let unchanged = |option| error(option, given, &problem.why, &problem.next_step);
+    Some(match problem.path.as_str() {
+        "metadata.name" => unchanged("--name"),
+        "spec.faultTolerance" => unchanged("--faults"),
+        "spec.replicas" if spec.replica_count() < spec.fewest_replicas() => too_few_replicas(spec),
+        "spec.replicas" => unchanged("--replicas"),
+        "spec.app.healthPath" => unchanged("--health-path"),
+        "spec.app.state.appliedPath" if state.applied_path.is_none() => error(
+            "--state",
+            "durable",
+            "a durable app must report the last request that it has stored",
+            "add --applied-path PATH, where the app returns {\"ordinal\": N}, or use --state memory",
+        ),
+        "spec.app.state.appliedPath" if state.kind != StateType::Durable => error(
+            "--applied-path",
+            given,
+            "only a durable app has this path",
+            "add --state durable, or remove the option",
+        ),
+        "spec.app.state.appliedPath" => unchanged("--applied-path"),
+        "spec.app.state.replay" => error(
+            "--replay",
+            &given.to_lowercase(),
+            "a stateless app is never replayed",
+            "remove the option",
+        ),
+        "spec.http.maxBodyBytes" => error(
+            "--max-body-bytes",
+            given,
+            "the limit is out of range",
+            &problem.next_step,
+        ),
+        path if path.starts_with("spec.http.hosts") => unchanged("--host"),
+        _ => return None,
+    })
+}
+
+fn too_few_replicas(spec: &Spec) -> CliError {
+    let fewest = spec.fewest_replicas();
+    let (faulty, alternative) = match spec.fault_tolerance {
+        1 => ("1 faulty replica".to_owned(), "omit the option"),
+        faults => (format!("{faults} faulty replicas"), "lower --faults"),
+    };
+    CliError::Option {
+        option: "--replicas",
+        given: spec.replica_count().to_string(),
+        why: format!("tolerating {faulty} requires at least {fewest} replicas (3f+1)"),
+        next: format!("use --replicas {fewest}, or {alternative}"),
+    }
+}
+
+/// Rewrites a changed field, with its earlier and its current value, as the flag that sets it.
+pub(super) fn changed([field, earlier, now]: [String; 3]) -> [String; 3] {
+    let flag = match field.as_str() {
+        "name" => "--name",
+        "replicas" => "--replicas",
+        "faultTolerance" => "--faults",
+        "state" => "--state",
+        "determinism" => "--determinism",
+        "http.maxBodyBytes" => "--max-body-bytes",
+        "http.hosts (--host)" => "--host",
+        _ => return [field, earlier, now],
+    };
+    let [earlier, now] = [earlier, now].map(|value| value.trim_matches('"').to_lowercase());
+    [flag.to_owned(), earlier, now]
+}
