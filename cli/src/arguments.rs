@@ -1,5 +1,8 @@
 //! The command line.
 
+#[cfg(all(test, target_os = "linux"))]
+mod reference;
+
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
