@@ -46,12 +46,11 @@ pub(crate) enum CliError {
          is operated"
     )]
     Policy { place: String, source: ProofError },
-    #[error("{} is not a valid membership file: {why}\n  next: {next}", .path.display())]
-    MembershipFile {
-        path: PathBuf,
-        why: String,
-        next: &'static str,
-    },
+    #[error(
+        "cannot use {}: {why}\n  next: undo the edit, or restore the file from a backup; as a last \
+         resort, `byz run --fresh` deletes all data and creates a new service", .path.display()
+    )]
+    MembershipFile { path: PathBuf, why: String },
     #[error("cannot create the membership: {source}\n  next: check the service's name and size")]
     Membership { source: ProofError },
     #[error(
