@@ -1,0 +1,40 @@
+"""Checks that CI really runs the blocks that a page attributes to another step."""
+
+import re
+import shlex
+from pathlib import Path
+
+from blocks import Block, ManualError
+
+STEPS = "xtask/src/ci.rs"
+CLUSTER_TASK = "xtask/src/stories.rs"
+CLUSTER_STEP = ["cargo", "xtask", "e2e"]
+CLUSTER_CALL = "testing/manual/run.py --kubernetes"
+
+
+def step_commands(repository: Path) -> list[list[str]]:
+    """The words of each command in `STEPS`, whose lines are `name: command`."""
+    table = re.search(r'const STEPS: &str = "(.*?)";', (repository / STEPS).read_text(), re.DOTALL)
+    if not table:
+        raise ManualError(f"{STEPS}: found no `const STEPS`")
+    lines = table[1].replace("\\\n", "").splitlines()
+    return [line.partition(": ")[2].split() for line in lines if ": " in line]
+
+
+def check_steps(block: Block, repository: Path) -> None:
+    steps = step_commands(repository)
+    for command in block.commands:
+        if shlex.split(command.text, comments=True) not in steps:
+            raise ManualError(f"{command.place}: no step in {STEPS} runs exactly: {command.text}")
+        if command.shown:
+            raise ManualError(f"{command.place}: another step's output cannot be checked")
+
+
+def check_kubernetes(block: Block, repository: Path) -> None:
+    lines = (repository / CLUSTER_TASK).read_text().splitlines()
+    code = (line for line in lines if not line.lstrip().startswith("//"))
+    place = block.commands[0].place
+    if not any(CLUSTER_CALL in line for line in code):
+        raise ManualError(f"{place}: {CLUSTER_TASK} does not run `{CLUSTER_CALL}`")
+    if CLUSTER_STEP not in step_commands(repository):
+        raise ManualError(f"{place}: no step in {STEPS} runs `{' '.join(CLUSTER_STEP)}`")
