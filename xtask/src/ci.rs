@@ -31,6 +31,8 @@ const STEPS: &str = "
     preload in runtimes: cargo test --locked --workspace --test preload -- --ignored runtimes::
     preload in a container: cargo test --locked --workspace --test preload -- --ignored container
     demo: {programs}demo
+    documented commands: python3 -B testing/manual/run.py target/installed/bin {programs}
+    runner of documented commands: python3 -B -m unittest discover testing/manual
     JavaScript client and page: sh clients/js/check
     Python client and others' software: bash clients/python/check
     third-party servers: cargo xtask programs fastapi-sql pypiserver mcp-python
