@@ -9,11 +9,10 @@ use serde_json::{Value, json};
 #[test]
 fn s10_a_refused_write_stops_nothing_else() {
     let namespace = Namespace::new("e2e-stalled");
-    if can_grow(namespace.cluster()) {
-        println!("    NOT TOLD: the default storage class can grow volumes");
-        return;
-    }
-    let service = Service::apply(namespace.cluster(), &wallet(namespace.name(), "bank"));
+    let _class = FixedSizeClass::installed(namespace.cluster());
+    let mut manifest = wallet(namespace.name(), "bank");
+    manifest["spec"]["storage"]["ledger"]["storageClassName"] = json!(FIXED_SIZE);
+    let service = Service::apply(namespace.cluster(), &manifest);
     service.full_strength();
     resize(&service, "64Gi");
     let refused = service.comes_to("Stalled", "WriteRefused");
@@ -39,12 +38,31 @@ fn s10_a_refused_write_stops_nothing_else() {
     assert_eq!(service.becomes("Ready", "True").reason, "Serving");
 }
 
-fn can_grow(cluster: Cluster) -> bool {
-    let classes = cluster.json(&["storageclasses"]);
-    let default = "/metadata/annotations/storageclass.kubernetes.io~1is-default-class";
-    let mut classes = classes["items"].as_array().into_iter().flatten();
-    let class = classes.find(|class| class.pointer(default) == Some(&json!("true")));
-    class.is_some_and(|class| class["allowVolumeExpansion"] == true)
+const FIXED_SIZE: &str = "byzantine-e2e-fixed-size";
+
+/// A copy of the default storage class that cannot expand volumes, until it is dropped.
+struct FixedSizeClass(Cluster);
+
+impl FixedSizeClass {
+    fn installed(cluster: Cluster) -> Self {
+        let classes = cluster.json(&["storageclasses"]);
+        let default = "/metadata/annotations/storageclass.kubernetes.io~1is-default-class";
+        let mut classes = classes["items"].as_array().into_iter().flatten();
+        let class = classes.find(|class| class.pointer(default) == Some(&json!("true")));
+        let mut class = class
+            .expect("the cluster has a default storage class")
+            .clone();
+        class["metadata"] = json!({"name": FIXED_SIZE});
+        class["allowVolumeExpansion"] = json!(false);
+        cluster.apply(&class.to_string());
+        Self(cluster)
+    }
+}
+
+impl Drop for FixedSizeClass {
+    fn drop(&mut self) {
+        self.0.try_kubectl(&["delete", "storageclass", FIXED_SIZE]);
+    }
 }
 
 fn resize(service: &Service, size: &str) {

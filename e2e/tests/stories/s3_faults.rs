@@ -118,7 +118,7 @@ fn isolate(scene: &Scene, replica: u64) {
     let degraded = scene.service.becomes("Degraded", "True");
     println!("    {}", degraded.message);
     assert!(
-        degraded.message.contains(&replica.to_string()),
+        degraded.message.contains(&format!("replica {replica} is")),
         "{degraded:?}"
     );
     scene.node.remove(&pod, "/var/lib/byzantine/isolate");
@@ -234,7 +234,7 @@ async fn a_lost_key_is_left_to_its_owner(scene: &Scene) {
     scene.service.delete_pod(2);
     let changed = scene.service.comes_to("KeysPinned", "KeyChanged");
     println!("    {}", changed.message);
-    assert!(changed.message.contains('2'), "{changed:?}");
+    assert!(changed.message.starts_with("replica 2"), "{changed:?}");
     customer.more(MEANWHILE).await;
     customer.satisfied().await;
     let now = scene.service.policy().to_string();

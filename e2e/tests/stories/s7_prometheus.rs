@@ -76,6 +76,7 @@ async fn every_recorded_metric_is_there(prometheus: &Prometheus) {
         );
         count += 1;
     }
+    assert!(count > 0, "no metrics were compared");
     println!("    Prometheus has all {count} metrics");
 }
 
