@@ -56,22 +56,22 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A deterministic HTTP service whose answers a quorum of its replicas certifies.
+        description: A replicated HTTP service whose responses are certified by a quorum of replicas.
         properties:
           spec:
-            description: '`spec`: what is wanted.'
+            description: Desired state of the service.
             properties:
               app:
-                description: The app.
+                description: The application to replicate.
                 properties:
                   args:
-                    description: Its arguments.
+                    description: Arguments to the entrypoint.
                     items:
                       type: string
                     maxItems: 64
                     type: array
                   command:
-                    description: The container's entry point instead of the image's.
+                    description: Entrypoint. Defaults to that of the image.
                     items:
                       type: string
                     maxItems: 64
@@ -79,36 +79,37 @@ spec:
                   concurrentReads:
                     default: false
                     description: |-
-                      Whether GET and HEAD may run on the app at the same time, 16 at once. It must then change
-                      nothing on any of them, and answer each as if it were alone. Reads of a quick app gain a
-                      quarter from it, those of a slow one much more; a `Durable` app gets one request after the
-                      other all the same.
+                      Whether up to 16 GET and HEAD requests may run at once. They must not change state or affect
+                      each other. Rejected with `Provided` determinism, which is the default for `Memory` state,
+                      and has no effect with `Durable` state.
                     type: boolean
                   determinism:
                     description: |-
-                      Where the app's wall clock and random numbers come from. If absent, they are `Provided` to an
-                      app with its state in memory, and its `Own` otherwise. Fixed when the service is made.
+                      Source of the app's wall clock and random numbers. `Provided`: a preloaded library gives all
+                      replicas the same values, and requests run one at a time. `Own`: the app uses the
+                      `Byzantine-Time` and `Byzantine-Seed` request headers, or needs neither. Defaults to `Provided`
+                      for `Memory` state and to `Own` otherwise.
                     enum:
                     - Provided
                     - Own
                     type: string
                   env:
-                    description: Its environment, at most 64 variables.
+                    description: Environment variables. `PORT` and `BYZANTINE_REPLICA` are set unless listed here.
                     items:
                       description: A variable of the app's environment.
                       properties:
                         name:
-                          description: Its name.
+                          description: Name of the variable.
                           maxLength: 256
                           type: string
                           x-kubernetes-validations:
-                          - message: a variable's name has letters, digits and _ and starts with no digit; rename it, such as to `LOG_LEVEL`
+                          - message: a variable name must consist of letters, digits and _, and must not start with a digit; use a name such as `LOG_LEVEL`
                             rule: self.matches('^[A-Za-z_][A-Za-z0-9_]*$')
                         value:
-                          description: Its value.
+                          description: Value of the variable.
                           type: string
                         valueFrom:
-                          description: Where Kubernetes takes the value from instead.
+                          description: Source of the value. Cannot be combined with `value`.
                           properties:
                             configMapKeyRef:
                               properties:
@@ -174,7 +175,7 @@ spec:
                       - name
                       type: object
                       x-kubernetes-validations:
-                      - message: 'env: a variable has either value or valueFrom; remove one of them'
+                      - message: 'env: a variable cannot have both value and valueFrom; remove one of them'
                         rule: '!(has(self.value) && has(self.valueFrom))'
                     maxItems: 64
                     type: array
@@ -182,44 +183,46 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   files:
-                    description: Configuration mounted as files.
+                    description: Files to mount read-only, each from a config map or a secret.
                     items:
                       description: Files that Kubernetes mounts from a `ConfigMap` or a Secret.
                       properties:
                         configMap:
-                          description: The `ConfigMap`'s name.
+                          description: Name of the config map. Set either this or `secret`.
                           maxLength: 253
                           type: string
                         mountPath:
-                          description: Where the files appear.
+                          description: Directory in which the files appear.
                           maxLength: 1024
                           type: string
                           x-kubernetes-validations:
-                          - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
+                          - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                             rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                         secret:
-                          description: The Secret's name.
+                          description: Name of the secret. Set either this or `configMap`.
                           maxLength: 253
                           type: string
                       required:
                       - mountPath
                       type: object
                       x-kubernetes-validations:
-                      - message: 'app.files: files come from exactly one of configMap and secret; name one of them'
+                      - message: 'app.files: exactly one of configMap and secret is required; set one of them'
                         rule: has(self.configMap) != has(self.secret)
                     maxItems: 64
                     type: array
                   healthPath:
                     description: |-
-                      A path that answers 200 while the app is well; asked often and outside the order. If absent,
-                      the app is well while it answers anything but a 5xx to `GET /`.
+                      Path that returns a 2xx status while the app is healthy. Health checks bypass consensus and
+                      must not change state. If unset, an app with `Provided` determinism only has to accept
+                      connections (from behavior version 2), and any other must respond to `GET /` with a status
+                      below 500.
                     maxLength: 1024
                     type: string
                     x-kubernetes-validations:
-                    - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
+                    - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                       rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                   image:
-                    description: The container image.
+                    description: Container image. Pin it by digest so that all replicas run the same one.
                     maxLength: 1024
                     type: string
                     x-kubernetes-validations:
@@ -227,15 +230,15 @@ spec:
                       rule: self.matches('^[!-~]+$')
                   port:
                     default: 8080
-                    description: The port that it listens on.
+                    description: Port that the app listens on. The sidecar uses 15080, 15081 and 15082.
                     maximum: 65535.0
                     minimum: 1.0
                     type: integer
                     x-kubernetes-validations:
-                    - message: 'app.port: the sidecar listens on 15080, 15081 and 15082 in the same pod; let the app listen elsewhere, such as on 8080'
+                    - message: 'app.port: the sidecar listens on 15080, 15081 and 15082 in the same pod; use another port, such as 8080'
                       rule: '!(self in [15080, 15081, 15082])'
                   resources:
-                    description: Kubernetes resource requests and limits.
+                    description: Compute resources of the app container.
                     properties:
                       claims:
                         items:
@@ -259,18 +262,20 @@ spec:
                     type: object
                   securityContext:
                     default: {}
-                    description: As whom it runs.
+                    description: Security settings of the app container.
                     properties:
                       readOnlyRootFilesystem:
-                        description: Whether it can write to its volume and /tmp alone, as it is unless this is false.
+                        description: |-
+                          Whether the root filesystem is read-only. Defaults to true. `/tmp` and the app's volume are
+                          always writable.
                         type: boolean
                       runAsGroup:
-                        description: The group that it runs as instead of 65532.
+                        description: Group ID of the app. Defaults to 65532.
                         maximum: 2147483647.0
                         minimum: 0.0
                         type: integer
                       runAsUser:
-                        description: The user that it runs as instead of 65532; never root.
+                        description: User ID of the app. Defaults to 65532. Root is not allowed.
                         maximum: 2147483647.0
                         minimum: 1.0
                         type: integer
@@ -278,40 +283,49 @@ spec:
                   state:
                     default:
                       type: Memory
-                    description: What the app remembers between requests.
+                    description: Where the app keeps its state, and how that is restored after a restart.
                     properties:
                       appliedPath:
-                        description: 'Serves `{"ordinal": N}`: the last request whose effect is stored.'
+                        description: |-
+                          Path that returns `{"ordinal": N}`, the last request whose effect is stored. Required for
+                          `Durable` state and not allowed otherwise.
                         maxLength: 1024
                         type: string
                         x-kubernetes-validations:
-                        - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
+                        - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                       mountPath:
-                        description: Where the app's volume is mounted.
+                        description: Where the app's volume is mounted. Required for `Durable` state and not allowed otherwise.
                         maxLength: 1024
                         type: string
                         x-kubernetes-validations:
-                        - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
+                        - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                       replay:
                         description: |-
-                          What happens when a replayed write gives another response than the certified one. The default is
-                          `Strict`, and `Report` for services of behavior version 1.
+                          What happens when a replayed write does not reproduce the certified response. `Strict`: the
+                          replica stays unready and names the request. `Report`: it reports the difference and continues.
+                          Defaults to `Strict`, or to `Report` for services of behavior version 1. Not allowed for `None`
+                          state.
                         enum:
                         - Strict
                         - Report
                         type: string
                       snapshotPath:
-                        description: '`GET` takes a snapshot, `PUT` restores one.'
+                        description: |-
+                          Path at which `GET` returns the whole state and `PUT` replaces it. Snapshots shorten replays
+                          and allow old bodies to be dropped. Not allowed for `None` state.
                         maxLength: 1024
                         type: string
                         x-kubernetes-validations:
-                        - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
+                        - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                       type:
                         default: Memory
-                        description: Where the state lives.
+                        description: |-
+                          `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
+                          requests. `Durable`: the app stores its state on a volume, together with the ordinal of the
+                          last request applied.
                         enum:
                         - None
                         - Memory
@@ -319,77 +333,89 @@ spec:
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: app.state.type is fixed when the service is made, for it decides what is on the volumes; make a new service
+                    - message: app.state.type is immutable because it determines what the volumes hold; create a new service
                       rule: self.type == oldSelf.type
-                    - message: 'app.state.appliedPath: a Durable app must say which request''s effect it has stored; name the path that answers {"ordinal": N}, or choose Memory'
+                    - message: 'app.state.appliedPath: a Durable app must report the last request that it applied; set the path that returns {"ordinal": N}, or choose Memory'
                       rule: self.type != 'Durable' || has(self.appliedPath)
-                    - message: 'app.state.mountPath: a Durable app needs a volume; name the directory in which it keeps its data'
+                    - message: 'app.state.mountPath: a Durable app needs a volume; set the directory in which it stores its data'
                       rule: self.type != 'Durable' || has(self.mountPath)
                     - message: 'app.state: only a Durable app has an appliedPath and a mountPath; remove them, or choose Durable'
                       rule: self.type == 'Durable' || (!has(self.appliedPath) && !has(self.mountPath))
-                    - message: 'app.state.snapshotPath: a stateless app has nothing to make a snapshot of; remove it, or choose Memory'
+                    - message: 'app.state.snapshotPath: a stateless app has no state to snapshot; remove it, or choose Memory'
                       rule: self.type != 'None' || !has(self.snapshotPath)
                     - message: 'app.state.replay: a stateless app is never replayed; remove it, or choose Memory'
                       rule: self.type != 'None' || !has(self.replay)
                   timeout:
                     default: 30s
-                    description: How long one request may take before its result counts as lost here.
+                    description: How long a replica waits for its app to respond to one request.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: write a duration from 10ms to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
+                    - message: write a duration from 10ms to 24h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('10ms') && duration(self.replace(' ', '')) <= duration('8784h')
+                    - message: the duration cannot be changed to more than 24h
+                      rule: self == oldSelf || !self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') || duration(self.replace(' ', '')) <= duration('24h')
                 required:
                 - image
                 type: object
                 x-kubernetes-validations:
-                - message: app.determinism is fixed when the service is made, for an app that is fed its history must find in it what it found then; make a new service
+                - message: app.determinism is immutable because a replay must reproduce the original time and random numbers; create a new service
                   rule: has(self.determinism) == has(oldSelf.determinism) && (!has(self.determinism) || self.determinism == oldSelf.determinism)
-                - message: 'app.concurrentReads: an app whose time and randomness are provided gets one request after the other; remove it, or choose `determinism: Own`'
+                - message: 'app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or set `determinism: Own`'
                   rule: '!self.concurrentReads || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type != ''Memory'')'
               consensus:
                 default:
                   checkpointInterval: 128
                   clockBound: 1s
                   requestTimeout: 2s
-                description: How the replicas agree.
+                description: Settings of the consensus protocol.
                 properties:
                   checkpointInterval:
                     default: 128
-                    description: 'Sequences between two renewals of the journal: too often is slow, too seldom fills the disk.'
+                    description: |-
+                      Number of sequences between journal compactions. Lower values cost throughput, and higher
+                      values cost disk space. Snapshots are taken at multiples of 16 times this interval.
                     maximum: 4096.0
                     minimum: 8.0
                     type: integer
                   clockBound:
                     default: 1s
-                    description: How far the replicas' clocks may be apart.
+                    description: |-
+                      Largest accepted difference between the time that the primary proposes and a replica's own
+                      clock.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: write a duration from 10ms to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
+                    - message: write a duration from 10ms to 24h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('10ms') && duration(self.replace(' ', '')) <= duration('8784h')
+                    - message: the duration cannot be changed to more than 24h
+                      rule: self == oldSelf || !self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') || duration(self.replace(' ', '')) <= duration('24h')
                   replyQuorum:
-                    description: 'k: how many replicas sign a reply''s proof; absent means the ordering quorum.'
+                    description: |-
+                      Number of replicas that must sign a proof, from 2f+1 to n-f. Defaults to the ordering
+                      quorum, which is 2f+1 with 3f+1 replicas.
                     maximum: 15.0
                     minimum: 3.0
                     type: integer
                   requestTimeout:
                     default: 2s
-                    description: How long a request or a view change may wait before the primary is suspected.
+                    description: How long a request may wait to be committed before a replica starts a view change.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: write a duration from 10ms to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
+                    - message: write a duration from 10ms to 24h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('10ms') && duration(self.replace(' ', '')) <= duration('8784h')
+                    - message: the duration cannot be changed to more than 24h
+                      rule: self == oldSelf || !self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') || duration(self.replace(' ', '')) <= duration('24h')
                 type: object
                 x-kubernetes-validations:
-                - message: consensus.replyQuorum is fixed when the service is made, for clients check proofs by it; make a new service
+                - message: consensus.replyQuorum is immutable because it is part of the clients' trust policy; create a new service
                   rule: has(self.replyQuorum) == has(oldSelf.replyQuorum) && (!has(self.replyQuorum) || self.replyQuorum == oldSelf.replyQuorum)
-                - message: consensus.checkpointInterval is fixed when the service is made, for all replicas must take their snapshots alike; make a new service
+                - message: consensus.checkpointInterval is immutable because all replicas must take snapshots at the same sequences; create a new service
                   rule: self.checkpointInterval == oldSelf.checkpointInterval
               faultTolerance:
                 default: 1
-                description: 'f: how many replicas may fail in any way.'
+                description: Number of replicas that may crash or be malicious at the same time (f).
                 maximum: 7.0
                 minimum: 1.0
                 type: integer
@@ -397,133 +423,141 @@ spec:
                 default:
                   keyRetention: 1h
                   maxBodyBytes: 1048576
-                description: What the gateways take in and pass on.
+                description: |-
+                  How gateways handle requests and responses. Once the service has been ready, only `cors` can
+                  change: the operator holds back other changes and reports `Stalled`.
                 properties:
                   cors:
                     default: {}
-                    description: Which web pages may call.
+                    description: Cross-origin access from browsers.
                     properties:
                       allowOrigins:
-                        description: Origins such as `https://example.org`, or `*`.
+                        description: Origins whose pages may read responses, such as `https://example.org`, or `*` for all.
                         items:
                           maxLength: 300
                           type: string
                           x-kubernetes-validations:
-                          - message: it is no web origin; write scheme and host without a slash at the end, such as `https://example.org`, or `*`
+                          - message: it is not a web origin; write scheme and host without a trailing slash, such as `https://example.org`, or `*`
                             rule: self.matches('^([*]|https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?)$')
                         maxItems: 64
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
                   dropRequestHeaders:
-                    description: Request headers that do not reach the app. Every proof lists them.
+                    description: |-
+                      Request headers to remove before the app sees them, in lower case. Cannot include
+                      `authorization`, `content-digest`, `content-type`, `host` or `idempotency-key`.
                     items:
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
-                      - message: it is not a header name in lower case; write one such as `x-tenant`
+                      - message: it is not a header name in lower case; write a name such as `x-tenant`
                         rule: self.matches('^[a-z0-9!#$%&*+.^_`|~-]+$')
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: set
                   dropResponseHeaders:
-                    description: Response headers that are removed, because they differ between replicas.
+                    description: Response headers to remove because they differ between replicas, in lower case.
                     items:
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
-                      - message: it is not a header name in lower case; write one such as `x-tenant`
+                      - message: it is not a header name in lower case; write a name such as `x-tenant`
                         rule: self.matches('^[a-z0-9!#$%&*+.^_`|~-]+$')
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
                   hosts:
                     description: |-
-                      The hosts by which clients reach the service, such as `https://shop.example`. The app sees
-                      its client's host and scheme if they are listed, and otherwise the first entry. An entry
-                      without a scheme or port matches any. If empty: loopback and the service's cluster names.
+                      Hosts by which clients reach the service, such as `https://shop.example`. The app sees the
+                      client's host and scheme if they are listed, and the first entry otherwise. An entry without
+                      a scheme or port matches any. Defaults to loopback and the service's cluster names.
                     items:
                       maxLength: 300
                       type: string
                       x-kubernetes-validations:
-                      - message: it is not a lower-case host with an optional scheme and port; write one such as `shop.example` or `https://shop.example:8443`, without a path or wildcard
+                      - message: it is not a lower-case host with an optional scheme and port; write a host such as `shop.example` or `https://shop.example:8443`, without a path or wildcard
                         rule: self.matches('^(https?://)?([a-z0-9]([-a-z0-9._]*[a-z0-9])?|\\[[0-9a-f:]+\\])(:[0-9]{1,5})?$') && !self.matches(':(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})$')
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
                   keyRetention:
                     default: 1h
-                    description: How long a client's `Idempotency-Key` is remembered, and how far ahead it may name its end.
+                    description: How long an `Idempotency-Key` is remembered, and how far in the future its expiry may be.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: write a duration from 1m to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
+                    - message: write a duration from 1m to 8784h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('1m') && duration(self.replace(' ', '')) <= duration('8784h')
                   maxBodyBytes:
                     default: 1048576
-                    description: 'The longest request or response body, in bytes: it must fit into one message between replicas.'
+                    description: Largest request or response body, in bytes.
                     maximum: 8388608.0
                     minimum: 1.0
                     type: integer
                   unorderedPaths:
-                    description: Paths that go to the one replica they reach, unordered and without proof.
+                    description: |-
+                      Paths that a gateway forwards to its own app only, without consensus or proof. They must not
+                      change state or include `app.state.snapshotPath`.
                     items:
                       maxLength: 1024
                       type: string
                       x-kubernetes-validations:
-                      - message: it is not an absolute path without query, dot segments and spaces; start it with /, such as `/healthz`
+                      - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                         rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: 'http.dropRequestHeaders: every request''s proof names idempotency-key, content-digest, content-type, authorization and host; remove them from this list'
+                - message: 'http.dropRequestHeaders: proofs depend on idempotency-key, content-digest, content-type, authorization and host; remove them from this list'
                   rule: '!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, !(h in [''authorization'', ''idempotency-key'', ''content-digest'', ''content-type'', ''host'']))'
               networkPolicy:
                 default:
                   enabled: true
-                description: Who may talk to whom.
+                description: The network policy for the replicas' pods.
                 properties:
                   enabled:
                     default: true
-                    description: Whether one is made.
+                    description: |-
+                      Whether to create a network policy. It opens the gateway port to everyone, the peer port to
+                      replicas, and the admin port to the operator and to monitoring namespaces.
                     type: boolean
                 type: object
               overrides:
-                description: What single replicas have of their own.
+                description: Settings for individual replicas, such as an independent implementation of the app.
                 items:
                   description: 'An element of `spec.overrides`: replica `ordinal` runs something else, or elsewhere.'
                   properties:
                     args:
-                      description: Its arguments.
+                      description: Replaces `app.args`.
                       items:
                         type: string
                       maxItems: 64
                       type: array
                     command:
-                      description: Its entry point.
+                      description: Replaces `app.command`.
                       items:
                         type: string
                       maxItems: 64
                       type: array
                     env:
-                      description: Its environment.
+                      description: Added to `app.env`, replacing variables of the same name.
                       items:
                         description: A variable of the app's environment.
                         properties:
                           name:
-                            description: Its name.
+                            description: Name of the variable.
                             maxLength: 256
                             type: string
                             x-kubernetes-validations:
-                            - message: a variable's name has letters, digits and _ and starts with no digit; rename it, such as to `LOG_LEVEL`
+                            - message: a variable name must consist of letters, digits and _, and must not start with a digit; use a name such as `LOG_LEVEL`
                               rule: self.matches('^[A-Za-z_][A-Za-z0-9_]*$')
                           value:
-                            description: Its value.
+                            description: Value of the variable.
                             type: string
                           valueFrom:
-                            description: Where Kubernetes takes the value from instead.
+                            description: Source of the value. Cannot be combined with `value`.
                             properties:
                               configMapKeyRef:
                                 properties:
@@ -589,7 +623,7 @@ spec:
                         - name
                         type: object
                         x-kubernetes-validations:
-                        - message: 'env: a variable has either value or valueFrom; remove one of them'
+                        - message: 'env: a variable cannot have both value and valueFrom; remove one of them'
                           rule: '!(has(self.value) && has(self.valueFrom))'
                       maxItems: 64
                       type: array
@@ -597,7 +631,7 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     image:
-                      description: Its image.
+                      description: Replaces `app.image`.
                       maxLength: 1024
                       type: string
                       x-kubernetes-validations:
@@ -605,17 +639,19 @@ spec:
                         rule: self.matches('^[!-~]+$')
                     incarnation:
                       default: 1
-                      description: Raised to give up a lost volume; it never falls.
+                      description: |-
+                        Increase to abandon a lost ledger volume and create an empty one. This does not restore the
+                        replica's membership, because its keys were on the lost volume. Cannot be decreased.
                       maximum: 1000000.0
                       minimum: 1.0
                       type: integer
                     nodeSelector:
                       additionalProperties:
                         type: string
-                      description: Which nodes may run it.
+                      description: Added to `template.nodeSelector`, replacing entries of the same key.
                       type: object
                     ordinal:
-                      description: Which replica, from 0.
+                      description: The replica to override, from 0 to n-1.
                       maximum: 21.0
                       minimum: 0.0
                       type: integer
@@ -629,18 +665,18 @@ spec:
                 x-kubernetes-list-type: map
               paused:
                 default: false
-                description: Stops changes to pods, not the service.
+                description: Whether to suspend rollouts. The service keeps handling requests.
                 type: boolean
               proofs:
                 default:
                   domain: cluster.local
                   publicEntries: false
                   transport: Auto
-                description: What the proofs say and how they travel.
+                description: Settings of the proofs that responses carry.
                 properties:
                   domain:
                     default: cluster.local
-                    description: The end of the origin under which the replicas sign.
+                    description: 'DNS suffix of the name under which proofs are signed: `NAME.NAMESPACE.DOMAIN`.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -648,11 +684,13 @@ spec:
                       rule: self.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?([.][a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$')
                   publicEntries:
                     default: false
-                    description: Whether the log's entries are public, not only its hashes.
+                    description: Reserved. The value is accepted and has no effect.
                     type: boolean
                   transport:
                     default: Auto
-                    description: In a header or behind a link.
+                    description: |-
+                      How a response carries its proof. `Inline`: in a header. `Link`: as a link to fetch. `Auto`:
+                      inline up to 3 kB, and as a link above that.
                     enum:
                     - Auto
                     - Inline
@@ -660,10 +698,10 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: proofs.domain is fixed when the service is made, for it is part of what every proof is signed for; make a new service
+                - message: proofs.domain is immutable because it is signed in every proof; create a new service
                   rule: self.domain == oldSelf.domain
               replicas:
-                description: n; absent means 3f+1.
+                description: Number of replicas (n). Must be at least 3f+1, which is the default.
                 maximum: 22.0
                 minimum: 4.0
                 type: integer
@@ -672,51 +710,58 @@ spec:
                   app: Switch
                   onFailure: Rollback
                   timeout: 10m
-                description: How a new version of the app comes in.
+                description: How changes are rolled out to the replicas.
                 properties:
                   app:
                     default: Switch
-                    description: All replicas at one agreed request, or one after the other.
+                    description: |-
+                      How a change of the app's image, command, args, env or files is applied once the service has
+                      been ready. `Rolling` replaces one replica at a time, and is safe only if both versions
+                      return identical responses. `Switch` holds the change back and reports `Stalled`: switching
+                      all replicas at one agreed request is not implemented.
                     enum:
                     - Switch
                     - Rolling
                     type: string
                   onFailure:
                     default: Rollback
-                    description: What happens when it fails.
+                    description: |-
+                      What happens when a replacement times out. `Rollback` returns that replica to its previous
+                      revision, unless it was already down. `Pause` leaves it as it is. In both cases no further
+                      replica is replaced.
                     enum:
                     - Rollback
                     - Pause
                     type: string
                   timeout:
                     default: 10m
-                    description: How long it may take.
+                    description: How long the replacement of one replica may take.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
-                    - message: write a duration from 1s to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
+                    - message: write a duration from 1s to 8784h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('1s') && duration(self.replace(' ', '')) <= duration('8784h')
                 type: object
               service:
                 default:
                   port: 80
                   type: ClusterIP
-                description: How clients reach the gateways.
+                description: The Kubernetes Service through which clients reach the gateways.
                 properties:
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Its annotations.
+                    description: Annotations of the Service.
                     type: object
                   port:
                     default: 80
-                    description: Its port.
+                    description: Port of the Service.
                     maximum: 65535.0
                     minimum: 1.0
                     type: integer
                   type:
                     default: ClusterIP
-                    description: The Kubernetes Service's type.
+                    description: Type of the Service.
                     enum:
                     - ClusterIP
                     - NodePort
@@ -731,10 +776,10 @@ spec:
                     requests:
                       cpu: 50m
                       memory: 64Mi
-                description: The sidecar's container.
+                description: The sidecar container.
                 properties:
                   image:
-                    description: Its image; absent means the one that the operator was released with.
+                    description: Sidecar image. Defaults to the one that the operator is configured with.
                     maxLength: 1024
                     type: string
                     x-kubernetes-validations:
@@ -742,14 +787,14 @@ spec:
                       rule: self.matches('^[!-~]+$')
                   logFormat:
                     default: json
-                    description: How it writes its log.
+                    description: 'Log format: one JSON object per line, or plain text.'
                     enum:
                     - json
                     - text
                     type: string
                   logLevel:
                     default: info
-                    description: How much it writes.
+                    description: Lowest severity to log.
                     enum:
                     - error
                     - warn
@@ -762,7 +807,7 @@ spec:
                       requests:
                         cpu: 50m
                         memory: 64Mi
-                    description: Kubernetes resource requests and limits.
+                    description: Compute resources of the sidecar container.
                     properties:
                       claims:
                         items:
@@ -795,17 +840,17 @@ spec:
                     keepBodies: 24h
                     size: 32Gi
                   retention: Retain
-                description: Volumes.
+                description: Persistent volumes of the replicas.
                 properties:
                   app:
                     default:
                       accessMode: ReadWriteOnce
                       size: 1Gi
-                    description: Each app's volume; for `Durable` state only.
+                    description: Each app's volume. Used only with `Durable` state.
                     properties:
                       accessMode:
                         default: ReadWriteOnce
-                        description: The access mode.
+                        description: Access mode of the volume.
                         enum:
                         - ReadWriteOnce
                         - ReadWriteOncePod
@@ -813,30 +858,30 @@ spec:
                         type: string
                       size:
                         default: 1Gi
-                        description: Its size; volumes may grow, and never shrink.
+                        description: Volume size. Can be increased if the storage class allows it, but not decreased.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
-                        - message: 'storage: write a whole number and a unit, such as 1Gi or 500Mi, of 64Mi at least'
+                        - message: 'storage: the size must be at least 64Mi, written as a whole number with the unit k, M, G, T, Ki, Mi, Gi or Ti; for example, write 1.5Gi as 1536Mi'
                           rule: isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 && self.matches('^[0-9]+(k|M|G|T|Ki|Mi|Gi|Ti)?$')
                       storageClassName:
-                        description: The storage class; absent means the cluster's default.
+                        description: Storage class of the volume. Defaults to the cluster's default class.
                         maxLength: 253
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'storage: storageClassName and accessMode are fixed when the volumes are made; put them back, or make a new service'
+                    - message: 'storage: storageClassName and accessMode are immutable; restore the previous values, or create a new service'
                       rule: self.accessMode == oldSelf.accessMode && has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
                   ledger:
                     default:
                       accessMode: ReadWriteOnce
                       keepBodies: 24h
                       size: 32Gi
-                    description: Each sidecar's volume.
+                    description: Each sidecar's volume, which holds its keys, journal and ledger.
                     properties:
                       accessMode:
                         default: ReadWriteOnce
-                        description: The access mode.
+                        description: Access mode of the volume.
                         enum:
                         - ReadWriteOnce
                         - ReadWriteOncePod
@@ -844,31 +889,33 @@ spec:
                         type: string
                       keepBodies:
                         default: 24h
-                        description: How long request and response bodies are kept.
+                        description: |-
+                          Minimum time for which request and response bodies are stored. They are stored for at least
+                          `http.keyRetention`, and for as long as a replay may need them.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
-                        - message: write a duration from 0s to 8784h in ms, s, m and h, such as 500ms, 30s or 24h
+                        - message: write a duration from 0s to 8784h, in whole ms, s, m or h
                           rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('0s') && duration(self.replace(' ', '')) <= duration('8784h')
                       size:
                         default: 32Gi
-                        description: Its size; volumes may grow, and never shrink.
+                        description: Volume size. Can be increased if the storage class allows it, but not decreased.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
-                        - message: 'storage: write a whole number and a unit, such as 1Gi or 500Mi, of 64Mi at least'
+                        - message: 'storage: the size must be at least 64Mi, written as a whole number with the unit k, M, G, T, Ki, Mi, Gi or Ti; for example, write 1.5Gi as 1536Mi'
                           rule: isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 && self.matches('^[0-9]+(k|M|G|T|Ki|Mi|Gi|Ti)?$')
                       storageClassName:
-                        description: The storage class; absent means the cluster's default.
+                        description: Storage class of the volume. Defaults to the cluster's default class.
                         maxLength: 253
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'storage: storageClassName and accessMode are fixed when the volumes are made; put them back, or make a new service'
+                    - message: 'storage: storageClassName and accessMode are immutable; restore the previous values, or create a new service'
                       rule: self.accessMode == oldSelf.accessMode && has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
                   retention:
                     default: Retain
-                    description: What becomes of the volumes when the resource is deleted.
+                    description: Whether volumes are retained or deleted when the resource is deleted.
                     enum:
                     - Retain
                     - Delete
@@ -877,10 +924,10 @@ spec:
               template:
                 default:
                   terminationGracePeriodSeconds: 60
-                description: What the pods have besides their containers.
+                description: Metadata and scheduling settings of the replicas' pods.
                 properties:
                   affinity:
-                    description: Kubernetes affinity.
+                    description: Affinity rules of the pods. Setting them disables the default topology spread.
                     properties:
                       nodeAffinity:
                         properties:
@@ -1269,10 +1316,10 @@ spec:
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Annotations of the pods.
+                    description: Annotations to add to the pods.
                     type: object
                   imagePullSecrets:
-                    description: Secrets for pulling images, as Kubernetes writes them.
+                    description: Secrets for pulling the images.
                     items:
                       properties:
                         name:
@@ -1284,30 +1331,30 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels of the pods.
+                    description: Labels to add to the pods.
                     type: object
                   nodeSelector:
                     additionalProperties:
                       type: string
-                    description: Which nodes may run them.
+                    description: Labels that a node must have to run a replica.
                     type: object
                   priorityClassName:
-                    description: Their priority class.
+                    description: Priority class of the pods.
                     type: string
                   runtimeClassName:
-                    description: Their runtime class.
+                    description: Runtime class of the pods.
                     type: string
                   serviceAccountName:
-                    description: Their service account.
+                    description: Service account of the pods. Its token is not mounted in the app container.
                     type: string
                   terminationGracePeriodSeconds:
                     default: 60
-                    description: 'How long a stop may take, in seconds: it drains requests first and then closes the ledger.'
+                    description: Seconds that a pod has to drain requests and close its ledger when it stops.
                     maximum: 3600.0
                     minimum: 10.0
                     type: integer
                   tolerations:
-                    description: Kubernetes tolerations.
+                    description: Tolerations of the pods.
                     items:
                       properties:
                         effect:
@@ -1324,7 +1371,9 @@ spec:
                       type: object
                     type: array
                   topologySpreadConstraints:
-                    description: Kubernetes topology spread constraints.
+                    description: |-
+                      Topology spread constraints of the pods. By default, replicas are spread over nodes and
+                      zones where possible.
                     items:
                       properties:
                         labelSelector:
@@ -1379,48 +1428,51 @@ spec:
             - app
             type: object
             x-kubernetes-validations:
-            - message: faultTolerance is fixed when the service is made, for every replica has signed it; make a new service
+            - message: faultTolerance is immutable because it is part of the membership; create a new service
               rule: self.faultTolerance == oldSelf.faultTolerance
-            - message: replicas is fixed when the service is made, for every replica has signed it; make a new service
+            - message: replicas is immutable because it is part of the membership; create a new service
               rule: has(self.replicas) == has(oldSelf.replicas) && (!has(self.replicas) || self.replicas == oldSelf.replicas)
-            - message: 'replicas: to outvote f = faultTolerance faulty ones, 3f+1 replicas are needed; raise replicas, leave it out, or lower faultTolerance'
+            - message: 'replicas: tolerating f = faultTolerance faulty replicas requires at least 3f+1 replicas; increase replicas, omit it, or lower faultTolerance'
               rule: '!has(self.replicas) || self.replicas >= 3 * self.faultTolerance + 1'
-            - message: 'consensus.replyQuorum: a reply needs 2f+1 signers, or a lie could be signed, and at most n-f, or f silent replicas could stop every reply; choose from that range, or leave it out'
+            - message: 'consensus.replyQuorum: a proof needs at least 2f+1 signers to be safe, and at most n-f so that f faulty replicas cannot block responses; choose from that range, or omit it'
               rule: '!has(self.consensus) || !has(self.consensus.replyQuorum) || (self.consensus.replyQuorum >= 2 * self.faultTolerance + 1 && self.consensus.replyQuorum <= (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) - self.faultTolerance)'
-            - message: 'overrides: replicas are numbered from 0 to n-1; name one of those as ordinal'
+            - message: 'overrides: replicas are numbered from 0 to n-1; use an ordinal in that range'
               rule: '!has(self.overrides) || self.overrides.all(o, o.ordinal < (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1))'
-            - message: 'overrides: an incarnation never falls, for the volumes before it were given up; put the number back, or raise it'
+            - message: 'overrides: an incarnation cannot be decreased because earlier volumes were abandoned; restore the previous value, or increase it'
               rule: '!has(oldSelf.overrides) || oldSelf.overrides.all(o, o.incarnation <= 1 || (has(self.overrides) && self.overrides.exists(m, m.ordinal == o.ordinal && m.incarnation >= o.incarnation)))'
           status:
-            description: What is.
+            description: Observed state of the service, written by the operator.
             properties:
               app:
                 default:
                   desiredRevision: ''
                   revision: ''
-                description: The app's version.
+                description: Running and desired versions of the app.
                 properties:
                   desiredRevision:
                     default: ''
-                    description: The version that the spec asks for.
+                    description: Short digest of the app version in the spec.
                     type: string
                   revision:
                     default: ''
-                    description: The version that all replicas run, as a short digest; empty while they differ.
+                    description: |-
+                      Short digest of the last app version assigned to all replicas without an override. Empty
+                      until a replica has been ready.
                     type: string
                   switchSequence:
-                    description: The sequence of the last agreed switch.
+                    description: Reserved. Never set.
                     minimum: 0.0
                     type: integer
                 type: object
               behavior:
-                description: The behavior version of the service, as f+1 members report it.
+                description: Behavior version of the service, as reported by at least f+1 replicas.
                 minimum: 0.0
                 type: integer
               conditions:
                 description: |-
-                  Standard conditions: Ready, `QuorumAvailable`, Progressing, Degraded, `KeysPinned`,
-                  `RepliesAgree`, `FaultsIndependent`; and Stalled, while the API server refuses something.
+                  The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
+                  `RepliesAgree` and `FaultsIndependent`. `Stalled` is present only while the API server
+                  rejects a write.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -1458,49 +1510,53 @@ spec:
                 x-kubernetes-list-type: map
               faultTolerance:
                 default: 0
-                description: f.
+                description: Number of faulty replicas that the service tolerates (f).
                 minimum: 0.0
                 type: integer
               faultsLeft:
                 default: 0
-                description: How many more replicas may fail before the service stops.
+                description: Number of further replicas that may fail without exceeding f.
                 minimum: 0.0
                 type: integer
               members:
-                description: The replicas, by ordinal.
+                description: State of each replica.
                 items:
-                  description: One replica.
+                  description: State of one replica.
                   properties:
                     appRevision:
-                      description: The app version that it runs, as a short digest.
+                      description: Short digest of the app version assigned to the replica.
                       type: string
                     incarnation:
                       default: 0
-                      description: How often its volume was given up, counted from 1.
+                      description: Incarnation of the ledger volume, starting at 1.
                       minimum: 0.0
                       type: integer
                     message:
                       default: ''
-                      description: Why, and what to do.
+                      description: Cause of the state, and what to do about it.
                       type: string
                     node:
-                      description: The pod's node.
+                      description: Node that runs the pod.
                       type: string
                     ordinal:
                       default: 0
-                      description: Which one, from 0.
+                      description: Ordinal of the replica, starting at 0.
                       minimum: 0.0
                       type: integer
                     pod:
-                      description: Its pod.
+                      description: Name of the replica's pod.
                       type: string
                     publicKey:
-                      description: Its pinned public vote key, in base64.
+                      description: Pinned public vote key, in base64.
                       maxLength: 64
                       type: string
                     state:
                       default: Pending
-                      description: How it is.
+                      description: |-
+                        `Pending`: keys not pinned yet. `Enrolled`: waiting for the other replicas to enrol.
+                        `Active`: healthy. `CatchingUp`: fetching missed requests. `Rebuilding`: restoring the app's
+                        state. `Diverged`: the app's responses differ from the certified ones. `Convicted`: signed
+                        conflicting messages. `Down`: not running or unreachable.
                       enum:
                       - Pending
                       - Enrolled
@@ -1518,28 +1574,28 @@ spec:
                 - ordinal
                 x-kubernetes-list-type: map
               membership:
-                description: Whose keys count.
+                description: The membership, which lists the replicas' public keys. Set once all replicas have enrolled.
                 properties:
                   digest:
                     default: ''
-                    description: SHA-256 of this membership's text, in hexadecimal.
+                    description: SHA-256 of the current membership, in hexadecimal.
                     type: string
                   epoch:
                     default: 0
-                    description: Which membership, from 0.
+                    description: Number of the membership, starting at 0.
                     minimum: 0.0
                     type: integer
                   genesis:
                     default: ''
-                    description: SHA-256 of the first membership's text, in hexadecimal.
+                    description: SHA-256 of the first membership, in hexadecimal.
                     type: string
                 type: object
               observedGeneration:
-                description: The generation of the spec that this status speaks of.
+                description: Generation of the spec that this status describes.
                 format: int64
                 type: integer
               phase:
-                description: A printed summary of the conditions.
+                description: Summary of the conditions for display. Programs should read `conditions`.
                 enum:
                 - Enrolling
                 - Ready
@@ -1549,62 +1605,62 @@ spec:
                 - Paused
                 type: string
               primary:
-                description: The primary of that view.
+                description: Ordinal of the primary in the current view.
                 minimum: 0.0
                 type: integer
               quorum:
                 default: 0
-                description: 'q: how many replicas order a request.'
+                description: Number of replicas needed to order a request.
                 minimum: 0.0
                 type: integer
               readyReplicas:
                 default: 0
-                description: Replicas to which clients are sent.
+                description: Number of replicas that are ready to receive requests.
                 minimum: 0.0
                 type: integer
               replacing:
-                description: The one replica whose pod is being replaced.
+                description: The replica whose pod is being replaced, if any.
                 properties:
                   ordinal:
                     default: 0
-                    description: Which replica.
+                    description: Ordinal of the replica.
                     minimum: 0.0
                     type: integer
                   pods:
-                    description: The UIDs of the pods that had to go for it.
+                    description: UIDs of the pods selected for deletion.
                     items:
                       type: string
                     type: array
                   revision:
                     default: ''
-                    description: The template revision that it is to run.
+                    description: Revision that the new pod must run.
                     type: string
                   started:
                     default: 0
-                    description: Seconds since 1970 at which it began.
+                    description: When the replacement started, in seconds since the Unix epoch.
                     format: int64
                     type: integer
                   wasDown:
                     default: false
-                    description: 'Whether the replica was down before: then a failure says nothing about the revision.'
+                    description: Whether the replica was already down. If so, a timeout does not cause a rollback.
                     type: boolean
                 type: object
               replicas:
                 default: 0
-                description: n.
+                description: Number of replicas (n).
                 minimum: 0.0
                 type: integer
               replyQuorum:
                 default: 0
-                description: 'k: how many replicas sign an answer.'
+                description: Number of replicas that must sign a proof.
                 minimum: 0.0
                 type: integer
               sidecarImage:
                 default: ''
-                description: The sidecar's image.
+                description: Desired sidecar image.
                 type: string
               view:
-                description: The view, as f+1 members report it.
+                description: Current view, as reported by at least f+1 replicas.
                 minimum: 0.0
                 type: integer
             type: object
@@ -1613,9 +1669,9 @@ spec:
         title: ByzantineService
         type: object
         x-kubernetes-validations:
-        - message: metadata.name has 1 to 40 of a-z, 0-9 and -, starts with a letter, ends with a letter or digit, and does not end in - and digits, for its replicas are called so
+        - message: metadata.name must have 1 to 40 characters from a-z, 0-9 and -, start with a letter and end with a letter or digit; it must not end in -NUMBER, because replicas are named NAME-0, NAME-1 and so on
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$') && !self.metadata.name.matches('-[0-9]+$')
-        - message: 'status.members: a pinned public key neither vanishes nor changes within an epoch'
+        - message: 'status.members: a pinned public key cannot be removed or changed within an epoch'
           rule: '!has(oldSelf.status) || !has(oldSelf.status.members) || (has(self.status) && has(self.status.membership) && has(oldSelf.status.membership) && self.status.membership.epoch > oldSelf.status.membership.epoch) || oldSelf.status.members.all(o, !has(o.publicKey) || (has(self.status) && has(self.status.members) && self.status.members.exists(m, m.ordinal == o.ordinal && has(m.publicKey) && (m.publicKey == o.publicKey || m.incarnation > o.incarnation))))'
     served: true
     storage: true

@@ -88,7 +88,7 @@ pub fn refused(observed: &Observed, problems: &[Problem]) -> Status {
         "Ready",
         &Verdict::no(Reason::InvalidSpec, listed.join("; ")),
     );
-    let what = "nothing is changed until the spec obeys every rule; see condition Ready";
+    let what = "no changes are applied until the spec is valid; see the Ready condition";
     conditions.set("Progressing", &Verdict::no(Reason::Stalled, what));
     status.conditions = conditions.done();
     status.observed_generation = observed.service.metadata.generation;

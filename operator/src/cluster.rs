@@ -210,7 +210,7 @@ impl Cluster {
             Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
             made => made
                 .map(drop)
-                .map_err(|source| failed("make the Secret".to_owned(), source)),
+                .map_err(|source| failed("create the Secret".to_owned(), source)),
         }
     }
 

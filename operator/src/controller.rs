@@ -33,7 +33,7 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 /// The most services that are reconciled at the same time.
 const CONCURRENCY: u16 = 16;
 
-/// How soon it is reconciled again after others came first.
+/// How soon it is reconciled again after an object changed concurrently; retrying.
 const AFTER_CONFLICT: Duration = Duration::from_millis(500);
 
 /// The most services of which something is remembered.
@@ -227,10 +227,11 @@ async fn publish(context: &Context, service: &Watched, note: &Note) {
 )]
 fn after_failure(service: Arc<Watched>, error: &OperatorError, context: Arc<Context>) -> Again {
     if error.is_conflict() {
-        tracing::debug!(service = %service.name_any(), %error, "others came first");
+        tracing::debug!(service = %service.name_any(), %error, "an object changed concurrently; \
+            retrying");
         return Again::requeue(AFTER_CONFLICT);
     }
-    tracing::warn!(service = %service.name_any(), %error, "will try again");
+    tracing::warn!(service = %service.name_any(), %error, "reconciliation failed; retrying");
     let memories = context.memories();
     let memory = memories.get(&ObjectRef::from_obj(service.as_ref()));
     Again::requeue(pause(memory.map_or(1, |memory| memory.failures)))

@@ -20,7 +20,7 @@ use serde_json::Value;
 
 pub use status::Status;
 
-/// `spec`: what is wanted.
+/// Desired state of the service.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[kube(
     group = "byzantine.dev",
@@ -34,7 +34,7 @@ pub use status::Status;
     namespaced,
     status = "Status",
     derive = "PartialEq",
-    doc = "A deterministic HTTP service whose answers a quorum of its replicas certifies.",
+    doc = "A replicated HTTP service whose responses are certified by a quorum of replicas.",
     printcolumn(name = "F", type_ = "integer", json_path = ".spec.faultTolerance"),
     printcolumn(name = "Ready", type_ = "integer", json_path = ".status.readyReplicas"),
     printcolumn(name = "Replicas", type_ = "integer", json_path = ".status.replicas"),

@@ -42,7 +42,7 @@ impl Environment {
             namespace: needed("POD_NAMESPACE", "the namespace in which the operator runs")?,
             name: or("OPERATOR_NAME", DEFAULT_NAME),
             watch_namespaces: watched.map(str::to_owned).collect(),
-            sidecar_image: needed("SIDECAR_IMAGE", "the image of sidecars")?,
+            sidecar_image: needed("SIDECAR_IMAGE", "the default sidecar image")?,
             cluster_domain: or("CLUSTER_DOMAIN", "cluster.local"),
             log_level: or("LOG_LEVEL", "info"),
             log_json: or("LOG_FORMAT", "json") != "text",

@@ -13,7 +13,7 @@ pub enum OperatorError {
         source: kube::Error,
     },
     /// An address cannot be listened on.
-    #[error("cannot listen on port {port}: {source}; does another process use it?")]
+    #[error("cannot listen on port {port}: {source}; check whether another process is using it")]
     Listen {
         /// The port.
         port: u16,
@@ -27,7 +27,7 @@ pub enum OperatorError {
         source: std::io::Error,
     },
     /// A needed variable of the environment is missing.
-    #[error("the environment has no {name}: set it to {meaning}, as the chart does")]
+    #[error("environment variable {name} is not set: set it to {meaning}, as the Helm chart does")]
     Unset {
         /// The variable.
         name: &'static str,
@@ -35,7 +35,7 @@ pub enum OperatorError {
         meaning: &'static str,
     },
     /// The enrolment server cannot begin.
-    #[error("cannot begin to enrol sidecars: {source}")]
+    #[error("cannot start the enrolment server: {source}")]
     Authority {
         /// Why.
         #[from]
@@ -50,8 +50,8 @@ pub enum OperatorError {
     },
     /// A resource cannot be read, perhaps because a newer version wrote it.
     #[error(
-        "this version of the operator cannot read the resource, and leaves all that belongs to it \
-         as it is: {why}. Next: correct that, or install the version that wrote it"
+        "this version of the operator cannot read the resource and leaves its objects unchanged: \
+         {why}. Next: correct the resource, or install the operator version that wrote it"
     )]
     Unreadable {
         /// What is wrong with it.

@@ -65,19 +65,19 @@ pub async fn serve(health: Health, listener: TcpListener) {
 
 fn answer(health: &Health, request: &Request<Incoming>) -> Response<Full<Bytes>> {
     if request.method() != Method::GET && request.method() != Method::HEAD {
-        return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n");
+        return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is allowed\n");
     }
     match request.uri().path() {
         "/healthz" => text(StatusCode::OK, "ok\n"),
         "/readyz" if health.ready.load(Ordering::Acquire) => text(StatusCode::OK, "ok\n"),
         "/readyz" => text(
             StatusCode::SERVICE_UNAVAILABLE,
-            "sidecars cannot enrol yet\n",
+            "the enrolment server is not ready\n",
         ),
         "/metrics" => text(StatusCode::OK, health.metrics.text()),
         _ => text(
             StatusCode::NOT_FOUND,
-            "there are /healthz, /readyz and /metrics\n",
+            "not found; the endpoints are /healthz, /readyz and /metrics\n",
         ),
     }
 }

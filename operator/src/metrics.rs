@@ -29,22 +29,22 @@ impl Metrics {
         let registry = Registry::new();
         let reconciles = register_int_counter_vec_with_registry!(
             "byzantine_operator_reconciles_total",
-            "Looks at a service, by result: ok, refused (a write was), conflict (others wrote \
-             first) or error.",
+            "Reconciliations, by result: ok, refused (the API server rejected a write), conflict \
+             (an object changed concurrently) or error.",
             &["result"],
             registry
         )?;
         let durations = register_histogram_vec_with_registry!(
             "byzantine_operator_reconcile_duration_seconds",
-            "How long a look at a service took, by result.",
+            "Duration of reconciliations, by result.",
             &["result"],
             BUCKETS.to_vec(),
             registry
         )?;
         let enrolments = register_int_counter_vec_with_registry!(
             "byzantine_operator_enrolments_total",
-            "Enrolments of sidecars' public keys, by result: complete, pinned, or the reason of \
-             the refusal.",
+            "Enrolment requests from sidecars, by result: complete, pinned, or the reason for \
+             rejection.",
             &["result"],
             registry
         )?;

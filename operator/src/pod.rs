@@ -81,16 +81,18 @@ impl fmt::Display for Trouble {
                 formatter,
                 "the image {image} of container {container} cannot be pulled ({detail})"
             ),
-            Self::Unschedulable { detail } => write!(formatter, "no node takes it ({detail})"),
+            Self::Unschedulable { detail } => write!(
+                formatter,
+                "the pod cannot be scheduled \
+                ({detail})"
+            ),
             Self::Crashing { container, detail } => {
-                write!(
-                    formatter,
-                    "container {container} does not stay up ({detail})"
-                )
+                write!(formatter, "container {container} keeps failing ({detail})")
             }
-            Self::AppUnhealthy => {
-                formatter.write_str("the app runs, but is not healthy at spec.app.healthPath")
-            }
+            Self::AppUnhealthy => formatter.write_str(
+                "the app is running but fails its health check \
+                    (spec.app.healthPath)",
+            ),
             Self::Replaying { percent } => {
                 write!(
                     formatter,
@@ -114,14 +116,14 @@ impl Trouble {
                  spec.template"
             }
             Self::Unschedulable { .. } => {
-                "add a node, ask for less in resources, or change nodeSelector, affinity and \
+                "add a node, request fewer resources, or change nodeSelector, affinity and \
                  tolerations in spec.template"
             }
             Self::Crashing { .. } => "read its log with kubectl logs --previous",
             Self::AppUnhealthy => {
                 "read the app's log, and check spec.app.port and spec.app.healthPath"
             }
-            Self::Replaying { .. } => "wait; with spec.app.state.snapshotPath, replays are shorter",
+            Self::Replaying { .. } => "wait; setting spec.app.state.snapshotPath shortens replays",
             Self::ReplayMismatch { .. } => {
                 "restore the app version that gave the response, then delete the pod and, for a \
                  Durable app, its app volume claim; or accept the difference with \
@@ -191,7 +193,7 @@ fn containers(status: &Value) -> Vec<&Value> {
 fn trouble(status: &Value, containers: &[&Value]) -> Option<Trouble> {
     let scheduled = condition(status, "PodScheduled");
     if let Some(scheduled) = scheduled.filter(|scheduled| !is_true(scheduled)) {
-        let detail = text(scheduled, "/message").unwrap_or("the scheduler gives no reason");
+        let detail = text(scheduled, "/message").unwrap_or("the scheduler gave no reason");
         let detail = detail.to_owned();
         return Some(Trouble::Unschedulable { detail });
     }

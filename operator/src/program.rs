@@ -94,7 +94,7 @@ async fn authority(client: &Client, environment: &Environment) -> Result<Authori
         let loaded = Authority::load_or_create(client.clone(), namespace, name, names.clone());
         match loaded.await {
             Err(error @ AuthorityError::Cluster { .. }) => {
-                tracing::warn!(%error, "cannot begin yet");
+                tracing::warn!(%error, "cannot start yet; retrying");
             }
             loaded => return Ok(loaded?),
         }
@@ -116,6 +116,6 @@ fn told_to_stop() -> Result<impl Future<Output = ()> + Send, OperatorError> {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        tracing::info!("told to stop; finishing what was begun");
+        tracing::info!("shutting down after the running reconciliations");
     })
 }

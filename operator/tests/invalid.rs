@@ -59,13 +59,17 @@ fn byz_run_refuses_them_too() {
     }
 }
 
+/// A change to an invalid value that the API server would accept in a new object.
+const CHECKED_ON_CHANGE_ONLY: &str = "timeout-too-long";
+
 #[test]
 fn both_documents_of_a_change_are_valid_for_themselves() {
     for case in &changes() {
         assert_eq!(case.documents.len(), 2, "{}", case.name);
-        for document in &case.documents {
+        for (index, document) in case.documents.iter().enumerate() {
             let read = byzantine_resource::read(document);
-            assert!(read.is_ok(), "{}: {read:?}", case.name);
+            let invalid = index == 1 && case.name == CHECKED_ON_CHANGE_ONLY;
+            assert_eq!(read.is_err(), invalid, "{}: {read:?}", case.name);
         }
     }
 }

@@ -13,56 +13,57 @@ use crate::text::DurationText;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Application {
-    /// The container image.
+    /// Container image. Pin it by digest so that all replicas run the same one.
     #[schemars(extend("format" = "image"))]
     pub image: String,
-    /// The container's entry point instead of the image's.
+    /// Entrypoint. Defaults to that of the image.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub command: Vec<String>,
-    /// Its arguments.
+    /// Arguments to the entrypoint.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub args: Vec<String>,
-    /// Its environment, at most 64 variables.
+    /// Environment variables. `PORT` and `BYZANTINE_REPLICA` are set unless listed here.
     #[serde(default)]
     #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"]))]
     pub env: Vec<EnvironmentVariable>,
-    /// Configuration mounted as files.
+    /// Files to mount read-only, each from a config map or a secret.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub files: Vec<FileMount>,
-    /// The port that it listens on.
+    /// Port that the app listens on. The sidecar uses 15080, 15081 and 15082.
     #[serde(default = "default_port")]
     #[schemars(range(min = 1, max = 65_535))]
     pub port: u32,
-    /// A path that answers 200 while the app is well; asked often and outside the order. If absent,
-    /// the app is well while it answers anything but a 5xx to `GET /`.
+    /// Path that returns a 2xx status while the app is healthy. Health checks bypass consensus and
+    /// must not change state. If unset, an app with `Provided` determinism only has to accept
+    /// connections (from behavior version 2), and any other must respond to `GET /` with a status
+    /// below 500.
     #[serde(default)]
     #[schemars(extend("format" = "path"))]
     pub health_path: Option<String>,
-    /// Kubernetes resource requests and limits.
+    /// Compute resources of the app container.
     #[serde(default)]
     #[schemars(schema_with = "crate::text::kubernetes_object")]
     pub resources: BTreeMap<String, Value>,
-    /// As whom it runs.
+    /// Security settings of the app container.
     #[serde(default)]
     pub security_context: SecurityContext,
-    /// How long one request may take before its result counts as lost here.
+    /// How long a replica waits for its app to respond to one request.
     #[serde(default = "default_timeout")]
-    #[schemars(extend("format" = "duration from 10ms"))]
+    #[schemars(extend("format" = "duration from 10ms to 24h"))]
     pub timeout: DurationText,
-    /// Whether GET and HEAD may run on the app at the same time, 16 at once. It must then change
-    /// nothing on any of them, and answer each as if it were alone. Reads of a quick app gain a
-    /// quarter from it, those of a slow one much more; a `Durable` app gets one request after the
-    /// other all the same.
+    /// Whether up to 16 GET and HEAD requests may run at once. They must not change state or affect
+    /// each other. Rejected with `Provided` determinism, which is the default for `Memory` state,
+    /// and has no effect with `Durable` state.
     #[serde(default)]
     pub concurrent_reads: bool,
-    /// Where its wall clock and random numbers come from.
+    /// Source of the app's wall clock and random numbers.
     #[serde(default)]
     pub determinism: Option<Determinism>,
-    /// What the app remembers between requests.
+    /// Where the app keeps its state, and how that is restored after a restart.
     #[serde(default)]
     pub state: State,
 }
@@ -91,8 +92,10 @@ fn default_timeout() -> DurationText {
     DurationText::new("30s")
 }
 
-/// Where the app's wall clock and random numbers come from. If absent, they are `Provided` to an
-/// app with its state in memory, and its `Own` otherwise. Fixed when the service is made.
+/// Source of the app's wall clock and random numbers. `Provided`: a preloaded library gives all
+/// replicas the same values, and requests run one at a time. `Own`: the app uses the
+/// `Byzantine-Time` and `Byzantine-Seed` request headers, or needs neither. Defaults to `Provided`
+/// for `Memory` state and to `Own` otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Determinism {
     /// The replicas give every app the same ones, by a library that is loaded into it. It gets one
@@ -107,13 +110,13 @@ pub enum Determinism {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct EnvironmentVariable {
-    /// Its name.
+    /// Name of the variable.
     #[schemars(extend("format" = "variable"))]
     pub name: String,
-    /// Its value.
+    /// Value of the variable.
     #[serde(default)]
     pub value: Option<String>,
-    /// Where Kubernetes takes the value from instead.
+    /// Source of the value. Cannot be combined with `value`.
     #[serde(default)]
     #[schemars(schema_with = "crate::text::kubernetes_object")]
     pub value_from: Option<Value>,
@@ -123,15 +126,15 @@ pub struct EnvironmentVariable {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct FileMount {
-    /// The `ConfigMap`'s name.
+    /// Name of the config map. Set either this or `secret`.
     #[serde(default)]
     #[schemars(length(max = 253))]
     pub config_map: Option<String>,
-    /// The Secret's name.
+    /// Name of the secret. Set either this or `configMap`.
     #[serde(default)]
     #[schemars(length(max = 253))]
     pub secret: Option<String>,
-    /// Where the files appear.
+    /// Directory in which the files appear.
     #[schemars(extend("format" = "path"))]
     pub mount_path: String,
 }
@@ -140,26 +143,31 @@ pub struct FileMount {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct State {
-    /// Where the state lives.
+    /// `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
+    /// requests. `Durable`: the app stores its state on a volume, together with the ordinal of the
+    /// last request applied.
     #[serde(rename = "type")]
     pub kind: StateType,
-    /// Serves `{"ordinal": N}`: the last request whose effect is stored.
+    /// Path that returns `{"ordinal": N}`, the last request whose effect is stored. Required for
+    /// `Durable` state and not allowed otherwise.
     #[schemars(extend("format" = "path"))]
     pub applied_path: Option<String>,
-    /// `GET` takes a snapshot, `PUT` restores one.
+    /// Path at which `GET` returns the whole state and `PUT` replaces it. Snapshots shorten replays
+    /// and allow old bodies to be dropped. Not allowed for `None` state.
     #[schemars(extend("format" = "path"))]
     pub snapshot_path: Option<String>,
-    /// Where the app's volume is mounted.
+    /// Where the app's volume is mounted. Required for `Durable` state and not allowed otherwise.
     #[schemars(extend("format" = "path"))]
     pub mount_path: Option<String>,
-    /// What happens when a replayed write gives another response than the certified one. If absent,
-    /// `Strict` for new services and `Report` for those of behavior version 1.
+    /// What happens when a replayed write does not reproduce the certified response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
 }
 
-/// What happens when a replayed write gives another response than the certified one. The default is
-/// `Strict`, and `Report` for services of behavior version 1.
+/// What happens when a replayed write does not reproduce the certified response. `Strict`: the
+/// replica stays unready and names the request. `Report`: it reports the difference and continues.
+/// Defaults to `Strict`, or to `Report` for services of behavior version 1. Not allowed for `None`
+/// state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Replay {
     /// The replica stays unready and names the request.

@@ -9,17 +9,20 @@ use crate::text::DurationText;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Consensus {
-    /// k: how many replicas sign a reply's proof; absent means the ordering quorum.
+    /// Number of replicas that must sign a proof, from 2f+1 to n-f. Defaults to the ordering
+    /// quorum, which is 2f+1 with 3f+1 replicas.
     #[schemars(range(min = 3, max = 15))]
     pub reply_quorum: Option<u32>,
-    /// How long a request or a view change may wait before the primary is suspected.
-    #[schemars(extend("format" = "duration from 10ms"))]
+    /// How long a request may wait to be committed before a replica starts a view change.
+    #[schemars(extend("format" = "duration from 10ms to 24h"))]
     pub request_timeout: DurationText,
-    /// Sequences between two renewals of the journal: too often is slow, too seldom fills the disk.
+    /// Number of sequences between journal compactions. Lower values cost throughput, and higher
+    /// values cost disk space. Snapshots are taken at multiples of 16 times this interval.
     #[schemars(range(min = 8, max = 4096))]
     pub checkpoint_interval: u64,
-    /// How far the replicas' clocks may be apart.
-    #[schemars(extend("format" = "duration from 10ms"))]
+    /// Largest accepted difference between the time that the primary proposes and a replica's own
+    /// clock.
+    #[schemars(extend("format" = "duration from 10ms to 24h"))]
     pub clock_bound: DurationText,
 }
 

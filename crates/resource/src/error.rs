@@ -8,8 +8,8 @@ use crate::problem::Problem;
 pub enum ResourceError {
     /// The text is too long to be a manifest.
     #[error(
-        "the manifest has {length} bytes: at most {limit} are read\n    next: check that this is \
-         the right file"
+        "the manifest has {length} bytes, and the limit is {limit}\n    next: check that this is \
+         the right file, or move the ByzantineService to a file of its own"
     )]
     TooLong {
         /// Its length in bytes.
@@ -25,8 +25,9 @@ pub enum ResourceError {
     },
     /// The text is not YAML.
     #[error(
-        "document {document} is not YAML: {cause}\n    next: check the indentation there; lists \
-         and mappings must not be mixed, and tabs are not allowed"
+        "document {document} is not valid YAML: {cause}\n    next: check that line and the one \
+         before it: indent with spaces, put a space after each colon, and quote values that \
+         contain `: ` or start with a symbol"
     )]
     Syntax {
         /// Which document of the file, from 1.
@@ -34,10 +35,20 @@ pub enum ResourceError {
         /// The parser's words, with line and column.
         cause: String,
     },
+    /// The text contains something that was not meant to be part of it.
+    #[error("line {line} contains {what}\n    next: {next_step}")]
+    Stray {
+        /// The line, from 1.
+        line: usize,
+        /// What it contains, such as a no-break space.
+        what: String,
+        /// How to correct it.
+        next_step: String,
+    },
     /// No document is a `ByzantineService`.
     #[error(
-        "no ByzantineService here; found: {found}\n    next: give the file with `apiVersion: \
-         byzantine.dev/v1alpha1` and `kind: ByzantineService`"
+        "the file has no ByzantineService; found: {found}\n    next: pass a file with \
+         `apiVersion: byzantine.dev/v1alpha1` and `kind: ByzantineService`"
     )]
     Absent {
         /// The kinds that are there.
@@ -45,8 +56,8 @@ pub enum ResourceError {
     },
     /// Several services, and none was chosen.
     #[error(
-        "{count} ByzantineServices here: {names}\n    next: choose one with --name, or split the \
-         file"
+        "the file has {count} ByzantineServices: {names}\n    next: choose one with --name, or \
+         split the file"
     )]
     Several {
         /// How many.
@@ -56,7 +67,8 @@ pub enum ResourceError {
     },
     /// No service has the chosen name.
     #[error(
-        "no ByzantineService named `{name}` here; there is: {names}\n    next: choose one of those"
+        "the file has no ByzantineService named `{name}`; found: {names}\n    next: choose one of \
+         those"
     )]
     Unnamed {
         /// The chosen name.
@@ -65,26 +77,23 @@ pub enum ResourceError {
         names: String,
     },
     /// A field has a wrong name or type.
-    #[error(
-        "the manifest cannot be read: {cause}\n    next: correct or add that field; put text in \
-         double quotes, and indent what belongs to a field"
-    )]
+    #[error("cannot read the manifest: {cause}")]
     Shape {
-        /// The reader's words: which field, what is wrong with it, what was expected, and where.
+        /// The field, its line, what is wrong with it, and the next step.
         cause: String,
     },
     /// Fields break rules.
-    #[error("the manifest breaks {}:\n{}", rules(.problems), listed(.problems))]
+    #[error("the manifest has {}:\n{}", counted(.problems), listed(.problems))]
     Invalid {
         /// Every broken rule.
         problems: Vec<Problem>,
     },
 }
 
-fn rules(problems: &[Problem]) -> String {
+fn counted(problems: &[Problem]) -> String {
     match problems.len() {
-        1 => "a rule".to_owned(),
-        count => format!("{count} rules"),
+        1 => "1 error".to_owned(),
+        count => format!("{count} errors"),
     }
 }
 

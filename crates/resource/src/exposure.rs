@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Exposure {
-    /// The Kubernetes Service's type.
+    /// Type of the Service.
     #[serde(rename = "type")]
     pub kind: ExposureType,
-    /// Its port.
+    /// Port of the Service.
     #[schemars(range(min = 1, max = 65_535))]
     pub port: u32,
-    /// Its annotations.
+    /// Annotations of the Service.
     pub annotations: BTreeMap<String, String>,
 }
 
@@ -45,7 +45,8 @@ pub enum ExposureType {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct NetworkPolicy {
-    /// Whether one is made.
+    /// Whether to create a network policy. It opens the gateway port to everyone, the peer port to
+    /// replicas, and the admin port to the operator and to monitoring namespaces.
     pub enabled: bool,
 }
 

@@ -45,7 +45,7 @@ static FORMATS: [Format; 9] = [
         pattern: "^[a-z0-9!#$%&*+.^_`|~-]+$",
         except: None,
         why: "it is not a header name in lower case",
-        next_step: "write one such as `x-tenant`",
+        next_step: "write a name such as `x-tenant`",
     },
     Format {
         name: "host",
@@ -56,7 +56,7 @@ static FORMATS: [Format; 9] = [
             ":(0[0-9]*|6553[6-9]|655[4-9][0-9]|65[6-9][0-9]{2}|6[6-9][0-9]{3}|[7-9][0-9]{4})$",
         ),
         why: "it is not a lower-case host with an optional scheme and port",
-        next_step: "write one such as `shop.example` or `https://shop.example:8443`, without a \
+        next_step: "write a host such as `shop.example` or `https://shop.example:8443`, without a \
                     path or wildcard",
     },
     Format {
@@ -72,25 +72,27 @@ static FORMATS: [Format; 9] = [
         longest: 63,
         pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$",
         except: None,
-        why: "a namespace has 1 to 63 of a-z, 0-9 and -, and no - at its ends",
-        next_step: "choose another",
+        why: "a namespace must have 1 to 63 characters from a-z, 0-9 and -, and must not start or \
+            end with -",
+        next_step: "use a namespace such as `default`",
     },
     Format {
         name: "name",
         longest: 40,
         pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$",
         except: Some("-[0-9]+$"),
-        why: "a name has 1 to 40 of a-z, 0-9 and -, starts with a letter, ends with a letter or \
-              digit, and does not end in - and digits, for its replicas are called so",
-        next_step: "choose one such as `wallet`",
+        why: "a name must have 1 to 40 characters from a-z, 0-9 and -, start with a letter and end \
+            with a letter or digit; it must not end in -NUMBER, because replicas are named NAME-0, \
+            NAME-1 and so on",
+        next_step: "use a name such as `wallet`",
     },
     Format {
         name: "origin",
         longest: 300,
         pattern: "^([*]|https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?)$",
         except: None,
-        why: "it is no web origin",
-        next_step: "write scheme and host without a slash at the end, such as \
+        why: "it is not a web origin",
+        next_step: "write scheme and host without a trailing slash, such as \
                     `https://example.org`, or `*`",
     },
     Format {
@@ -98,16 +100,17 @@ static FORMATS: [Format; 9] = [
         longest: 1024,
         pattern: "^/[!-~]*$",
         except: Some("[?#]|(^|/)[.][.]?(/|$)"),
-        why: "it is not an absolute path without query, dot segments and spaces",
-        next_step: "start it with /, such as `/healthz`",
+        why: "the path must be absolute and have no query, dot segments or spaces",
+        next_step: "write a path such as `/healthz`",
     },
     Format {
         name: "variable",
         longest: 256,
         pattern: "^[A-Za-z_][A-Za-z0-9_]*$",
         except: None,
-        why: "a variable's name has letters, digits and _ and starts with no digit",
-        next_step: "rename it, such as to `LOG_LEVEL`",
+        why: "a variable name must consist of letters, digits and _, and must not start with a \
+            digit",
+        next_step: "use a name such as `LOG_LEVEL`",
     },
 ];
 
@@ -128,6 +131,31 @@ impl Format {
         });
         let matches = |pattern| COMPILED[pattern].is_match(text);
         text.len() <= self.longest && matches(self.pattern) && !self.except.is_some_and(matches)
+    }
+}
+
+/// The range of a duration field, whose format is `duration from 10ms` or
+/// `duration from 10ms to 24h`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DurationRange<'a> {
+    /// The lower bound.
+    pub shortest: &'a str,
+    /// The upper bound.
+    pub longest: &'a str,
+}
+
+impl<'a> DurationRange<'a> {
+    /// The spellings that the CRD accepts.
+    pub const PATTERN: &'static str = "^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$";
+
+    /// The upper bound of a field that names none: 366 days.
+    pub const LONGEST: &'static str = "8784h";
+
+    /// The range that a format names, if it is that of a duration.
+    pub fn named(format: &'a str) -> Option<Self> {
+        let range = format.strip_prefix("duration from ")?;
+        let (shortest, longest) = range.split_once(" to ").unwrap_or((range, Self::LONGEST));
+        Some(Self { shortest, longest })
     }
 }
 

@@ -10,28 +10,30 @@ use crate::text::DurationText;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Http {
-    /// The longest request or response body, in bytes: it must fit into one message between replicas.
+    /// Largest request or response body, in bytes.
     #[schemars(range(min = 1, max = 8 << 20))]
     pub max_body_bytes: u64,
-    /// How long a client's `Idempotency-Key` is remembered, and how far ahead it may name its end.
+    /// How long an `Idempotency-Key` is remembered, and how far in the future its expiry may be.
     #[schemars(extend("format" = "duration from 1m"))]
     pub key_retention: DurationText,
-    /// Paths that go to the one replica they reach, unordered and without proof.
+    /// Paths that a gateway forwards to its own app only, without consensus or proof. They must not
+    /// change state or include `app.state.snapshotPath`.
     #[schemars(schema_with = "format::paths")]
     pub unordered_paths: Vec<String>,
-    /// Request headers that do not reach the app. Every proof lists them.
+    /// Request headers to remove before the app sees them, in lower case. Cannot include
+    /// `authorization`, `content-digest`, `content-type`, `host` or `idempotency-key`.
     #[schemars(schema_with = "format::headers", length(max = 16))]
     pub drop_request_headers: Vec<String>,
-    /// Response headers that are removed, because they differ between replicas.
+    /// Response headers to remove because they differ between replicas, in lower case.
     #[schemars(schema_with = "format::headers")]
     pub drop_response_headers: Vec<String>,
-    /// The hosts by which clients reach the service, such as `https://shop.example`. The app sees
-    /// its client's host and scheme if they are listed, and otherwise the first entry. An entry
-    /// without a scheme or port matches any. If empty: loopback and the service's cluster names.
+    /// Hosts by which clients reach the service, such as `https://shop.example`. The app sees the
+    /// client's host and scheme if they are listed, and the first entry otherwise. An entry without
+    /// a scheme or port matches any. Defaults to loopback and the service's cluster names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "format::hosts")]
     pub hosts: Vec<String>,
-    /// Which web pages may call.
+    /// Cross-origin access from browsers.
     pub cors: Cors,
 }
 
@@ -53,7 +55,7 @@ impl Default for Http {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Cors {
-    /// Origins such as `https://example.org`, or `*`.
+    /// Origins whose pages may read responses, such as `https://example.org`, or `*` for all.
     #[schemars(schema_with = "format::origins")]
     pub allow_origins: Vec<String>,
 }

@@ -17,6 +17,7 @@ mod proofs;
 mod reading;
 mod replica_override;
 mod rollout;
+mod schema;
 mod security_context;
 mod service;
 mod settings;

@@ -22,7 +22,7 @@ impl Problem {
         why: impl Into<String>,
         next_step: impl Into<String>,
     ) -> Self {
-        let given = given.to_string().chars().take(80).collect();
+        let given = excerpt(&given.to_string());
         Self {
             path: path.into(),
             given,
@@ -30,6 +30,20 @@ impl Problem {
             next_step: next_step.into(),
         }
     }
+}
+
+/// The start of a user's text, for use in a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    printable(&text.chars().take(80).collect::<String>())
+}
+
+/// Escapes control and invisible characters.
+pub(crate) fn printable(text: &str) -> String {
+    let escaped = text.chars().map(|character| match character {
+        '"' | '\'' | '\\' => character.to_string(),
+        _ => character.escape_debug().to_string(),
+    });
+    escaped.collect()
 }
 
 impl fmt::Display for Problem {

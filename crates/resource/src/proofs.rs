@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Proofs {
-    /// The end of the origin under which the replicas sign.
+    /// DNS suffix of the name under which proofs are signed: `NAME.NAMESPACE.DOMAIN`.
     #[schemars(extend("format" = "domain"))]
     pub domain: String,
-    /// In a header or behind a link.
+    /// How a response carries its proof. `Inline`: in a header. `Link`: as a link to fetch. `Auto`:
+    /// inline up to 3 kB, and as a link above that.
     pub transport: Transport,
-    /// Whether the log's entries are public, not only its hashes.
+    /// Reserved. The value is accepted and has no effect.
     pub public_entries: bool,
 }
 

@@ -11,30 +11,31 @@ use crate::application::EnvironmentVariable;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ReplicaOverride {
-    /// Which replica, from 0.
+    /// The replica to override, from 0 to n-1.
     #[schemars(range(min = 0, max = 21))]
     pub ordinal: u32,
-    /// Its image.
+    /// Replaces `app.image`.
     #[serde(default)]
     #[schemars(extend("format" = "image"))]
     pub image: Option<String>,
-    /// Its entry point.
+    /// Replaces `app.command`.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub command: Vec<String>,
-    /// Its arguments.
+    /// Replaces `app.args`.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub args: Vec<String>,
-    /// Its environment.
+    /// Added to `app.env`, replacing variables of the same name.
     #[serde(default)]
     #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"]))]
     pub env: Vec<EnvironmentVariable>,
-    /// Which nodes may run it.
+    /// Added to `template.nodeSelector`, replacing entries of the same key.
     #[serde(default)]
     pub node_selector: BTreeMap<String, String>,
-    /// Raised to give up a lost volume; it never falls.
+    /// Increase to abandon a lost ledger volume and create an empty one. This does not restore the
+    /// replica's membership, because its keys were on the lost volume. Cannot be decreased.
     #[serde(default = "first_incarnation")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub incarnation: u64,

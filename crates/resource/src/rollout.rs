@@ -9,12 +9,17 @@ use crate::text::DurationText;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Rollout {
-    /// All replicas at one agreed request, or one after the other.
+    /// How a change of the app's image, command, args, env or files is applied once the service has
+    /// been ready. `Rolling` replaces one replica at a time, and is safe only if both versions
+    /// return identical responses. `Switch` holds the change back and reports `Stalled`: switching
+    /// all replicas at one agreed request is not implemented.
     pub app: AppRollout,
-    /// How long it may take.
+    /// How long the replacement of one replica may take.
     #[schemars(extend("format" = "duration from 1s"))]
     pub timeout: DurationText,
-    /// What happens when it fails.
+    /// What happens when a replacement times out. `Rollback` returns that replica to its previous
+    /// revision, unless it was already down. `Pause` leaves it as it is. In both cases no further
+    /// replica is replaced.
     pub on_failure: OnFailure,
 }
 
@@ -31,7 +36,7 @@ impl Default for Rollout {
 /// When replicas change to a new version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum AppRollout {
-    /// At one agreed request.
+    /// Holds the change back. Reserved for a switch of all replicas at one agreed request.
     #[default]
     Switch,
     /// One after the other, for versions that answer identically.

@@ -10,15 +10,16 @@ const MAX_ID: u32 = i32::MAX.unsigned_abs();
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct SecurityContext {
-    /// The user that it runs as instead of 65532; never root.
+    /// User ID of the app. Defaults to 65532. Root is not allowed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_ID))]
     pub run_as_user: Option<u32>,
-    /// The group that it runs as instead of 65532.
+    /// Group ID of the app. Defaults to 65532.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = MAX_ID))]
     pub run_as_group: Option<u32>,
-    /// Whether it can write to its volume and /tmp alone, as it is unless this is false.
+    /// Whether the root filesystem is read-only. Defaults to true. `/tmp` and the app's volume are
+    /// always writable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_only_root_filesystem: Option<bool>,
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -23,7 +24,7 @@ pub const LOCAL_COMMAND_ANNOTATION: &str = "byzantine.dev/local-command";
 pub const OWN_PORTS: [u32; 3] = [15080, 15081, 15082];
 
 /// A service whose answers a quorum of its replicas certifies.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ByzantineService {
     /// [`API_VERSION`].
@@ -59,6 +60,11 @@ impl ByzantineService {
         validation::problems(self)
     }
 
+    /// Durations that are valid here but that the API server rejects, such as `2days` or `10M`.
+    pub fn warnings(&self) -> Vec<Problem> {
+        validation::warnings(self)
+    }
+
     /// The namespace; absent means `default`.
     pub fn namespace(&self) -> &str {
         self.metadata.namespace.as_deref().unwrap_or("default")
@@ -74,7 +80,7 @@ impl ByzantineService {
 }
 
 /// `metadata`; what the API server fills in is taken and ignored.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Metadata {
     /// The name, unique in its namespace.
@@ -98,6 +104,10 @@ pub struct Metadata {
     creation_timestamp: Option<Value>,
     #[serde(default, skip_serializing)]
     deletion_timestamp: Option<Value>,
+    #[serde(default, skip_serializing)]
+    deletion_grace_period_seconds: Option<Value>,
+    #[serde(default, skip_serializing)]
+    generate_name: Option<Value>,
     #[serde(default, skip_serializing)]
     managed_fields: Option<Value>,
     #[serde(default, skip_serializing)]

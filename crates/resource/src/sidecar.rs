@@ -10,15 +10,15 @@ use serde_json::{Value, json};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Sidecar {
-    /// Its image; absent means the one that the operator was released with.
+    /// Sidecar image. Defaults to the one that the operator is configured with.
     #[schemars(extend("format" = "image"))]
     pub image: Option<String>,
-    /// How it writes its log.
+    /// Log format: one JSON object per line, or plain text.
     pub log_format: LogFormat,
-    /// How much it writes.
+    /// Lowest severity to log.
     #[schemars(extend("enum" = ["error", "warn", "info", "debug", "trace"]))]
     pub log_level: String,
-    /// Kubernetes resource requests and limits.
+    /// Compute resources of the sidecar container.
     #[schemars(schema_with = "crate::text::kubernetes_object")]
     pub resources: BTreeMap<String, Value>,
 }

@@ -28,49 +28,50 @@ const MAX_REPLY_QUORUM: u32 = 15;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Spec {
-    /// f: how many replicas may fail in any way.
+    /// Number of replicas that may crash or be malicious at the same time (f).
     #[serde(default = "default_faults")]
     #[schemars(range(min = 1, max = MAX_FAULTS))]
     pub fault_tolerance: u32,
-    /// n; absent means 3f+1.
+    /// Number of replicas (n). Must be at least 3f+1, which is the default.
     #[serde(default)]
     #[schemars(range(min = 4, max = MAX_REPLICAS))]
     pub replicas: Option<u32>,
-    /// Stops changes to pods, not the service.
+    /// Whether to suspend rollouts. The service keeps handling requests.
     #[serde(default)]
     pub paused: bool,
-    /// The app.
+    /// The application to replicate.
     pub app: Application,
-    /// What the gateways take in and pass on.
+    /// How gateways handle requests and responses. Once the service has been ready, only `cors` can
+    /// change: the operator holds back other changes and reports `Stalled`.
     #[serde(default)]
     pub http: Http,
-    /// How the replicas agree.
+    /// Settings of the consensus protocol.
     #[serde(default)]
     pub consensus: Consensus,
-    /// What the proofs say and how they travel.
+    /// Settings of the proofs that responses carry.
     #[serde(default)]
     pub proofs: Proofs,
-    /// Volumes.
+    /// Persistent volumes of the replicas.
     #[serde(default)]
     pub storage: Storage,
-    /// How clients reach the gateways.
+    /// The Kubernetes Service through which clients reach the gateways.
     #[serde(default)]
     pub service: Exposure,
-    /// The sidecar's container.
+    /// The sidecar container.
     #[serde(default)]
     pub sidecar: Sidecar,
-    /// What single replicas have of their own.
+    /// Settings for individual replicas, such as an independent implementation of the app.
     #[serde(default)]
     #[schemars(length(max = 22), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["ordinal"]))]
     pub overrides: Vec<ReplicaOverride>,
-    /// How a new version of the app comes in.
+    /// How changes are rolled out to the replicas.
     #[serde(default)]
     pub rollout: Rollout,
-    /// Who may talk to whom.
+    /// The network policy for the replicas' pods.
     #[serde(default)]
     pub network_policy: NetworkPolicy,
-    /// What the pods have besides their containers.
+    /// Metadata and scheduling settings of the replicas' pods.
     #[serde(default)]
     pub template: Template,
 }

@@ -11,11 +11,11 @@ const ACCESS_MODES: [&str; 3] = ["ReadWriteOnce", "ReadWriteOncePod", "ReadWrite
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Storage {
-    /// Each sidecar's volume.
+    /// Each sidecar's volume, which holds its keys, journal and ledger.
     pub ledger: LedgerStorage,
-    /// Each app's volume; for `Durable` state only.
+    /// Each app's volume. Used only with `Durable` state.
     pub app: Volume,
-    /// What becomes of the volumes when the resource is deleted.
+    /// Whether volumes are retained or deleted when the resource is deleted.
     pub retention: Retention,
 }
 
@@ -23,15 +23,16 @@ pub struct Storage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct LedgerStorage {
-    /// Its size; volumes may grow, and never shrink.
+    /// Volume size. Can be increased if the storage class allows it, but not decreased.
     pub size: Quantity,
-    /// The storage class; absent means the cluster's default.
+    /// Storage class of the volume. Defaults to the cluster's default class.
     #[schemars(length(max = 253))]
     pub storage_class_name: Option<String>,
-    /// The access mode.
+    /// Access mode of the volume.
     #[schemars(extend("enum" = ACCESS_MODES))]
     pub access_mode: String,
-    /// How long request and response bodies are kept.
+    /// Minimum time for which request and response bodies are stored. They are stored for at least
+    /// `http.keyRetention`, and for as long as a replay may need them.
     #[schemars(extend("format" = "duration from 0s"))]
     pub keep_bodies: DurationText,
 }
@@ -57,12 +58,12 @@ impl Default for LedgerStorage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Volume {
-    /// Its size; volumes may grow, and never shrink.
+    /// Volume size. Can be increased if the storage class allows it, but not decreased.
     pub size: Quantity,
-    /// The storage class; absent means the cluster's default.
+    /// Storage class of the volume. Defaults to the cluster's default class.
     #[schemars(length(max = 253))]
     pub storage_class_name: Option<String>,
-    /// The access mode.
+    /// Access mode of the volume.
     #[schemars(extend("enum" = ACCESS_MODES))]
     pub access_mode: String,
 }

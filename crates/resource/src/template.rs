@@ -10,31 +10,32 @@ use serde_json::Value;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Template {
-    /// Labels of the pods.
+    /// Labels to add to the pods.
     pub labels: BTreeMap<String, String>,
-    /// Annotations of the pods.
+    /// Annotations to add to the pods.
     pub annotations: BTreeMap<String, String>,
-    /// Their service account.
+    /// Service account of the pods. Its token is not mounted in the app container.
     pub service_account_name: Option<String>,
-    /// Secrets for pulling images, as Kubernetes writes them.
+    /// Secrets for pulling the images.
     #[schemars(schema_with = "crate::text::kubernetes_objects")]
     pub image_pull_secrets: Vec<Value>,
-    /// Which nodes may run them.
+    /// Labels that a node must have to run a replica.
     pub node_selector: BTreeMap<String, String>,
-    /// Kubernetes tolerations.
+    /// Tolerations of the pods.
     #[schemars(schema_with = "crate::text::kubernetes_objects")]
     pub tolerations: Vec<Value>,
-    /// Kubernetes affinity.
+    /// Affinity rules of the pods. Setting them disables the default topology spread.
     #[schemars(schema_with = "crate::text::kubernetes_object")]
     pub affinity: BTreeMap<String, Value>,
-    /// Kubernetes topology spread constraints.
+    /// Topology spread constraints of the pods. By default, replicas are spread over nodes and
+    /// zones where possible.
     #[schemars(schema_with = "crate::text::kubernetes_objects")]
     pub topology_spread_constraints: Vec<Value>,
-    /// Their priority class.
+    /// Priority class of the pods.
     pub priority_class_name: Option<String>,
-    /// Their runtime class.
+    /// Runtime class of the pods.
     pub runtime_class_name: Option<String>,
-    /// How long a stop may take, in seconds: it drains requests first and then closes the ledger.
+    /// Seconds that a pod has to drain requests and close its ledger when it stops.
     #[schemars(range(min = 10, max = 3600))]
     pub termination_grace_period_seconds: u32,
 }

@@ -6,7 +6,7 @@ use crate::crd::status::{Member, MemberState};
 /// Whether a replica is not as it should be.
 pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
     if !picture.is_member() {
-        let message = "the service has not begun yet; see condition Ready";
+        let message = "the service has not started yet; see the Ready condition";
         return Verdict::unknown(Reason::AllHealthy, message);
     }
     if let Some(full) = full_ledger(picture) {
@@ -32,7 +32,7 @@ pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
     }
     Verdict::no(
         Reason::AllHealthy,
-        "every replica takes part and is caught up",
+        "all replicas are participating and caught up",
     )
 }
 
@@ -40,7 +40,7 @@ fn listed(members: &[&Member]) -> String {
     let each = members.iter().map(|member| {
         let (ordinal, state) = (member.ordinal, member.state);
         let cause = if member.message.is_empty() {
-            "Next: see its pod's log"
+            "Next: check its pod's log"
         } else {
             &member.message
         };
@@ -56,7 +56,8 @@ fn full_ledger(picture: &Picture<'_>) -> Option<String> {
     let mut said = reports.filter(|(_, report)| report.reasons.iter().any(full));
     let (ordinal, _) = said.next()?;
     Some(format!(
-        "replica {ordinal} says that its volume is full. Next: raise spec.storage.ledger.size, or \
+        "replica {ordinal} reports that its volume is full. Next: increase \
+         spec.storage.ledger.size, or \
          shorten keepBodies"
     ))
 }
@@ -66,8 +67,8 @@ pub(super) fn replies_agree(picture: &Picture<'_>) -> Verdict {
     let facts = picture.situation.observed.facts();
     if let Some(request) = facts.unsettled() {
         let message = format!(
-            "no quorum gave the same answer to {request}. Next: run byz doctor on the app; it \
-             names what is not deterministic"
+            "no quorum agreed on the response to {request}. Next: run byz doctor on the app to \
+             find the nondeterminism"
         );
         return Verdict::no(Reason::NoQuorumAnswer, message);
     }
@@ -76,14 +77,14 @@ pub(super) fn replies_agree(picture: &Picture<'_>) -> Verdict {
     }
     let diverged = facts.diverged();
     if diverged.is_empty() {
-        let agree = "no answer differed from what was settled";
+        let agree = "no response differed from the certified one";
         let differences = replay::differences(picture);
         return differences.unwrap_or_else(|| Verdict::yes(Reason::NoDivergence, agree));
     }
     let listed: Vec<String> = diverged.iter().map(ToString::to_string).collect();
     let message = format!(
-        "replicas {} answered differently from what was settled; clients got the settled answers. \
-         Next: byz status shows what differed",
+        "replicas {} returned responses that differ from the certified ones; clients received the \
+         certified responses. Next: run byz status to see the differences",
         listed.join(", ")
     );
     Verdict::no(Reason::Diverged, message)

@@ -9,13 +9,13 @@ pub(super) fn independent(picture: &Picture<'_>) -> Verdict {
     let f = picture.situation.observed.service.spec.fault_tolerance;
     if let Some((node, count)) = most_shared(&nodes(picture)).filter(|(_, count)| *count > f) {
         let message = format!(
-            "{count} replicas run on node {node}, and only {f} may fail at a time. Next: add nodes"
+            "{count} replicas run on node {node}, but only {f} may fail at a time. Next: add nodes"
         );
         return Verdict::no(Reason::SharedNode, message);
     }
     if let Some((zone, count)) = most_shared(&zones(picture)).filter(|(_, count)| *count > f) {
         let message = format!(
-            "{count} replicas run in zone {zone}, and only {f} may fail at a time. Next: add nodes \
+            "{count} replicas run in zone {zone}, but only {f} may fail at a time. Next: add nodes \
              in other zones"
         );
         return Verdict::no(Reason::SharedZone, message);
@@ -64,21 +64,21 @@ fn images(picture: &Picture<'_>) -> Verdict {
     }
     if let Some((image, _)) = running.iter().find(|(_, ids)| ids.len() > 1) {
         let message = format!(
-            "replicas run different images under the name {image}. Next: name it by its digest, \
-             image@sha256:…"
+            "replicas run different images under the name {image}. Next: pin the image by digest \
+             (image@sha256:…)"
         );
         return Verdict::no(Reason::ImageMismatch, message);
     }
     let image = &situation.observed.service.spec.app.image;
     if !image.contains("@sha256:") {
         let message = format!(
-            "the image {image} is named by a tag, which may mean another image tomorrow. Next: \
-             name it by its digest, image@sha256:…"
+            "the image {image} is referenced by a tag, which can be moved to another image. Next: \
+             pin the image by digest (image@sha256:…)"
         );
         return Verdict::no(Reason::ImageNotPinned, message);
     }
     Verdict::yes(
         Reason::Spread,
-        "no node or zone has more replicas than may fail",
+        "no node or zone runs more than faultTolerance replicas",
     )
 }

@@ -21,11 +21,11 @@ pub(super) fn pinned(picture: &Picture<'_>) -> Verdict {
         .map(|ordinal| ordinal.to_string())
         .collect();
     if picture.is_member() {
-        let message = "every replica is known by the keys that it began with";
+        let message = "the keys of all replicas are pinned and unchanged";
         return Verdict::yes(Reason::AllPinned, message);
     }
     let message = format!(
-        "waiting for the keys of replicas {}. Next: if this stays so, see status.members",
+        "waiting for the keys of replicas {}. Next: if this persists, see status.members",
         missing.join(", ")
     );
     Verdict::no(Reason::WaitingForReplica, message)
@@ -55,7 +55,7 @@ fn said(picture: &Picture<'_>) -> Option<Verdict> {
             let detail = &enrolment.detail;
             Some(Verdict::no(
                 reason,
-                format!("replica {ordinal} says: {detail}"),
+                format!("replica {ordinal} reports: {detail}"),
             ))
         })
 }

@@ -58,11 +58,11 @@ fn judged(
     running(situation, ordinal, pod)
 }
 
-const CONVICTED: &str = "it signed two different statements where one is allowed. Next: take its \
-    node for compromised, keep its volume as evidence, and read the evidence with byz audit";
+const CONVICTED: &str = "it signed conflicting messages. Next: treat its node as compromised, \
+    preserve its volume as evidence, and inspect it with byz audit";
 
-const DIVERGED: &str = "its app answered differently from the others. Next: read byz status for \
-    what differed; restart its pod to rebuild the app from the ledger";
+const DIVERGED: &str = "its app responded differently from the others. Next: run byz status to see \
+    the differences, then restart its pod to rebuild the app from the ledger";
 
 fn running(
     situation: &Situation<'_>,
@@ -96,8 +96,8 @@ fn running(
     }
 }
 
-const CUT_OFF: &str = "its sidecar runs, but too few of the others reach it. Next: check that \
-    network policies let port 15081 through between the pods, and that the cluster's DNS works";
+const CUT_OFF: &str = "its sidecar is running, but too few replicas can reach it. Next: check that \
+    network policies allow port 15081 between the pods, and that cluster DNS works";
 
 fn pending(situation: &Situation<'_>, ordinal: u32, pod: Option<&PodView>) -> String {
     let own = situation.observed.facts().own(ordinal);
@@ -111,11 +111,13 @@ fn pending(situation: &Situation<'_>, ordinal: u32, pod: Option<&PodView>) -> St
 fn trouble(situation: &Situation<'_>, pod: Option<&PodView>) -> String {
     match pod {
         None => "its pod does not exist yet".to_owned(),
-        Some(pod) if pod.going => "its pod is being stopped".to_owned(),
+        Some(pod) if pod.going => "its pod is terminating".to_owned(),
         Some(pod) => match &pod.trouble {
             Some(trouble) => described(trouble),
             None if pod.ready && situation.pinned.membership.is_some() => {
-                "its pod is ready, but the others do not report it".to_owned()
+                "its pod is ready, but the other replicas do not report a connection to \
+                 it"
+                .to_owned()
             }
             None => String::new(),
         },
@@ -130,23 +132,25 @@ fn volume_message(situation: &Situation<'_>, ordinal: u32, trouble: ClaimTrouble
     let claim = names::ledger_claim(&situation.subject().name(), ordinal);
     match trouble {
         ClaimTrouble::LedgerLost => format!(
-            "its volume {claim} is gone, and with it the key that it is known by; it is not \
-             replaced silently, nor by an old copy, with which it might contradict itself. Next: \
-             bind the same volume again if it still exists, or give the key up with \
-             spec.overrides [{{ordinal: {ordinal}, incarnation: N}}], one higher than before"
+            "its volume {claim} is missing, and its keys with it. The volume is not recreated \
+             automatically; do not restore an old copy, which could make the replica sign \
+             conflicting messages. Next: bind the same volume again if it still exists, or abandon \
+             the keys with \
+             spec.overrides [{{ordinal: {ordinal}, incarnation: N}}], where N is the previous \
+             incarnation plus 1"
         ),
         ClaimTrouble::LedgerGoing => format!(
-            "its volume {claim} is being deleted and goes when its pod stops. Next: keep its \
-             PersistentVolume (reclaim policy Retain) before"
+            "its volume {claim} is being deleted and will be removed when its pod stops. Next: set \
+             the reclaim policy of its PersistentVolume to Retain before that happens"
         ),
         ClaimTrouble::VolumeLost => format!(
-            "the volume behind {claim} is lost. Next: bring the same volume back if it still \
-             exists, or delete the claim and give the key up with spec.overrides [{{ordinal: \
-             {ordinal}, incarnation: N}}], one higher than before"
+            "the volume behind {claim} is lost. Next: reattach the same volume if it still exists, \
+             or delete the claim and abandon the keys with spec.overrides [{{ordinal: \
+             {ordinal}, incarnation: N}}], where N is the previous incarnation plus 1"
         ),
         ClaimTrouble::Foreign => format!(
-            "a PersistentVolumeClaim of its name belongs to something else. Next: remove or \
-             rename that, or rename the service ({claim})"
+            "a PersistentVolumeClaim that it needs has another owner. Next: delete that claim, or \
+             rename the service ({claim})"
         ),
     }
 }

@@ -36,7 +36,10 @@ pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
             warning: false,
             reason: "ReplacingReplica".to_owned(),
             action: "Replace",
-            message: format!("replica {} gets revision {}", turn.ordinal, turn.revision),
+            message: format!(
+                "updating replica {} to revision {}",
+                turn.ordinal, turn.revision
+            ),
         });
     }
     notes

@@ -9,7 +9,7 @@ pub(super) fn progressing(picture: &Picture<'_>) -> Verdict {
     match &picture.course.step {
         Step::Paused => Verdict::no(
             Reason::Paused,
-            "changes to pods are stopped by spec.paused. Next: set it to false to go on",
+            "rollouts are suspended by spec.paused. Next: set it to false to resume",
         ),
         Step::Failed { ordinal, reason } => {
             Verdict::no(Reason::Stalled, failed(picture, *ordinal, reason))
@@ -17,16 +17,12 @@ pub(super) fn progressing(picture: &Picture<'_>) -> Verdict {
         Step::Overdue(ordinal) => Verdict::no(Reason::Stalled, overdue(picture, *ordinal)),
         Step::Replacing(ordinal) => replacing(picture, *ordinal),
         Step::Waiting(ordinal) => Verdict::yes(Reason::WaitingForCatchUp, waiting(*ordinal)),
-        Step::UpToDate if !picture.is_member() => Verdict::yes(
-            Reason::Enrolling,
-            "the replicas are making themselves known",
-        ),
+        Step::UpToDate if !picture.is_member() => {
+            Verdict::yes(Reason::Enrolling, "the replicas are enrolling their keys")
+        }
         Step::UpToDate => match held_back(picture) {
             Some(held) => Verdict::no(Reason::Stalled, held),
-            None => Verdict::no(
-                Reason::UpToDate,
-                "every replica runs what the spec asks for",
-            ),
+            None => Verdict::no(Reason::UpToDate, "all replicas are up to date"),
         },
     }
 }
@@ -39,30 +35,33 @@ fn replacing(picture: &Picture<'_>, ordinal: u32) -> Verdict {
         .zip(turn)
         .is_some_and(|(pod, turn)| pod.revision == turn.revision);
     if back && new {
-        let message = format!("replica {ordinal} is back and catches up with the others");
+        let message = format!("replica {ordinal} has restarted and is catching up");
         return Verdict::yes(Reason::WaitingForCatchUp, message);
     }
-    let message = format!("replica {ordinal} is being replaced; the others serve");
+    let message = format!(
+        "replica {ordinal} is being replaced; the others continue to serve \
+        requests"
+    );
     Verdict::yes(Reason::RollingOut, message)
 }
 
 fn waiting(ordinal: u32) -> String {
     format!(
-        "replica {ordinal} is next, when all others are ready and f+1 of them report each other \
-         caught up. Next: bring back those that status.members names"
+        "replica {ordinal} will be replaced once all others are ready and caught up. Next: check \
+         status.members and restore the unhealthy replicas"
     )
 }
 
 fn failed(picture: &Picture<'_>, ordinal: u32, reason: &str) -> String {
     let back = picture.course.replacing.is_some();
     let now = if back {
-        "it is going back to"
+        "it is being rolled back to"
     } else {
-        "it is back at"
+        "it was rolled back to"
     };
     format!(
-        "the rollout stopped at replica {ordinal}: {reason}. The other replicas were not touched, \
-         and {now} the revision before. Next: correct the spec; the same one is not tried again \
+        "the rollout stopped at replica {ordinal}: {reason}. The other replicas were not changed, \
+         and {now} the previous revision. Next: correct the spec; a failed revision is not retried \
          unless the annotation byzantine.dev/failed is removed from its ControllerRevision"
     )
 }
@@ -71,23 +70,23 @@ fn overdue(picture: &Picture<'_>, ordinal: u32) -> String {
     let pod = picture.situation.pods.get(&ordinal);
     let trouble = pod.and_then(|pod| pod.trouble.as_ref());
     let cause = trouble.map_or_else(
-        || "it is not back yet, or has not caught up".to_owned(),
+        || "it has not restarted or caught up yet".to_owned(),
         super::members::described,
     );
     format!(
-        "replica {ordinal} takes longer than spec.rollout.timeout: {cause}. No other replica is \
-         touched. Next: correct the cause, or put the spec back"
+        "replacing replica {ordinal} exceeded spec.rollout.timeout: {cause}. No further replica is \
+         replaced. Next: fix the cause, or revert the spec"
     )
 }
 
 const APP: &str = "the app's image, command, args, env or files changed, and spec.rollout.app is \
-    Switch: all replicas must change at one agreed request, which this version cannot do yet. \
-    Choose: set spec.rollout.app to Rolling, if both versions give identical responses to \
-    identical requests, or put the old values back";
+    Switch: switching all replicas at one agreed request is not implemented. Next: set \
+    spec.rollout.app to Rolling if both versions return identical responses to identical requests, \
+    or revert the change";
 
-const HTTP: &str = "spec.http decides what the proofs say, so all replicas must change it at one \
-    agreed request, which this version cannot do yet: put the old value back (cors may change at \
-    any time), or make a new service";
+const HTTP: &str = "spec.http affects proofs, so all replicas must change it at one agreed \
+    request, which is not implemented. Next: revert the change (only cors can change), or create a \
+    new service";
 
 /// The parts of the spec that replicas do not follow.
 fn held_back(picture: &Picture<'_>) -> Option<String> {
@@ -104,5 +103,8 @@ fn smaller((volume, size): &(Volume, String)) -> String {
         Volume::Ledger => "spec.storage.ledger.size",
         Volume::App => "spec.storage.app.size",
     };
-    format!("{field} fell, and volumes of {size} cannot shrink: put the old value back")
+    format!(
+        "{field} was decreased, but volumes of {size} cannot shrink. Next: restore the \
+        previous value"
+    )
 }

@@ -14,7 +14,7 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
     let (quorum, n) = (picture.quorum(), picture.situation.replicas());
     if picture.is_member() && voting(picture) >= quorum && ready >= quorum {
         let left = picture.faults_left();
-        let message = format!("{ready} of {n} replicas take requests; {left} more may fail");
+        let message = format!("{ready} of {n} replicas are serving requests; {left} more may fail");
         return Verdict::yes(Reason::Serving, message);
     }
     if let Some(verdict) = obstacle(picture, ready) {
@@ -24,8 +24,8 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
         return Verdict::no(Reason::Enrolling, enrolling(picture));
     }
     let message = format!(
-        "{ready} of {n} replicas are ready; {quorum} are needed. Next: see status.members for what \
-         keeps the others"
+        "{ready} of {n} replicas are ready; {quorum} are needed. Next: see status.members for why \
+         the others are not ready"
     );
     Verdict::no(Reason::QuorumLost, message)
 }
@@ -33,8 +33,8 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
 fn conflict(conflicts: &[String]) -> Verdict {
     let listed: Vec<&str> = conflicts.iter().take(5).map(String::as_str).collect();
     let message = format!(
-        "these exist and belong to something else, so they are not touched: {}. Next: delete or \
-         rename them, or give the service another name",
+        "these objects already exist with another owner and were left unchanged: {}. Next: delete \
+         them, or rename the service",
         listed.join(", ")
     );
     Verdict::no(Reason::NameConflict, message)
@@ -60,7 +60,7 @@ fn obstacle(picture: &Picture<'_>, ready: u32) -> Option<Verdict> {
         if let Some((ordinal, trouble)) = of.clone().next() {
             let count = of.count();
             let message = format!(
-                "{count} of {missing} replicas that are not ready: {} (replica {ordinal})",
+                "{count} of the {missing} unready replicas: {} (replica {ordinal})",
                 members::described(trouble)
             );
             return Some(Verdict::no(reason, message));
@@ -88,7 +88,7 @@ fn enrolling(picture: &Picture<'_>) -> String {
         .map(|member| member.ordinal.to_string())
         .collect();
     format!(
-        "waiting for the keys of replicas {}. Next: if this stays so, see status.members for why",
+        "waiting for the keys of replicas {}. Next: if this persists, see status.members",
         missing.join(", ")
     )
 }
@@ -110,21 +110,23 @@ pub(super) fn quorum(picture: &Picture<'_>) -> Verdict {
     let f = picture.situation.observed.service.spec.fault_tolerance;
     if !picture.is_member() || voting < quorum {
         let message = format!(
-            "{voting} of {n} replicas take part in agreement; {quorum} are needed. Next: bring \
-             back those that status.members names"
+            "{voting} of {n} replicas are participating in consensus; {quorum} are needed. Next: \
+             check status.members and restore the unhealthy replicas"
         );
         return Verdict::no(Reason::TooFewReplicas, message);
     }
     if picture.unwell() >= f {
         let message = format!(
-            "requests are ordered, but {} of {n} replicas are not well and {f} may fail: one more \
-             fault stops the service. Next: bring back those that status.members names",
+            "requests are being ordered, but {} of {n} replicas are unhealthy and faultTolerance \
+             is {f}: one more fault can stop the service. Next: check status.members and restore \
+             the unhealthy \
+             replicas",
             picture.unwell()
         );
         return Verdict::yes(Reason::BudgetSpent, message);
     }
     Verdict::yes(
         Reason::QuorumHealthy,
-        format!("{voting} of {n} replicas take part in agreement"),
+        format!("{voting} of {n} replicas are participating in consensus"),
     )
 }

@@ -39,8 +39,8 @@ fn message(refusals: &[Refusal]) -> String {
         more => format!("; and {more} more of the same kind"),
     };
     format!(
-        "the API server refuses {}{more}. All else goes on. Next: remove what stands in the way, \
-         or put the spec back",
+        "the API server refused {}{more}. Other changes are still applied. Next: fix the cause, or \
+         revert the spec",
         quoted.join("; ")
     )
 }
@@ -48,8 +48,8 @@ fn message(refusals: &[Refusal]) -> String {
 fn quote(refusal: &Refusal) -> String {
     let (action, words) = (&refusal.action, &refusal.words);
     let what = match action {
-        Action::Apply { uid: None, .. } | Action::Conceal(_) => "to make",
-        Action::Apply { .. } => "to change",
+        Action::Apply { uid: None, .. } | Action::Conceal(_) => "to create",
+        Action::Apply { .. } => "to update",
         Action::Delete { .. } => "to delete",
     };
     let (kind, name) = (action.kind(), action.name());

@@ -6,53 +6,54 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// What is.
+/// Observed state of the service, written by the operator.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Status {
-    /// The generation of the spec that this status speaks of.
+    /// Generation of the spec that this status describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// A printed summary; programs read the conditions.
+    /// Summary of the conditions for display. Programs should read `conditions`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub phase: Option<Phase>,
-    /// n.
+    /// Number of replicas (n).
     pub replicas: u32,
-    /// Replicas to which clients are sent.
+    /// Number of replicas that are ready to receive requests.
     pub ready_replicas: u32,
-    /// f.
+    /// Number of faulty replicas that the service tolerates (f).
     pub fault_tolerance: u32,
-    /// How many more replicas may fail before the service stops.
+    /// Number of further replicas that may fail without exceeding f.
     pub faults_left: u32,
-    /// q: how many replicas order a request.
+    /// Number of replicas needed to order a request.
     pub quorum: u32,
-    /// k: how many replicas sign an answer.
+    /// Number of replicas that must sign a proof.
     pub reply_quorum: u32,
-    /// The view, as f+1 members report it.
+    /// Current view, as reported by at least f+1 replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub view: Option<u64>,
-    /// The primary of that view.
+    /// Ordinal of the primary in the current view.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub primary: Option<u32>,
-    /// Whose keys count.
+    /// The membership, which lists the replicas' public keys. Set once all replicas have enrolled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub membership: Option<MembershipStatus>,
-    /// The behavior version of the service, as f+1 members report it.
+    /// Behavior version of the service, as reported by at least f+1 replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behavior: Option<u32>,
-    /// The app's version.
+    /// Running and desired versions of the app.
     pub app: AppVersionStatus,
-    /// The sidecar's image.
+    /// Desired sidecar image.
     pub sidecar_image: String,
-    /// The replicas, by ordinal.
+    /// State of each replica.
     #[schemars(length(max = 22), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["ordinal"]))]
     pub members: Vec<Member>,
-    /// The one replica whose pod is being replaced.
+    /// The replica whose pod is being replaced, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replacing: Option<Replacement>,
-    /// Standard conditions: Ready, `QuorumAvailable`, Progressing, Degraded, `KeysPinned`,
-    /// `RepliesAgree`, `FaultsIndependent`; and Stalled, while the API server refuses something.
+    /// The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
+    /// `RepliesAgree` and `FaultsIndependent`. `Stalled` is present only while the API server
+    /// rejects a write.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
@@ -68,7 +69,7 @@ where
     Ok(serde_json::from_value(word).unwrap_or_default())
 }
 
-/// A printed summary of the conditions.
+/// Summary of the conditions for display. Programs should read `conditions`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Phase {
     /// The replicas' keys are not all pinned.
@@ -89,11 +90,11 @@ pub enum Phase {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MembershipStatus {
-    /// Which membership, from 0.
+    /// Number of the membership, starting at 0.
     pub epoch: u64,
-    /// SHA-256 of the first membership's text, in hexadecimal.
+    /// SHA-256 of the first membership, in hexadecimal.
     pub genesis: String,
-    /// SHA-256 of this membership's text, in hexadecimal.
+    /// SHA-256 of the current membership, in hexadecimal.
     pub digest: String,
 }
 
@@ -101,40 +102,44 @@ pub struct MembershipStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AppVersionStatus {
-    /// The version that all replicas run, as a short digest; empty while they differ.
+    /// Short digest of the last app version assigned to all replicas without an override. Empty
+    /// until a replica has been ready.
     pub revision: String,
-    /// The version that the spec asks for.
+    /// Short digest of the app version in the spec.
     pub desired_revision: String,
-    /// The sequence of the last agreed switch.
+    /// Reserved. Never set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub switch_sequence: Option<u64>,
 }
 
-/// One replica.
+/// State of one replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Member {
-    /// Which one, from 0.
+    /// Ordinal of the replica, starting at 0.
     pub ordinal: u32,
-    /// Its pinned public vote key, in base64.
+    /// Pinned public vote key, in base64.
     #[schemars(length(max = 64))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public_key: Option<String>,
-    /// How often its volume was given up, counted from 1.
+    /// Incarnation of the ledger volume, starting at 1.
     pub incarnation: u64,
-    /// Its pod.
+    /// Name of the replica's pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
-    /// The pod's node.
+    /// Node that runs the pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// The app version that it runs, as a short digest.
+    /// Short digest of the app version assigned to the replica.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub app_revision: Option<String>,
-    /// How it is.
+    /// `Pending`: keys not pinned yet. `Enrolled`: waiting for the other replicas to enrol.
+    /// `Active`: healthy. `CatchingUp`: fetching missed requests. `Rebuilding`: restoring the app's
+    /// state. `Diverged`: the app's responses differ from the certified ones. `Convicted`: signed
+    /// conflicting messages. `Down`: not running or unreachable.
     #[serde(deserialize_with = "known")]
     pub state: MemberState,
-    /// Why, and what to do.
+    /// Cause of the state, and what to do about it.
     pub message: String,
 }
 
@@ -167,14 +172,14 @@ pub enum MemberState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Replacement {
-    /// Which replica.
+    /// Ordinal of the replica.
     pub ordinal: u32,
-    /// The template revision that it is to run.
+    /// Revision that the new pod must run.
     pub revision: String,
-    /// Seconds since 1970 at which it began.
+    /// When the replacement started, in seconds since the Unix epoch.
     pub started: i64,
-    /// The UIDs of the pods that had to go for it.
+    /// UIDs of the pods selected for deletion.
     pub pods: Vec<String>,
-    /// Whether the replica was down before: then a failure says nothing about the revision.
+    /// Whether the replica was already down. If so, a timeout does not cause a rollback.
     pub was_down: bool,
 }

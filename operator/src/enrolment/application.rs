@@ -44,17 +44,21 @@ pub(super) struct Application {
 impl Application {
     /// Reads the body; keys of small order are refused here.
     pub(super) fn parse(body: &[u8]) -> Result<Self, Refusal> {
-        let body: Body = serde_json::from_slice(body)
-            .map_err(|error| malformed(format!("the body is no enrolment: {error}")))?;
+        let body: Body = serde_json::from_slice(body).map_err(|error| {
+            malformed(format!(
+                "the body is not a valid enrolment request: \
+                {error}"
+            ))
+        })?;
         if body.epoch != GENESIS {
             let epoch = body.epoch;
             return Err(malformed(format!(
-                "epoch {epoch} is not decided here; only epoch 0 is enrolled"
+                "epoch {epoch} is not supported; enrolment is only for epoch 0"
             )));
         }
         if usize::from(body.replica) >= MAX_MEMBERS {
             let replica = body.replica;
-            return Err(malformed(format!("no service has a replica {replica}")));
+            return Err(malformed(format!("replica {replica} is out of range")));
         }
         Ok(Self {
             service: ServiceName::new(&body.service, &body.namespace, &body.domain)?,
@@ -87,7 +91,7 @@ impl Application {
 fn signature(text: &str) -> Result<Signature, Refusal> {
     let bytes = STANDARD.decode(text).ok();
     let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
-    let bytes = bytes.ok_or_else(|| malformed("a signature is the base64 of 64 bytes"))?;
+    let bytes = bytes.ok_or_else(|| malformed("a signature must be 64 bytes in base64"))?;
     Ok(Signature::from_bytes(bytes))
 }
 

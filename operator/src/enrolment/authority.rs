@@ -35,8 +35,8 @@ const CHECK_INTERVAL: Duration = Duration::from_hours(1);
 pub enum AuthorityError {
     /// The API server refuses.
     #[error(
-        "cannot keep the enrolment authority in Secret {secret}: {source}; may the operator \
-        get, create and update Secrets in its own namespace?"
+        "cannot store the enrolment CA in Secret {secret}: {source}; check that the operator can \
+         get, create and update Secrets in its own namespace"
     )]
     Cluster {
         /// The Secret's name.
@@ -46,15 +46,15 @@ pub enum AuthorityError {
     },
     /// The Secret holds something else.
     #[error(
-        "the Secret of the enrolment authority, OPERATOR-{SUFFIX}, cannot be used: {what}; delete \
-        it, and a new one is made: sidecars that are enrolled do not need it"
+        "the enrolment CA's Secret, OPERATOR-{SUFFIX}, is invalid: {what}; delete it to have a new \
+         one created (enrolled sidecars do not need it)"
     )]
     Unusable {
         /// What is wrong.
         what: String,
     },
     /// Certificates cannot be made.
-    #[error("cannot make a certificate: {source}")]
+    #[error("cannot create a certificate: {source}")]
     Certificate {
         /// What the library said.
         #[from]
@@ -68,7 +68,7 @@ pub enum AuthorityError {
         source: rustls::Error,
     },
     /// Others write all the time.
-    #[error("Secret {secret} changes all the time; does a second operator run?")]
+    #[error("Secret {secret} keeps changing; check whether a second operator is running")]
     Contended {
         /// The Secret's name.
         secret: String,

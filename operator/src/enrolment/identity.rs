@@ -46,7 +46,7 @@ pub(super) async fn identify(
     if holder.namespace != namespace || holder.pod != names::pod(name, replica) {
         let (namespace, pod) = (&holder.namespace, &holder.pod);
         return Err(foreign(format!(
-            "the token is that of pod {pod} in namespace {namespace}, which is not replica \
+            "the token belongs to pod {pod} in namespace {namespace}, which is not replica \
              {replica} of {name}"
         )));
     }
@@ -78,7 +78,7 @@ async fn review(client: &Client, token: &str) -> Result<TokenHolder, Refusal> {
         let cause = status.error.unwrap_or_else(|| "it is not valid".to_owned());
         return Err(Refusal::new(
             Reason::TokenRefused,
-            format!("the API server refuses the token for audience {audience}: {cause}"),
+            format!("the API server rejected the token for audience {audience}: {cause}"),
         ));
     }
     let unbound = || foreign("the token is not bound to a pod".to_owned());
@@ -104,12 +104,17 @@ async fn owner_of_pod(
     let pods: Api<Pod> = Api::namespaced(client.clone(), &holder.namespace);
     let pod = pods.get_opt(&holder.pod).await?;
     let pod = pod.filter(|pod| pod.uid().as_deref() == Some(&holder.uid));
-    let gone = || foreign(format!("pod {} is not there any more", holder.pod));
+    let gone = || foreign(format!("pod {} no longer exists", holder.pod));
     let pod = pod.ok_or_else(gone)?;
     let sets: Api<StatefulSet> = Api::namespaced(client.clone(), &holder.namespace);
     let set = sets.get_opt(name).await?;
     set.filter(|set| controls(set.uid(), pod.owner_references()))
-        .ok_or_else(|| foreign(format!("pod {} is not of StatefulSet {name}", holder.pod)))
+        .ok_or_else(|| {
+            foreign(format!(
+                "pod {} does not belong to StatefulSet {name}",
+                holder.pod
+            ))
+        })
 }
 
 /// The service that made the `StatefulSet`, which must be the live one of that name.
@@ -126,7 +131,7 @@ async fn owner_of_set(
         .ok_or_else(|| {
             let set = set.name_any();
             foreign(format!(
-                "StatefulSet {set} is not of ByzantineService {name}"
+                "StatefulSet {set} does not belong to ByzantineService {name}"
             ))
         })
 }

@@ -45,7 +45,13 @@ pub(super) fn complete(
     members: Vec<Member>,
 ) -> Result<Membership, Refusal> {
     let small = |number: u32| {
-        let wrong = || Refusal::new(Reason::UnknownReplica, "the resource's sizes are not valid");
+        let wrong = || {
+            Refusal::new(
+                Reason::UnknownReplica,
+                "the replica count or quorum is \
+            invalid",
+            )
+        };
         u8::try_from(number).map_err(|_| wrong())
     };
     let faults = small(service.spec.fault_tolerance)?;
@@ -92,6 +98,6 @@ pub(super) fn check_owner(service: &ByzantineService, map: &ConfigMap) -> Result
     let name = map.name_any();
     Err(Refusal::new(
         Reason::NameConflict,
-        format!("ConfigMap {name} belongs to somebody else; delete or rename it"),
+        format!("ConfigMap {name} has another owner; delete it, or rename the service"),
     ))
 }

@@ -87,7 +87,7 @@ impl Pins {
             return Ok(None);
         };
         let pin = serde_json::from_str(text).map_err(|error| {
-            let detail = format!("what is pinned as {} cannot be read: {error}", key(id));
+            let detail = format!("cannot read the pinned entry {}: {error}", key(id));
             Refusal::new(Reason::NameConflict, detail)
         })?;
         Ok(Some(pin))
@@ -101,7 +101,7 @@ impl Pins {
         if distinct.len() == own.len() && !own.iter().any(used) {
             return Ok(());
         }
-        let detail = "one of these keys is used twice; each replica makes three of its own";
+        let detail = "one of these keys is already in use; each replica needs three unique keys";
         Err(Refusal::new(Reason::KeyInUse, detail))
     }
 }
@@ -139,8 +139,8 @@ pub(super) fn key_changed(id: ReplicaId) -> Refusal {
     Refusal::new(
         Reason::KeyChanged,
         format!(
-            "other keys are pinned for replica {id}: its volume was replaced, or somebody else \
-             asks; give it back the volume on which it was enrolled"
+            "different keys are pinned for replica {id}: its volume was replaced, or the request \
+             is from another party; reattach the volume with which it enrolled"
         ),
     )
 }

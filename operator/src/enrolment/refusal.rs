@@ -108,7 +108,7 @@ impl Refusal {
     pub(super) fn body(&self) -> Vec<u8> {
         let problem = Problem {
             r#type: format!("https://byzantine.dev/problems/enrolment#{}", self.reason),
-            title: "the enrolment is refused",
+            title: "enrolment rejected",
             status: self.reason.status().as_u16(),
             detail: &self.detail,
             reason: self.reason,
@@ -119,10 +119,10 @@ impl Refusal {
 
 impl From<kube::Error> for Refusal {
     fn from(error: kube::Error) -> Self {
-        tracing::warn!(%error, "the API server did not do what an enrolment needs");
+        tracing::warn!(%error, "an API request failed during enrolment");
         Self::new(
             Reason::Unavailable,
-            "the API server does not answer as it should; it is tried again",
+            "a request to the API server failed; retry later",
         )
     }
 }

@@ -146,7 +146,7 @@ impl Register {
         }
         Err(Refusal::new(
             Reason::Busy,
-            "too many enrol at once; it is tried again",
+            "too many concurrent enrolments; retry later",
         ))
     }
 
@@ -187,10 +187,16 @@ impl Register {
     ) -> Result<Receipt, Refusal> {
         if write(&self.maps(&service.namespace_name()), map).await? {
             let name = map.name_any();
-            tracing::info!(name, "all replicas are enrolled: the membership is made");
+            tracing::info!(name, "all replicas enrolled; membership created");
         }
         self.completed.send_modify(|count| *count += 1);
-        let gone = || Refusal::new(Reason::Unavailable, "the membership was deleted meanwhile");
+        let gone = || {
+            Refusal::new(
+                Reason::Unavailable,
+                "the membership was deleted during \
+            enrolment",
+            )
+        };
         let settled = self.settled(service, application).await?;
         Ok(Receipt::Complete(settled.ok_or_else(gone)?))
     }
@@ -230,13 +236,13 @@ impl Register {
     async fn record(&self, application: &Application, refusal: &Refusal) {
         let (reason, detail) = (refusal.reason, refusal.detail.as_str());
         let (service, replica) = (&application.service, application.member.id);
-        tracing::warn!(%service, %replica, %reason, detail, "an enrolment is refused");
+        tracing::warn!(%service, %replica, %reason, detail, "enrolment rejected");
         let room = self.events.lock().await.take(Instant::now());
         if !refusal.reason.is_suspicious() || !room {
             return;
         }
         if let Err(error) = self.publish(application, refusal).await {
-            tracing::warn!(%error, "cannot write the Event of a refused enrolment");
+            tracing::warn!(%error, "cannot write the Event for a rejected enrolment");
         }
     }
 
@@ -252,7 +258,7 @@ impl Register {
             type_: EventType::Warning,
             reason: refusal.reason.to_string(),
             note: Some(format!(
-                "enrolment as replica {} refused: {}",
+                "enrolment as replica {} rejected: {}",
                 application.member.id, refusal.detail
             )),
             action: "Enrol".to_owned(),

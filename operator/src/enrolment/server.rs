@@ -84,7 +84,7 @@ async fn accept(listener: &TcpListener, visitors: &Arc<Visitors>) -> Option<(Tcp
             Some((stream, visit))
         }
         Err(error) => {
-            tracing::warn!(%error, "cannot accept on the enrolment port");
+            tracing::warn!(%error, "cannot accept a connection on the enrolment port");
             tokio::time::sleep(ACCEPT_PAUSE).await;
             None
         }
@@ -126,7 +126,7 @@ impl Guest {
         let answered = if self.visit.may_ask() {
             self.route(request).await
         } else {
-            let detail = "this address asks too often; it is asked again later";
+            let detail = "too many requests from this address; retry later";
             Err(Refusal::new(Reason::Busy, detail))
         };
         answered.unwrap_or_else(|refusal| refused(&refusal))
@@ -143,7 +143,7 @@ impl Guest {
             }
             _ => Err(Refusal::new(
                 Reason::NotFound,
-                "there is POST /v1/enrolments and GET /v1/memberships/NAMESPACE/NAME",
+                "the endpoints are POST /v1/enrolments and GET /v1/memberships/NAMESPACE/NAME",
             )),
         }
     }
@@ -153,13 +153,13 @@ impl Guest {
         let body = Limited::new(request.into_body(), MAX_BODY_BYTES).collect();
         let body = timeout(BODY_TIMEOUT, body).await.ok();
         let body = body.and_then(Result::ok).ok_or_else(|| {
-            let detail = format!("the body did not come, or has more than {MAX_BODY_BYTES} bytes");
+            let detail = format!("the body is incomplete or larger than {MAX_BODY_BYTES} bytes");
             Refusal::new(Reason::Malformed, detail)
         })?;
         let (register, body) = (Arc::clone(&self.register), body.to_bytes());
         // To the end, even if the sidecar hangs up: what is decided is also recorded.
         let deciding = tokio::spawn(async move { register.enrol(token.as_deref(), &body).await });
-        let late = || Refusal::new(Reason::Unavailable, "the API server is slow; try again");
+        let late = || Refusal::new(Reason::Unavailable, "the API server timed out; retry later");
         let decided = timeout(DECISION_TIMEOUT, deciding).await;
         let decided = decided.map_err(|_| late())?.map_err(|_| late())?;
         Ok(match decided? {
@@ -198,7 +198,7 @@ fn bearer(request: &Request<Incoming>) -> Option<&str> {
 }
 
 fn service_of(path: &str) -> Result<ServiceName, Refusal> {
-    let wrong = || Refusal::new(Reason::NotFound, "the path ends in NAMESPACE/NAME");
+    let wrong = || Refusal::new(Reason::NotFound, "the path must end in NAMESPACE/NAME");
     let (namespace, name) = path.split_once('/').ok_or_else(wrong)?;
     // The domain is not asked for here.
     ServiceName::new(name, namespace, "any").map_err(|_| wrong())
@@ -213,7 +213,7 @@ fn wait_of(query: &str) -> Result<Duration, Refusal> {
             ("epoch", Ok(GENESIS)) => {}
             ("wait", Ok(seconds)) => wait = Duration::from_secs(seconds),
             _ => {
-                let detail = "the query is epoch=0 and wait=SECONDS";
+                let detail = "the only query parameters are epoch=0 and wait=SECONDS";
                 return Err(Refusal::new(Reason::Malformed, detail));
             }
         }

@@ -1,4 +1,4 @@
-# gets one request after the other
+# requests run one at a time
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# a variable's name has letters, digits and _
+# a variable name must consist of letters, digits and _
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# a variable has either value or valueFrom
+# a variable cannot have both value and valueFrom
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

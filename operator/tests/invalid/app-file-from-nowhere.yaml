@@ -1,4 +1,4 @@
-# files come from exactly one of configMap and secret
+# exactly one of configMap and secret is required
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# it is not an absolute path without query, dot segments and spaces
+# the path must be absolute and have no query, dot segments or spaces
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

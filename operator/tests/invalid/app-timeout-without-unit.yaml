@@ -1,4 +1,4 @@
-# write a duration from 10ms to 8784h
+# write a duration from 10ms to 24h
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# every request's proof names idempotency-key, content-digest
+# proofs depend on idempotency-key, content-digest
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# write scheme and host without a slash at the end
+# write scheme and host without a trailing slash
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# write a whole number and a unit, such as 1Gi or 500Mi, of 64Mi at least
+# the size must be at least 64Mi, written as a whole number
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

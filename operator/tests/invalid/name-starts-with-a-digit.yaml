@@ -1,4 +1,4 @@
-# metadata.name has 1 to 40 of a-z, 0-9 and -
+# metadata.name must have 1 to 40 characters from a-z, 0-9 and -
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

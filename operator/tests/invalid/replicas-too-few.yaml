@@ -1,4 +1,4 @@
-# to outvote f = faultTolerance faulty ones, 3f+1 replicas are needed
+# faulty replicas requires at least 3f+1 replicas
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# a reply needs 2f+1 signers, or a lie could be signed
+# a proof needs at least 2f+1 signers
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

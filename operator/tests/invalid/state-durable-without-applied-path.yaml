@@ -1,4 +1,4 @@
-# a Durable app must say which request's effect it has stored
+# a Durable app must report the last request that it applied
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# a stateless app has nothing to make a snapshot of
+# a stateless app has no state to snapshot
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

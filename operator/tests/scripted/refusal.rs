@@ -77,7 +77,9 @@ fn a_volume_does_not_shrink_and_the_user_is_told() {
         told(inner).contains("volumes of 32Gi cannot shrink")
     });
     story.change(|inner| resize(inner, "32Gi"));
-    story.until("well", |inner| told(inner).contains("every replica runs"));
+    story.until("well", |inner| {
+        told(inner).contains("all replicas are up to date")
+    });
 }
 
 fn resize(inner: &mut Inner, size: &str) {

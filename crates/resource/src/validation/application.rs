@@ -16,17 +16,17 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec) {
             (None, None) => "neither",
             _ => continue,
         };
-        let why = "files come from exactly one of configMap and secret";
+        let why = "exactly one of configMap and secret is required";
         findings.add(
             format!("spec.app.files[{i}]"),
             given,
             why,
-            "name one of them",
+            "set one of them",
         );
     }
     if OWN_PORTS.contains(&app.port) {
         let why = "the sidecar listens on 15080, 15081 and 15082 in the same pod";
-        let next = "let the app listen elsewhere, such as on 8080";
+        let next = "use another port, such as 8080";
         findings.add("spec.app.port", app.port, why, next);
     }
     one_at_a_time(findings, app);
@@ -53,8 +53,8 @@ fn environment(findings: &mut Findings, path: &str, variables: &[EnvironmentVari
 /// Two requests at once would draw from one stream of random numbers in any order.
 fn one_at_a_time(findings: &mut Findings, app: &Application) {
     if app.concurrent_reads && app.determinism() == Determinism::Provided {
-        let why = "an app whose time and randomness are provided gets one request after the other";
-        let next = "remove it, or choose `determinism: Own`";
+        let why = "with Provided determinism, requests run one at a time";
+        let next = "remove it, or set `determinism: Own`";
         findings.add("spec.app.concurrentReads", true, why, next);
     }
 }
@@ -65,8 +65,13 @@ fn secluded(findings: &mut Findings, spec: &Spec) {
     let snapshots = spec.app.state.snapshot_path.as_ref();
     for (i, path) in unordered.filter(|(_, path)| Some(*path) == snapshots) {
         let place = format!("spec.http.unorderedPaths[{i}]");
-        let why = "it is app.state.snapshotPath, and clients must not get there";
-        findings.add(place, format!("\"{path}\""), why, "take it out");
+        let why = "clients must not be able to reach app.state.snapshotPath";
+        findings.add(
+            place,
+            format!("\"{path}\""),
+            why,
+            "remove it from this list",
+        );
     }
 }
 
@@ -74,12 +79,12 @@ fn state(findings: &mut Findings, state: &State) {
     let path = |field: &str| format!("spec.app.state.{field}");
     let durable = state.kind == StateType::Durable;
     if durable && state.applied_path.is_none() {
-        let why = "a Durable app must say which request's effect it has stored";
-        let next = "name the path that answers {\"ordinal\": N}, or choose Memory";
+        let why = "a Durable app must report the last request that it applied";
+        let next = "set the path that returns {\"ordinal\": N}, or choose Memory";
         findings.add(path("appliedPath"), "missing", why, next);
     }
     if durable && state.mount_path.is_none() {
-        let next = "name the directory in which the app keeps its data";
+        let next = "set the directory in which the app stores its data";
         findings.add(
             path("mountPath"),
             "missing",
@@ -101,7 +106,7 @@ fn state(findings: &mut Findings, state: &State) {
         ("mountPath", &state.mount_path, !durable, "Durable"),
     ] {
         if let Some(given) = given.as_ref().filter(|_| useless) {
-            let why = format!("state of type {:?} has no use for it", state.kind);
+            let why = format!("it does not apply to state of type {:?}", state.kind);
             findings.add(
                 path(field),
                 given,
@@ -119,10 +124,10 @@ fn overrides(findings: &mut Findings, spec: &Spec) {
         if ordinal >= spec.replica_count() {
             let last = spec.replica_count().saturating_sub(1);
             let why = format!("replicas are numbered from 0 to {last}");
-            findings.add(place, ordinal, why, "name one of those");
+            findings.add(place, ordinal, why, "use an ordinal in that range");
         } else if !ordinals.insert(ordinal) {
-            let why = "this replica has an override already";
-            findings.add(place, ordinal, why, "join the two");
+            let why = "this replica already has an override";
+            findings.add(place, ordinal, why, "merge the two overrides");
         }
         environment(findings, &format!("spec.overrides[{i}].env"), &replica.env);
     }

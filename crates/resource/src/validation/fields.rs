@@ -1,22 +1,15 @@
 //! Single values: what the schema of their fields says. The API server checks the same by itself.
 
-use std::sync::LazyLock;
-
-use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
 use super::Findings;
+use crate::schema;
 use crate::spec::Spec;
-
-static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
-    let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
-    let schema = settings.into_generator().into_root_schema_for::<Spec>();
-    schema.to_value()
-});
 
 pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let spec = serde_json::to_value(spec).expect("a manifest is plain data");
-    value(findings, "spec", &SCHEMA, &spec);
+    let schema = &schema::of_service()["properties"]["spec"];
+    value(findings, "spec", schema, &spec);
 }
 
 fn value(findings: &mut Findings, path: &str, schema: &Value, given: &Value) {
@@ -41,7 +34,7 @@ fn value(findings: &mut Findings, path: &str, schema: &Value, given: &Value) {
             if low || bound("maximum").is_some_and(|(highest, given)| given > highest) {
                 let (lowest, highest) = (&schema["minimum"], &schema["maximum"]);
                 let next = format!("choose from {lowest} to {highest}");
-                findings.add(path, number, described(schema), next);
+                findings.add(path, number, "it is out of range", next);
             }
         }
         _ => {}
@@ -53,8 +46,13 @@ fn list(findings: &mut Findings, path: &str, schema: &Value, items: &[Value]) {
         .as_u64()
         .filter(|most| items.len() as u64 > *most)
     {
-        let why = format!("at most {most} are allowed");
-        findings.add(path, format!("{} items", items.len()), why, "list fewer");
+        let why = format!("at most {most} items are allowed");
+        findings.add(
+            path,
+            format!("{} items", items.len()),
+            why,
+            "remove some items",
+        );
     }
     for (i, item) in items.iter().enumerate() {
         let place = format!("{path}[{i}]");
@@ -71,22 +69,13 @@ fn word(findings: &mut Findings, path: &str, schema: &Value, text: &str) {
         .filter(|words| !words.contains(&text.into()))
     {
         let words: Vec<&str> = words.iter().filter_map(Value::as_str).collect();
-        let next = format!("choose {}", words.join(", "));
+        let next = format!("use one of {}", words.join(", "));
         findings.add(
             path,
             format!("\"{text}\""),
-            "it is not one of the known values",
+            "it is not an allowed value",
             next,
         );
     }
     findings.text(path, schema["format"].as_str().unwrap_or_default(), text);
-}
-
-/// What the field is, which says why it has bounds.
-fn described(schema: &Value) -> String {
-    let description = schema["description"].as_str().unwrap_or_default();
-    format!(
-        "out of bounds for: {}",
-        description.replace('\n', " ").trim_end_matches('.')
-    )
 }

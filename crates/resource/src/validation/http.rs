@@ -16,7 +16,7 @@ pub(super) fn check(findings: &mut Findings, http: &Http) {
     for (i, name) in http.drop_request_headers.iter().enumerate() {
         let place = format!("spec.http.dropRequestHeaders[{i}]");
         if NEVER_DROPPED.contains(&name.as_str()) {
-            let why = "every request's proof names it";
+            let why = "proofs depend on this header";
             findings.add(place, name, why, "remove it from this list");
         }
     }

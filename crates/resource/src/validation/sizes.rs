@@ -6,7 +6,8 @@ use crate::spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
 pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let faults = spec.fault_tolerance;
     if !(1..=MAX_FAULTS).contains(&faults) {
-        let why = "with 0 nothing is tolerated, and more than 7 needs more than 22 replicas";
+        let why = "at least 1 fault must be tolerated, and more than 7 would exceed the limit of \
+            22 replicas";
         findings.add("spec.faultTolerance", faults, why, "choose from 1 to 7");
         // The other sizes follow from this one.
         return;
@@ -23,8 +24,12 @@ fn replicas(findings: &mut Findings, spec: &Spec) {
     );
     let faults = spec.fault_tolerance;
     if given < fewest {
-        let why = format!("to outvote {faults} faulty ones, 3f+1 = {fewest} replicas are needed");
-        let next = format!("set it to {fewest} or more, leave it out, or lower faultTolerance");
+        let (noun, or_lower) = match faults {
+            1 => ("replica", ""),
+            _ => ("replicas", ", or lower faultTolerance"),
+        };
+        let why = format!("tolerating {faults} faulty {noun} requires 3f+1 = {fewest} replicas");
+        let next = format!("set it to {fewest} or more, or omit it{or_lower}");
         findings.add(path, given, why, next);
     } else if given > MAX_REPLICAS {
         let why = format!("at most {MAX_REPLICAS} replicas are supported");
@@ -42,14 +47,14 @@ fn reply_quorum(findings: &mut Findings, spec: &Spec) {
     let sizes_fit = (spec.fewest_replicas()..=MAX_REPLICAS).contains(&spec.replica_count());
     let quorum = spec.reply_quorum();
     if sizes_fit && !(lowest..=highest).contains(&quorum) {
-        let why = "a reply needs 2f+1 signers, or a lie could be signed, and at most min(15, n-f), \
-                   or f silent replicas could stop every reply";
+        let why = "a proof needs at least 2f+1 signers to be safe, and at most min(15, n-f) so \
+            that f faulty replicas cannot block responses";
         let choice = if lowest == highest {
             format!("write {lowest}")
         } else {
             format!("choose from {lowest} to {highest}")
         };
-        let next = format!("{choice}, or leave it out");
+        let next = format!("{choice}, or omit it");
         findings.add("spec.consensus.replyQuorum", quorum, why, next);
     }
 }

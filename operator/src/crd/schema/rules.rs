@@ -2,7 +2,7 @@
 //!
 //! Each message says why and what to do; they are the same rules as those of `byz run`.
 
-use byzantine_resource::format::Format;
+use byzantine_resource::format::{DurationRange, Format};
 use serde_json::{Value, json};
 
 use super::path::at;
@@ -13,8 +13,9 @@ const RULES: [(&str, &str, &str); 26] = [
         "",
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$') \
          && !self.metadata.name.matches('-[0-9]+$')",
-        "metadata.name has 1 to 40 of a-z, 0-9 and -, starts with a letter, ends with a letter or \
-         digit, and does not end in - and digits, for its replicas are called so",
+        "metadata.name must have 1 to 40 characters from a-z, 0-9 and -, start with a letter and \
+         end with a letter or digit; it must not end in -NUMBER, because replicas are named \
+         NAME-0, NAME-1 and so on",
     ),
     (
         "",
@@ -25,26 +26,24 @@ const RULES: [(&str, &str, &str); 26] = [
              || (has(self.status) && has(self.status.members) \
                  && self.status.members.exists(m, m.ordinal == o.ordinal && has(m.publicKey) \
                      && (m.publicKey == o.publicKey || m.incarnation > o.incarnation))))",
-        "status.members: a pinned public key neither vanishes nor changes within an epoch",
+        "status.members: a pinned public key cannot be removed or changed within an epoch",
     ),
     (
         "spec",
         "self.faultTolerance == oldSelf.faultTolerance",
-        "faultTolerance is fixed when the service is made, for every replica has signed it; make a \
-         new service",
+        "faultTolerance is immutable because it is part of the membership; create a new service",
     ),
     (
         "spec",
         "has(self.replicas) == has(oldSelf.replicas) \
          && (!has(self.replicas) || self.replicas == oldSelf.replicas)",
-        "replicas is fixed when the service is made, for every replica has signed it; make a new \
-         service",
+        "replicas is immutable because it is part of the membership; create a new service",
     ),
     (
         "spec",
         "!has(self.replicas) || self.replicas >= 3 * self.faultTolerance + 1",
-        "replicas: to outvote f = faultTolerance faulty ones, 3f+1 replicas are needed; raise \
-         replicas, leave it out, or lower faultTolerance",
+        "replicas: tolerating f = faultTolerance faulty replicas requires at least 3f+1 replicas; \
+         increase replicas, omit it, or lower faultTolerance",
     ),
     (
         "spec",
@@ -52,53 +51,53 @@ const RULES: [(&str, &str, &str); 26] = [
          || (self.consensus.replyQuorum >= 2 * self.faultTolerance + 1 \
              && self.consensus.replyQuorum <= (has(self.replicas) ? self.replicas \
                  : 3 * self.faultTolerance + 1) - self.faultTolerance)",
-        "consensus.replyQuorum: a reply needs 2f+1 signers, or a lie could be signed, and at most \
-         n-f, or f silent replicas could stop every reply; choose from that range, or leave it out",
+        "consensus.replyQuorum: a proof needs at least 2f+1 signers to be safe, and at most n-f so \
+         that f faulty replicas cannot block responses; choose from that range, or omit it",
     ),
     (
         "spec",
         "!has(self.overrides) || self.overrides.all(o, o.ordinal < (has(self.replicas) \
              ? self.replicas : 3 * self.faultTolerance + 1))",
-        "overrides: replicas are numbered from 0 to n-1; name one of those as ordinal",
+        "overrides: replicas are numbered from 0 to n-1; use an ordinal in that range",
     ),
     (
         "spec",
         "!has(oldSelf.overrides) || oldSelf.overrides.all(o, o.incarnation <= 1 \
              || (has(self.overrides) && self.overrides.exists(m, m.ordinal == o.ordinal \
                  && m.incarnation >= o.incarnation)))",
-        "overrides: an incarnation never falls, for the volumes before it were given up; put the \
-         number back, or raise it",
+        "overrides: an incarnation cannot be decreased because earlier volumes were abandoned; \
+         restore the previous value, or increase it",
     ),
     (
         "spec.app",
         "has(self.determinism) == has(oldSelf.determinism) \
          && (!has(self.determinism) || self.determinism == oldSelf.determinism)",
-        "app.determinism is fixed when the service is made, for an app that is fed its history must \
-         find in it what it found then; make a new service",
+        "app.determinism is immutable because a replay must reproduce the original time and random \
+         numbers; create a new service",
     ),
     (
         "spec.app",
         "!self.concurrentReads || (has(self.determinism) ? self.determinism == 'Own' \
              : self.state.type != 'Memory')",
-        "app.concurrentReads: an app whose time and randomness are provided gets one request after \
-         the other; remove it, or choose `determinism: Own`",
+        "app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or \
+         set `determinism: Own`",
     ),
     (
         "spec.app.state",
         "self.type == oldSelf.type",
-        "app.state.type is fixed when the service is made, for it decides what is on the volumes; \
-         make a new service",
+        "app.state.type is immutable because it determines what the volumes hold; \
+         create a new service",
     ),
     (
         "spec.app.state",
         "self.type != 'Durable' || has(self.appliedPath)",
-        "app.state.appliedPath: a Durable app must say which request's effect it has stored; name \
-         the path that answers {\"ordinal\": N}, or choose Memory",
+        "app.state.appliedPath: a Durable app must report the last request that it applied; set \
+         the path that returns {\"ordinal\": N}, or choose Memory",
     ),
     (
         "spec.app.state",
         "self.type != 'Durable' || has(self.mountPath)",
-        "app.state.mountPath: a Durable app needs a volume; name the directory in which it keeps \
+        "app.state.mountPath: a Durable app needs a volume; set the directory in which it stores \
          its data",
     ),
     (
@@ -110,7 +109,7 @@ const RULES: [(&str, &str, &str); 26] = [
     (
         "spec.app.state",
         "self.type != 'None' || !has(self.snapshotPath)",
-        "app.state.snapshotPath: a stateless app has nothing to make a snapshot of; remove it, or \
+        "app.state.snapshotPath: a stateless app has no state to snapshot; remove it, or \
          choose Memory",
     ),
     (
@@ -121,41 +120,40 @@ const RULES: [(&str, &str, &str); 26] = [
     (
         "spec.app.port",
         "!(self in [15080, 15081, 15082])",
-        "app.port: the sidecar listens on 15080, 15081 and 15082 in the same pod; let the app \
-         listen elsewhere, such as on 8080",
+        "app.port: the sidecar listens on 15080, 15081 and 15082 in the same pod; use another \
+         port, such as 8080",
     ),
     ("spec.app.env[]", ONE_VALUE, ONE_VALUE_MESSAGE),
     ("spec.overrides[].env[]", ONE_VALUE, ONE_VALUE_MESSAGE),
     (
         "spec.app.files[]",
         "has(self.configMap) != has(self.secret)",
-        "app.files: files come from exactly one of configMap and secret; name one of them",
+        "app.files: exactly one of configMap and secret is required; set one of them",
     ),
     (
         "spec.http",
         "!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, \
          !(h in ['authorization', 'idempotency-key', 'content-digest', 'content-type', 'host']))",
-        "http.dropRequestHeaders: every request's proof names idempotency-key, content-digest, \
+        "http.dropRequestHeaders: proofs depend on idempotency-key, content-digest, \
          content-type, authorization and host; remove them from this list",
     ),
     (
         "spec.consensus",
         "has(self.replyQuorum) == has(oldSelf.replyQuorum) \
          && (!has(self.replyQuorum) || self.replyQuorum == oldSelf.replyQuorum)",
-        "consensus.replyQuorum is fixed when the service is made, for clients check proofs by it; \
-         make a new service",
+        "consensus.replyQuorum is immutable because it is part of the clients' trust policy; \
+         create a new service",
     ),
     (
         "spec.consensus",
         "self.checkpointInterval == oldSelf.checkpointInterval",
-        "consensus.checkpointInterval is fixed when the service is made, for all replicas must take \
-         their snapshots alike; make a new service",
+        "consensus.checkpointInterval is immutable because all replicas must take snapshots at the \
+         same sequences; create a new service",
     ),
     (
         "spec.proofs",
         "self.domain == oldSelf.domain",
-        "proofs.domain is fixed when the service is made, for it is part of what every proof is \
-         signed for; make a new service",
+        "proofs.domain is immutable because it is signed in every proof; create a new service",
     ),
     ("spec.storage.ledger", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
     ("spec.storage.app", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
@@ -163,20 +161,21 @@ const RULES: [(&str, &str, &str); 26] = [
 
 const ONE_VALUE: &str = "!(has(self.value) && has(self.valueFrom))";
 
-const ONE_VALUE_MESSAGE: &str = "env: a variable has either value or valueFrom; remove one of them";
+const ONE_VALUE_MESSAGE: &str = "env: a variable cannot have both value and valueFrom; remove one \
+    of them";
 
 const FIXED_VOLUME: &str = "self.accessMode == oldSelf.accessMode \
     && has(self.storageClassName) == has(oldSelf.storageClassName) \
     && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)";
 
-const FIXED_VOLUME_MESSAGE: &str = "storage: storageClassName and accessMode are fixed when the \
-    volumes are made; put them back, or make a new service";
+const FIXED_VOLUME_MESSAGE: &str = "storage: storageClassName and accessMode are immutable; \
+    restore the previous values, or create a new service";
 
 const SIZE: &str = "isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 \
     && self.matches('^[0-9]+(k|M|G|T|Ki|Mi|Gi|Ti)?$')";
 
-const SIZE_MESSAGE: &str =
-    "storage: write a whole number and a unit, such as 1Gi or 500Mi, of 64Mi at least";
+const SIZE_MESSAGE: &str = "storage: the size must be at least 64Mi, written as a whole number with the unit k, M, G, T, \
+     Ki, Mi, Gi or Ti; for example, write 1.5Gi as 1536Mi";
 
 /// Writes all of them into the schema.
 pub(super) fn apply(root: &mut Value) {
@@ -193,17 +192,10 @@ pub(super) fn apply(root: &mut Value) {
 /// What the API server is to check of a text whose field names that format, if it is one of the
 /// manifest's.
 pub(super) fn of_format(name: &str) -> Option<Value> {
-    let (longest, rule, message) = if let Some(shortest) = name.strip_prefix("duration from ") {
-        let rule = format!(
-            "self.matches('^[0-9]{{1,9}}(ms|s|m|h)( ?[0-9]{{1,9}}(ms|s|m|h)){{0,3}}$') \
-             && duration(self.replace(' ', '')) >= duration('{shortest}') \
-             && duration(self.replace(' ', '')) <= duration('8784h')"
-        );
-        let message = format!(
-            "write a duration from {shortest} to 8784h in ms, s, m and h, such as 500ms, 30s or 24h"
-        );
-        (32, rule, message)
-    } else if name == "size" {
+    if let Some(range) = DurationRange::named(name) {
+        return Some(json!({"maxLength": 32, "x-kubernetes-validations": of_duration(&range)}));
+    }
+    let (longest, rule, message) = if name == "size" {
         (32, SIZE.to_owned(), SIZE_MESSAGE.to_owned())
     } else {
         let format = Format::named(name)?;
@@ -225,4 +217,28 @@ pub(super) fn of_format(name: &str) -> Option<Value> {
     };
     let rules = json!([{"rule": rule, "message": message}]);
     Some(json!({"maxLength": longest, "x-kubernetes-validations": rules}))
+}
+
+/// Every duration field once accepted up to [`DurationRange::LONGEST`], and stored objects must stay
+/// updatable. Kubernetes 1.29 cannot exempt unchanged values from a rule that also applies on
+/// creation, so a lower limit is checked on changes only. The operator reports the remaining cases
+/// as `InvalidSpec`.
+fn of_duration(range: &DurationRange<'_>) -> Vec<Value> {
+    let DurationRange { shortest, longest } = range;
+    let (pattern, ceiling) = (DurationRange::PATTERN, DurationRange::LONGEST);
+    let value = "duration(self.replace(' ', ''))";
+    let rule = format!(
+        "self.matches('{pattern}') && {value} >= duration('{shortest}') \
+         && {value} <= duration('{ceiling}')"
+    );
+    let message = format!("write a duration from {shortest} to {longest}, in whole ms, s, m or h");
+    let mut rules = vec![json!({"rule": rule, "message": message})];
+    if *longest != ceiling {
+        let rule = format!(
+            "self == oldSelf || !self.matches('{pattern}') || {value} <= duration('{longest}')"
+        );
+        let message = format!("the duration cannot be changed to more than {longest}");
+        rules.push(json!({"rule": rule, "message": message}));
+    }
+    rules
 }

@@ -110,7 +110,7 @@ impl Material {
         data: Option<&BTreeMap<String, ByteString>>,
     ) -> Result<Self, AuthorityError> {
         let unusable = |name: &str| AuthorityError::Unusable {
-            what: format!("{name} is missing, or is not what it was"),
+            what: format!("{name} is missing or invalid"),
         };
         let text = |name: &str| {
             let field = data.and_then(|data| data.get(name));

@@ -1,4 +1,4 @@
-# consensus.checkpointInterval is fixed when the service is made
+# consensus.checkpointInterval is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# app.determinism is fixed when the service is made
+# app.determinism is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

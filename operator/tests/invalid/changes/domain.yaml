@@ -1,4 +1,4 @@
-# proofs.domain is fixed when the service is made
+# proofs.domain is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# faultTolerance is fixed when the service is made
+# faultTolerance is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# an incarnation never falls
+# an incarnation cannot be decreased
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

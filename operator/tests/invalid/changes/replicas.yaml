@@ -1,4 +1,4 @@
-# replicas is fixed when the service is made
+# replicas is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-# consensus.replyQuorum is fixed when the service is made
+# consensus.replyQuorum is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

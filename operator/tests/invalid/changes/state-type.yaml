@@ -1,4 +1,4 @@
-# app.state.type is fixed when the service is made
+# app.state.type is immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

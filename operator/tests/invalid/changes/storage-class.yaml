@@ -1,4 +1,4 @@
-# storageClassName and accessMode are fixed when the volumes are made
+# storageClassName and accessMode are immutable
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,19 +1,25 @@
-//! A manifest is read, or refused with a cause; a service that was read has its numbers.
+//! A manifest is read with valid sizes, or rejected with a printable message and a next step.
 
-use byzantine_resource::read;
+use byzantine_resource::{decode, read};
 
 pub(super) fn check(bytes: &[u8]) {
-    let Ok(text) = std::str::from_utf8(bytes) else {
-        return;
-    };
-    match read(text) {
+    match decode(bytes).and_then(|text| read(&text)) {
         Ok(service) => {
-            if service.problems().is_empty() {
-                let spec = &service.spec;
-                assert!(spec.replica_count() >= spec.fewest_replicas());
-                assert!(spec.reply_quorum() <= spec.replica_count());
-            }
+            let spec = &service.spec;
+            assert!(spec.replica_count() >= spec.fewest_replicas());
+            assert!(spec.reply_quorum() <= spec.replica_count());
+            assert_eq!(service.problems(), []);
+            let mut warnings = service.warnings().into_iter();
+            assert!(warnings.all(|warning| warning.path.starts_with("spec.")));
         }
-        Err(error) => assert!(!error.to_string().is_empty()),
+        Err(error) => {
+            let message = error.to_string();
+            assert!(message.contains("next: "), "{message}");
+            let mut characters = message.chars();
+            assert!(
+                !characters.any(|it| it.is_control() && it != '\n'),
+                "{message:?}"
+            );
+        }
     }
 }
