@@ -1,15 +1,16 @@
-// A `fetch` that accepts only what a quorum of a Byzantine service's replicas signed.
+// A `fetch` that accepts only responses that a quorum of a Byzantine service's replicas signed.
 //
-// One file without dependencies, so that a page can pin it by one hash. It has two halves: the
-// verifier, whose sections (§) and steps are those of docs/proof-format.md, and the client.
-// Keys, hashes and field values are byte strings, as in `atob` and `Headers`: one character a byte.
+// Generated from src/ by `npm run build`; do not edit. It is one file without dependencies, so
+// that a page can pin it with one hash. Sections (§) and steps refer to docs/proof-format.md.
+// Keys, hashes and field values are byte strings, as in `atob` and `Headers`: one character per byte.
 //
 // SPDX-License-Identifier: Apache-2.0
 // @ts-self-types="./byzantine.d.ts"
 
-// ---- Errors ----
+// ---- src/errors.js ----
+// The error class, and helpers that throw it.
 
-export class ByzantineError extends Error {
+class ByzantineError extends Error {
   name = 'ByzantineError'
 
   constructor(code, message, details) {
@@ -28,21 +29,10 @@ function amended(error, details, notes = []) {
   return new ByzantineError(error.code, message, { ...error, ...details })
 }
 
-// ---- Bytes and texts (§2) ----
+// ---- src/bytes.js ----
+// Conversions between bytes, byte strings and text (§2).
 
 const EMPTY = new Uint8Array()
-const DECIMAL = '(?:0|[1-9]\\d{0,18})'
-const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
-const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
-const ORIGIN = '[!-*,-~]{1,400}'
-
-/** The pattern of a text that consists of these lines. */
-const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
-const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
-const linesOf = (text) => text.split('\n').slice(0, -1)
-const fits63Bits = (number) => BigInt(number) < 2n ** 63n
-const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
-const isPrintable = (text) => /^[ -~]*$/.test(text)
 const toUtf8 = (text) => new TextEncoder().encode(text)
 const hexByte = (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')
 const hex = (bytes) => Array.from(bytes, hexByte).join('')
@@ -90,17 +80,6 @@ function fromUtf8(bytes) {
   return tryTo(() => decoder.decode(bytes)) ?? ''
 }
 
-/** Without outer spaces and tabs. The usual `[ \t]+$` would let a liar cost quadratic time. */
-const trim = (value) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? ''
-
-function valuesOf(fields, name) {
-  return fields.filter(([other]) => other.toLowerCase() === name).map(([, value]) => trim(value))
-}
-
-function membersOf(fields, name) {
-  return valuesOf(fields, name).flatMap((value) => value.toLowerCase().split(',').map(trim))
-}
-
 async function readUpTo(stream, limit) {
   const chunks = []
   const reader = stream?.getReader()
@@ -117,7 +96,8 @@ async function readUpTo(stream, limit) {
   return bytes
 }
 
-// ---- SHA-256 and strict Ed25519 (§2) ----
+// ---- src/crypto.js ----
+// SHA-256 and strict Ed25519, on top of Web Crypto (§2).
 
 const FIELD_PRIME = 2n ** 255n - 19n
 const GROUP_ORDER = 2n ** 252n + 27742317777372353535851937790883648493n
@@ -179,7 +159,28 @@ async function isSigned(key, signature, message) {
   return strict && subtle().verify('Ed25519', key, toBytes(signature), toBytes(message))
 }
 
-// ---- The policy (§4) ----
+// ---- src/grammar.js ----
+// Building blocks for the line-based text formats (§2).
+
+const DECIMAL = '(?:0|[1-9]\\d{0,18})'
+const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
+const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
+const ORIGIN = '[!-*,-~]{1,400}'
+
+/** The pattern of a text that consists of these lines. */
+const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
+
+const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
+const linesOf = (text) => text.split('\n').slice(0, -1)
+const fits63Bits = (number) => BigInt(number) < 2n ** 63n
+const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
+const isPrintable = (text) => /^[ -~]*$/.test(text)
+
+/** Without outer spaces and tabs. The usual `[ \t]+$` would let a liar cost quadratic time. */
+const trim = (value) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? ''
+
+// ---- src/policy.js ----
+// The policy: the keys that a proof is checked against (§4).
 
 const POLICY = grammar(
   `log (?<log>(?<origin>${ORIGIN})\\+[^ \n]+)(?: [^ \n]+)?`,
@@ -192,7 +193,7 @@ function demandOfPolicy(condition, why) {
   demand(condition, 'E_POLICY', `the policy ${why}. Get it anew from who operates the service`)
 }
 
-export async function parsePolicy(text) {
+async function parsePolicy(text) {
   demandOfPolicy(typeof text === 'string' && toUtf8(text).length <= 65536, 'is no text of ≤ 64 KiB')
   const parts = POLICY.exec(withoutLayout(text))?.groups
   demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
@@ -235,52 +236,78 @@ function quorumOf({ threshold, group }, replicas) {
   return quorum
 }
 
-// ---- The tree (§8) ----
+// ---- src/field-block.js ----
+// The block of certified header fields (§6; step 8).
 
-const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
+const MAX_BLOCK_BYTES = 96 * 1024
 
-/** The sides on which the siblings of a node stand, from it up to the root. */
-function sidesAbove(node, last) {
-  const sides = []
-  for (; last > 0n; node /= 2n, last /= 2n) {
-    if (node % 2n) sides.push('left')
-    else if (node < last) sides.push('right')
-  }
-  return sides
+const BLOCK = grammar(
+  'byzantine-fields/v1',
+  `request-fields (?<digest>${DIGEST})(?<listed>(?: ${TOKEN})*)`,
+  `request-dropped(?<dropped>(?: ${TOKEN})*)(?<fields>(?:\n.+)*)`,
+)
+
+const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
+
+const demandOfBlock = (condition) => demand(condition, 'E_FIELDS', 'the field block is malformed')
+
+async function checkBlock(leaf, text, format) {
+  const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
+  demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
+  return format.parseBlock(text)
 }
 
-async function climb(hash, siblings, sides) {
-  for (const [i, sibling] of siblings.entries()) {
-    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
-  }
-  return hash
+/**
+ * @param {string} text
+ * @returns {{ digest: string, listed: string[], dropped: string[], fields: string[][] }}
+ */
+function parseBlock(text) {
+  const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
+  demandOfBlock(parts)
+  const [listed, dropped] = [parts.listed, parts.dropped].map((names) => names.split(' ').slice(1))
+  demandOfBlock(ascends(listed) && ascends(dropped))
+  return { digest: parts.digest, listed, dropped, fields: parseFields(parts.fields) }
 }
 
-async function leadsTo(root, hash, siblings, sides) {
-  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
+/**
+ * @param {string} text Field lines, each after a line feed.
+ * @returns {string[][]}
+ */
+function parseFields(text) {
+  const fields = text.split('\n').slice(1).map(parseField)
+  demandOfBlock(fields.every(([name], i) => i === 0 || fields[i - 1][0] <= name))
+  return fields
 }
 
-const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
-
-async function isConsistent([first, second], path) {
-  if (first.origin !== second.origin || first.size === 0n) return false
-  if (first.size === second.size) return path.length === 0 && first.root === second.root
-  let [node, last] = [first.size - 1n, second.size - 1n]
-  while (node % 2n) [node, last] = [node / 2n, last / 2n]
-  const [start, ...siblings] = node === 0n ? [first.root, ...path] : path
-  const sides = sidesAbove(node, last)
-  if (!(await leadsTo(second.root, start, siblings, sides))) return false
-  const older = siblings.filter((_, i) => sides[i] === 'left')
-  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
+function parseField(line) {
+  const [, name, binary, text] = FIELD.exec(line) ?? []
+  const value = binary ? fromBase64(text) : text
+  demandOfBlock(name && value === trim(value) && /^[\t -~\x80-\xff]*$/.test(value))
+  demandOfBlock(!binary || !isPrintable(value))
+  return [name, value]
 }
 
-// ---- The proof's form (§9, §10; steps 1 and 2) ----
+// ---- src/headers.js ----
+// Lookup in a list of header fields.
+
+function valuesOf(fields, name) {
+  return fields.filter(([other]) => other.toLowerCase() === name).map(([, value]) => trim(value))
+}
+
+function membersOf(fields, name) {
+  return valuesOf(fields, name).flatMap((value) => value.toLowerCase().split(',').map(trim))
+}
+
+// ---- src/proof.js ----
+// Parsing of proofs (§9, §10; steps 1 and 2).
 
 const WELL_KNOWN = '/.well-known/byzantine'
-const MAX_BLOCK_BYTES = 96 * 1024
+const PROOF_RELATION = 'rel="https://byzantine.dev/rel/proof"'
+
 const MAX_PROOF_BYTES = 160 * 1024
 const MAX_HEADER_BYTES = 192 * 1024
 const CHECKPOINT = grammar(`(${ORIGIN})`, `(${DECIMAL})`, `(${DIGEST})`)
+
 const PROOF = grammar(
   'c2sp\\.org/tlog-proof@v1',
   'extra (?<extra>.+)',
@@ -333,37 +360,8 @@ function parseSignature(line) {
   return { name, id: bytes.slice(0, 4), bytes: bytes.slice(4) }
 }
 
-// ---- Who signed (steps 3 to 5) ----
-
-const belongsTo = (line, key) => line.name === key.name && line.id === key.id
-
-async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
-  const foreign = `the proof is of ${checkpoint.origin}, the policy of ${policy.origin}`
-  demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
-  const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
-  const cosigned = signers.map(async (replica, i) => {
-    // The line of an unknown key says nothing; the count below refuses it.
-    if (replica < 0) return true
-    const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
-    onSignature?.({ replica, valid })
-    return valid
-  })
-  const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
-  const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
-  const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
-  demand(invalid < 0, 'E_SIGNATURE', `what stands for the signature of ${whose} is not valid`)
-  const enough = signers.length === policy.quorum && ascends([-1, ...signers])
-  demand(enough, 'E_QUORUM', `not exactly ${policy.quorum} known replicas signed, in order`)
-  return signers
-}
-
-async function isCosigned(key, bytes, checkpoint) {
-  const time = bigEndian(bytes.slice(0, 8))
-  const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
-  return fits63Bits(time) && isSigned(key, bytes.slice(8), message)
-}
-
-// ---- What they signed (§6, §7; steps 6 to 8) ----
+// ---- src/leaf.js ----
+// The response leaf (§7; step 6).
 
 const LEAF = grammar(
   'byzantine-response/v1',
@@ -380,12 +378,20 @@ const LEAF = grammar(
   `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
   `state (?:${DIGEST}|-)`,
 )
-const BLOCK = grammar(
-  'byzantine-fields/v1',
-  `request-fields (?<digest>${DIGEST})(?<listed>(?: ${TOKEN})*)`,
-  `request-dropped(?<dropped>(?: ${TOKEN})*)(?<fields>(?:\n.+)*)`,
+
+const LEGACY_LEAF = grammar(
+  'byzantine-response/v1',
+  `origin (?<origin>${ORIGIN})`,
+  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
+  `time (?<time>${DECIMAL})`,
+  'kind (?<kind>app|verdict|reused|limit)',
+  `key (?<key>${DIGEST})`,
+  `request (?<request>${DIGEST})`,
+  'status (?<status>[2-9]\\d\\d)',
+  `fields (?<fields>${DIGEST})`,
+  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
+  `state (?:${DIGEST}|-)`,
 )
-const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
 
 function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
@@ -396,54 +402,15 @@ function parseLeaf(policy, text) {
   return { ...leaf, text }
 }
 
-async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
-  const sides = sidesAbove(index, size - 1n)
-  const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
-  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the tree that was signed`)
-  return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
+async function proofLink({ key, text }) {
+  return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
 }
 
-const demandOfBlock = (condition) => demand(condition, 'E_FIELDS', 'the field block is malformed')
-
-async function checkBlock(leaf, text, format) {
-  const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
-  demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
-  return format.parseBlock(text)
-}
-
-/**
- * @param {string} text
- * @returns {{ digest: string, listed: string[], dropped: string[], fields: string[][] }}
- */
-function parseBlock(text) {
-  const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
-  demandOfBlock(parts)
-  const [listed, dropped] = [parts.listed, parts.dropped].map((names) => names.split(' ').slice(1))
-  demandOfBlock(ascends(listed) && ascends(dropped))
-  return { digest: parts.digest, listed, dropped, fields: parseFields(parts.fields) }
-}
-
-/**
- * @param {string} text Field lines, each after a line feed.
- * @returns {string[][]}
- */
-function parseFields(text) {
-  const fields = text.split('\n').slice(1).map(parseField)
-  demandOfBlock(fields.every(([name], i) => i === 0 || fields[i - 1][0] <= name))
-  return fields
-}
-
-function parseField(line) {
-  const [, name, binary, text] = FIELD.exec(line) ?? []
-  const value = binary ? fromBase64(text) : text
-  demandOfBlock(name && value === trim(value) && /^[\t -~\x80-\xff]*$/.test(value))
-  demandOfBlock(!binary || !isPrintable(value))
-  return [name, value]
-}
-
-// ---- What was asked (§5; steps 10 and 11) ----
+// ---- src/request.js ----
+// Comparison of the request with the certified one (§5; steps 10 and 11).
 
 const IN_FIRST_DIGEST = ['authorization', 'content-type']
+
 const NEVER_FORWARDED = new RegExp(
   '^(accept-encoding|byzantine-.*|cache-control|cdn-loop|connection|content-length|expect|' +
     'forwarded|host|http2-settings|idempotency-key|keep-alive|origin|pragma|priority|' +
@@ -544,98 +511,9 @@ function forwardedNames(headers, dropped) {
   return names.filter((name) => !apart.includes(name) && !isDropped(hyphenated(name)))
 }
 
-// ---- What arrived (steps 12 to 16) ----
+// ---- src/legacy.js ----
+// The legacy proof format (§14).
 
-const PROOF_RELATION = 'rel="https://byzantine.dev/rel/proof"'
-
-function checkStatus(leaf, { status }) {
-  const altered = `the status is ${status}, but the replicas certified ${leaf.status}`
-  demand(status === Number(leaf.status), 'E_STATUS', altered)
-}
-
-async function checkFields(leaf, { fields }, { headers, partial }, format) {
-  for (const field of new Set(fields.map(([name]) => name))) {
-    if (field === 'content-encoding' || field === 'vary') continue
-    const exempt = field === 'link' && (await format.proofLink(leaf))
-    const linesIn = (pairs) => valuesOf(pairs, field).filter((value) => value !== exempt)
-    const [certified, received] = [linesIn(fields), linesIn(headers)]
-    // Browsers hide fields from scripts. That does no harm: the proof's are handed on.
-    if (partial && received.length === 0) continue
-    const altered = `the field \`${field}\` was altered after the replicas certified it`
-    demand(isSameField(field, certified, received), 'E_FIELDS', altered, { field })
-  }
-}
-
-async function proofLink({ key, text }) {
-  return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
-}
-
-function isSameField(name, certified, received) {
-  if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
-    return JSON.stringify(certified) === JSON.stringify(received)
-  }
-  const [expected, found] = [certified.join(', '), received.join(', ')]
-  return found === expected || (name === 'etag' && found === `W/${expected}`)
-}
-
-async function checkBody(leaf, { headers, body }) {
-  const length = Number(leaf.length)
-  const isCertified = async (bytes) =>
-    bytes?.length === length && (await sha256Base64(bytes)) === leaf.content
-  if (await isCertified(body)) return body
-  const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
-  const altered = 'the body was altered after the replicas certified it'
-  demand(await isCertified(decoded), 'E_BODY', altered)
-  return decoded
-}
-
-/** The content under the codings, or `undefined` if they cannot be undone within `limit` bytes. */
-async function decode(body, codings, limit) {
-  if (codings.length > 3) return undefined
-  for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
-  return body
-}
-
-async function undo(coding, body, limit) {
-  if (coding === 'identity') return body
-  if (!['gzip', 'x-gzip', 'deflate'].includes(coding)) return undefined
-  const inflater = new DecompressionStream(coding.replace('x-', ''))
-  return readUpTo(new Response(body).body.pipeThrough(inflater), limit).catch(() => undefined)
-}
-
-function checkAge(leaf, { nowMs, maxAgeMs }) {
-  const age = (nowMs ?? Date.now()) - Number(leaf.time)
-  demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)
-}
-
-async function checkContinuity(checkpoint, seen) {
-  const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
-  if (!(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
-}
-
-function rollback([first, second], details) {
-  const message =
-    `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
-    'forked or set back. Keep both checkpoints, and tell who operates the service'
-  const checkpoints = [first.text, second.text]
-  return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
-}
-
-// ---- The legacy format (§14) ----
-
-const LEGACY_LEAF = grammar(
-  'byzantine-response/v1',
-  `origin (?<origin>${ORIGIN})`,
-  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
-  `time (?<time>${DECIMAL})`,
-  'kind (?<kind>app|verdict|reused|limit)',
-  `key (?<key>${DIGEST})`,
-  `request (?<request>${DIGEST})`,
-  'status (?<status>[2-9]\\d\\d)',
-  `fields (?<fields>${DIGEST})`,
-  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
-  `state (?:${DIGEST}|-)`,
-)
 const LEGACY_BLOCK = grammar(
   `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
   'byzantine-fields/v1(?<fields>(?:\n.+)*)',
@@ -684,7 +562,158 @@ const LEGACY = {
   facts: (_, { covered }) => ({ legacy: true, covered }),
 }
 
-// ---- Verification (§11) ----
+// ---- src/merkle.js ----
+// Inclusion and consistency in the Merkle tree (§8; steps 7 and 16).
+
+const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
+
+/** The sides on which the siblings of a node stand, from it up to the root. */
+function sidesAbove(node, last) {
+  const sides = []
+  for (; last > 0n; node /= 2n, last /= 2n) {
+    if (node % 2n) sides.push('left')
+    else if (node < last) sides.push('right')
+  }
+  return sides
+}
+
+async function climb(hash, siblings, sides) {
+  for (const [i, sibling] of siblings.entries()) {
+    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
+  }
+  return hash
+}
+
+async function leadsTo(root, hash, siblings, sides) {
+  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
+}
+
+const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
+
+async function isConsistent([first, second], path) {
+  if (first.origin !== second.origin || first.size === 0n) return false
+  if (first.size === second.size) return path.length === 0 && first.root === second.root
+  let [node, last] = [first.size - 1n, second.size - 1n]
+  while (node % 2n) [node, last] = [node / 2n, last / 2n]
+  const [start, ...siblings] = node === 0n ? [first.root, ...path] : path
+  const sides = sidesAbove(node, last)
+  if (!(await leadsTo(second.root, start, siblings, sides))) return false
+  const older = siblings.filter((_, i) => sides[i] === 'left')
+  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
+}
+
+async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
+  const sides = sidesAbove(index, size - 1n)
+  const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
+  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the tree that was signed`)
+  return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
+}
+
+async function checkContinuity(checkpoint, seen) {
+  const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
+  if (!(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
+}
+
+function rollback([first, second], details) {
+  const message =
+    `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
+    'forked or set back. Keep both checkpoints, and tell who operates the service'
+  const checkpoints = [first.text, second.text]
+  return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
+}
+
+// ---- src/response.js ----
+// Comparison of the response with the certified one (steps 12 to 15).
+
+function checkStatus(leaf, { status }) {
+  const altered = `the status is ${status}, but the replicas certified ${leaf.status}`
+  demand(status === Number(leaf.status), 'E_STATUS', altered)
+}
+
+async function checkFields(leaf, { fields }, { headers, partial }, format) {
+  for (const field of new Set(fields.map(([name]) => name))) {
+    if (field === 'content-encoding' || field === 'vary') continue
+    const exempt = field === 'link' && (await format.proofLink(leaf))
+    const linesIn = (pairs) => valuesOf(pairs, field).filter((value) => value !== exempt)
+    const [certified, received] = [linesIn(fields), linesIn(headers)]
+    // Browsers hide fields from scripts. That does no harm: the proof's are handed on.
+    if (partial && received.length === 0) continue
+    const altered = `the field \`${field}\` was altered after the replicas certified it`
+    demand(isSameField(field, certified, received), 'E_FIELDS', altered, { field })
+  }
+}
+
+function isSameField(name, certified, received) {
+  if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
+    return JSON.stringify(certified) === JSON.stringify(received)
+  }
+  const [expected, found] = [certified.join(', '), received.join(', ')]
+  return found === expected || (name === 'etag' && found === `W/${expected}`)
+}
+
+async function checkBody(leaf, { headers, body }) {
+  const length = Number(leaf.length)
+  const isCertified = async (bytes) =>
+    bytes?.length === length && (await sha256Base64(bytes)) === leaf.content
+  if (await isCertified(body)) return body
+  const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
+  const altered = 'the body was altered after the replicas certified it'
+  demand(await isCertified(decoded), 'E_BODY', altered)
+  return decoded
+}
+
+/** The content under the codings, or `undefined` if they cannot be undone within `limit` bytes. */
+async function decode(body, codings, limit) {
+  if (codings.length > 3) return undefined
+  for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
+  return body
+}
+
+async function undo(coding, body, limit) {
+  if (coding === 'identity') return body
+  if (!['gzip', 'x-gzip', 'deflate'].includes(coding)) return undefined
+  const inflater = new DecompressionStream(coding.replace('x-', ''))
+  return readUpTo(new Response(body).body.pipeThrough(inflater), limit).catch(() => undefined)
+}
+
+function checkAge(leaf, { nowMs, maxAgeMs }) {
+  const age = (nowMs ?? Date.now()) - Number(leaf.time)
+  demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)
+}
+
+// ---- src/signatures.js ----
+// The checkpoint's signatures (steps 3 to 5).
+
+const belongsTo = (line, key) => line.name === key.name && line.id === key.id
+
+async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
+  const foreign = `the proof is of ${checkpoint.origin}, the policy of ${policy.origin}`
+  demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
+  const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
+  const cosigned = signers.map(async (replica, i) => {
+    // The line of an unknown key says nothing; the count below refuses it.
+    if (replica < 0) return true
+    const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
+    onSignature?.({ replica, valid })
+    return valid
+  })
+  const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
+  const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
+  const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
+  demand(invalid < 0, 'E_SIGNATURE', `what stands for the signature of ${whose} is not valid`)
+  const enough = signers.length === policy.quorum && ascends([-1, ...signers])
+  demand(enough, 'E_QUORUM', `not exactly ${policy.quorum} known replicas signed, in order`)
+  return signers
+}
+
+async function isCosigned(key, bytes, checkpoint) {
+  const time = bigEndian(bytes.slice(0, 8))
+  const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
+  return fits63Bits(time) && isSigned(key, bytes.slice(8), message)
+}
+
+// ---- src/verify.js ----
+// Verification: all steps in their order (§11).
 
 /** @type {Format} */
 const CURRENT = {
@@ -696,12 +725,12 @@ const CURRENT = {
   facts: (leaf) => ({ untilMs: Number(leaf.until) }),
 }
 
-export async function verify(policy, response, conditions = {}) {
+async function verify(policy, response, conditions = {}) {
   return verifyIn(() => CURRENT, policy, response, conditions)
 }
 
 /** @type {import('./byzantine.js').verifySaved} */
-export async function verifySaved(policy, response, conditions = {}) {
+async function verifySaved(policy, response, conditions = {}) {
   const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
   return { legacy: false, ...(await verifyIn(formatOf, policy, response, conditions)) }
 }
@@ -755,35 +784,12 @@ function factsOf(proof, leaf) {
   }
 }
 
-// ---- The client: time ----
-
-/** Runs `work` with a signal that aborts with `outer`, after `ms`, and when the work is over. */
-async function within(ms, outer, work) {
-  outer?.throwIfAborted()
-  const inner = new AbortController()
-  const follow = () => inner.abort(outer.reason)
-  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no answer within ${ms} ms`))
-  const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
-  outer?.addEventListener('abort', follow)
-  try {
-    return await Promise.race([aborted(inner.signal), work(inner.signal)])
-  } finally {
-    clearTimeout(timer)
-    outer?.removeEventListener('abort', follow)
-    inner.abort('over')
-  }
-}
-
-function aborted(signal) {
-  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
-}
-
-const pause = (ms, signal) => within(ms, signal, aborted).catch(() => signal.throwIfAborted())
-
-// ---- One exchange with one gateway ----
+// ---- src/client/exchange.js ----
+// One HTTP exchange with one gateway.
 
 /** A shorter body is sent whole before a gateway can close the connection. */
 const LONG_UPLOAD_BYTES = 16 * 1024
+
 const MAX_SERVICE_BYTES = 64 * 1024
 
 const PROOF_LINK = new RegExp(
@@ -865,131 +871,34 @@ function withoutProof({ status, headers, body }) {
   })
 }
 
-// ---- Whom to ask first ----
+// ---- src/client/timeout.js ----
+// Timeouts and cancellation.
 
-const SHUNNED_MS = 10_000
-
-class Gateways {
-  #records
-  #turn = Math.floor(Math.random() * 2 ** 30)
-
-  constructor(servers) {
-    const blank = (gateway) => [gateway, { gateway, lies: 0, failures: 0, failedAtMs: 0 }]
-    this.#records = new Map(servers.map(blank))
-  }
-
-  /** All of them: the sound ones in rotation, then who failed lately, then who ever lied. */
-  nextLap() {
-    const ranks = [[], [], []]
-    for (const { gateway, lies, failedAtMs } of this.#records.values()) {
-      ranks[lies > 0 ? 2 : Number(Date.now() - failedAtMs < SHUNNED_MS)].push(gateway)
-    }
-    const turn = this.#turn++
-    return ranks.flatMap((rank) => rank.map((_, i) => rank[(turn + i) % rank.length]))
-  }
-
-  failed(gateway) {
-    this.#records.get(gateway).failures++
-    this.shun(gateway)
-  }
-
-  shun(gateway) {
-    this.#records.get(gateway).failedAtMs = Date.now()
-  }
-
-  lied(error) {
-    const record = this.#records.get(error.gateway)
-    record.lies++
-    record.lastLie = error
-  }
-
-  noticed() {
-    return [...this.#records.values()].filter(({ failures }) => failures).map((it) => ({ ...it }))
+/** Runs `work` with a signal that aborts with `outer`, after `ms`, and when the work is over. */
+async function within(ms, outer, work) {
+  outer?.throwIfAborted()
+  const inner = new AbortController()
+  const follow = () => inner.abort(outer.reason)
+  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no answer within ${ms} ms`))
+  const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
+  outer?.addEventListener('abort', follow)
+  try {
+    return await Promise.race([aborted(inner.signal), work(inner.signal)])
+  } finally {
+    clearTimeout(timer)
+    outer?.removeEventListener('abort', follow)
+    inner.abort('over')
   }
 }
 
-// ---- One log, never two (step 16) ----
-
-const MAX_PATH_BYTES = 64 * 45
-const HEAD_START_MS = 1000
-
-class Log {
-  #settings
-  #gateways
-  #linking = new Map()
-  #queue = Promise.resolve()
-  /** What `largest` will be if all in the queue are admitted. */
-  #expected
-
-  constructor(settings, gateways) {
-    this.#settings = settings
-    this.#gateways = gateways
-    this.largest = settings.checkpoint ? parseCheckpoint(settings.checkpoint) : undefined
-  }
-
-  /**
-   * Demands consistency with the largest checkpoint. Calls take turns, or two of them could each
-   * accept a branch; but each asks for its path at once, so that none waits for a row of questions.
-   */
-  admit(checkpoint, gateway, faults) {
-    this.largest ??= checkpoint
-    const linkTo = (known) => this.#linkOnce(bySize(known, checkpoint), gateway, faults)
-    const expected = this.#expected ?? this.largest
-    const early = linkTo(expected)
-    early.catch(() => (this.#expected = undefined))
-    this.#expected = bySize(expected, checkpoint)[1]
-    const turn = this.#queue.then(async () => {
-      await (this.largest.text === expected.text ? early : linkTo(this.largest))
-      this.largest = bySize(this.largest, checkpoint)[1]
-    })
-    this.#queue = turn.catch(() => undefined)
-    return turn
-  }
-
-  /** The answers of one batch share their checkpoint, and so one question. */
-  #linkOnce(trees, gateway, faults) {
-    const name = trees[0].text + trees[1].text
-    const forget = () => this.#linking.delete(name)
-    const linking = this.#linking.get(name) ?? this.#link(trees, gateway, faults).finally(forget)
-    this.#linking.set(name, linking)
-    return linking
-  }
-
-  /** A bad path proves nothing and a good one everything, whoever sends it. */
-  async #link(trees, gateway, faults) {
-    if (trees[0].size === trees[1].size) {
-      if (await isConsistent(trees, [])) return
-      throw rollback(trees, { proven: true })
-    }
-    const { servers, timeoutMs } = this.#settings
-    const deniers = new Set()
-    const askAll = (gateways, ms) =>
-      within(ms, undefined, (signal) =>
-        Promise.any(gateways.map((one) => this.#askPath(one, trees, deniers, signal))),
-      )
-    try {
-      await askAll([gateway], HEAD_START_MS).catch(() => {
-        this.#gateways.shun(gateway)
-        return askAll(servers, timeoutMs)
-      })
-    } catch {
-      const denied = deniers.size > faults || deniers.size === servers.length
-      demand(denied, 'E_BUSY', 'no gateway has shown yet that the log continues the one seen')
-      throw rollback(trees)
-    }
-  }
-
-  async #askPath(gateway, trees, deniers, signal) {
-    const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
-    const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)
-    const path = linesOf(fromUtf8(body)).map(fromBase64)
-    if (path.every((hash) => hash.length === 32) && (await isConsistent(trees, path))) return
-    if (status === 200 || status === 404) deniers.add(gateway)
-    throw rollback(trees)
-  }
+function aborted(signal) {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
 }
 
-// ---- One request under one key, at as many gateways as it takes ----
+const pause = (ms, signal) => within(ms, signal, aborted).catch(() => signal.throwIfAborted())
+
+// ---- src/client/call.js ----
+// Failover: one request under one idempotency key, sent until a response verifies.
 
 const FIRST_PAUSE_MS = 200
 const LONGEST_PAUSE_MS = 2000
@@ -1141,17 +1050,14 @@ async function callWithOwnKey(client, request, signal) {
   }
 }
 
-// ---- The semantics of `fetch` ----
+// ---- src/client/fetch.js ----
+// The semantics of `fetch`: `Request`, redirects and `Response`.
 
 const MAX_REDIRECTS = 20
 const REDIRECTS = [301, 302, 303, 307, 308]
+
 /** What runtimes add unasked. Set here, the values are known and can be checked. */
 const USUAL_FIELDS = { accept: '*/*', 'accept-language': '*', 'user-agent': 'byzantine-js' }
-
-/** Browsers keep some fields to themselves, in both directions. */
-function isBrowser() {
-  return !new Request('http://localhost', { headers: { cookie: 'a=b' } }).headers.has('cookie')
-}
 
 function targetAt(servers, url) {
   const { origin, pathname, search } = new URL(url)
@@ -1247,6 +1153,140 @@ function adorn(response, properties) {
   return response
 }
 
+// ---- src/client/gateways.js ----
+// The gateways' failures, and the order in which gateways are tried.
+
+const SHUNNED_MS = 10_000
+
+class Gateways {
+  #records
+  #turn = Math.floor(Math.random() * 2 ** 30)
+
+  constructor(servers) {
+    const blank = (gateway) => [gateway, { gateway, lies: 0, failures: 0, failedAtMs: 0 }]
+    this.#records = new Map(servers.map(blank))
+  }
+
+  /** All of them: the sound ones in rotation, then who failed lately, then who ever lied. */
+  nextLap() {
+    const ranks = [[], [], []]
+    for (const { gateway, lies, failedAtMs } of this.#records.values()) {
+      ranks[lies > 0 ? 2 : Number(Date.now() - failedAtMs < SHUNNED_MS)].push(gateway)
+    }
+    const turn = this.#turn++
+    return ranks.flatMap((rank) => rank.map((_, i) => rank[(turn + i) % rank.length]))
+  }
+
+  failed(gateway) {
+    this.#records.get(gateway).failures++
+    this.shun(gateway)
+  }
+
+  shun(gateway) {
+    this.#records.get(gateway).failedAtMs = Date.now()
+  }
+
+  lied(error) {
+    const record = this.#records.get(error.gateway)
+    record.lies++
+    record.lastLie = error
+  }
+
+  noticed() {
+    return [...this.#records.values()].filter(({ failures }) => failures).map((it) => ({ ...it }))
+  }
+}
+
+// ---- src/client/log.js ----
+// Fork detection: all responses must belong to one log (step 16).
+
+const MAX_PATH_BYTES = 64 * 45
+const HEAD_START_MS = 1000
+
+class Log {
+  #settings
+  #gateways
+  #linking = new Map()
+  #queue = Promise.resolve()
+  /** What `largest` will be if all in the queue are admitted. */
+  #expected
+
+  constructor(settings, gateways) {
+    this.#settings = settings
+    this.#gateways = gateways
+    this.largest = settings.checkpoint ? parseCheckpoint(settings.checkpoint) : undefined
+  }
+
+  /**
+   * Demands consistency with the largest checkpoint. Calls take turns, or two of them could each
+   * accept a branch; but each asks for its path at once, so that none waits for a row of questions.
+   */
+  admit(checkpoint, gateway, faults) {
+    this.largest ??= checkpoint
+    const linkTo = (known) => this.#linkOnce(bySize(known, checkpoint), gateway, faults)
+    const expected = this.#expected ?? this.largest
+    const early = linkTo(expected)
+    early.catch(() => (this.#expected = undefined))
+    this.#expected = bySize(expected, checkpoint)[1]
+    const turn = this.#queue.then(async () => {
+      await (this.largest.text === expected.text ? early : linkTo(this.largest))
+      this.largest = bySize(this.largest, checkpoint)[1]
+    })
+    this.#queue = turn.catch(() => undefined)
+    return turn
+  }
+
+  /** The answers of one batch share their checkpoint, and so one question. */
+  #linkOnce(trees, gateway, faults) {
+    const name = trees[0].text + trees[1].text
+    const forget = () => this.#linking.delete(name)
+    const linking = this.#linking.get(name) ?? this.#link(trees, gateway, faults).finally(forget)
+    this.#linking.set(name, linking)
+    return linking
+  }
+
+  /** A bad path proves nothing and a good one everything, whoever sends it. */
+  async #link(trees, gateway, faults) {
+    if (trees[0].size === trees[1].size) {
+      if (await isConsistent(trees, [])) return
+      throw rollback(trees, { proven: true })
+    }
+    const { servers, timeoutMs } = this.#settings
+    const deniers = new Set()
+    const askAll = (gateways, ms) =>
+      within(ms, undefined, (signal) =>
+        Promise.any(gateways.map((one) => this.#askPath(one, trees, deniers, signal))),
+      )
+    try {
+      await askAll([gateway], HEAD_START_MS).catch(() => {
+        this.#gateways.shun(gateway)
+        return askAll(servers, timeoutMs)
+      })
+    } catch {
+      const denied = deniers.size > faults || deniers.size === servers.length
+      demand(denied, 'E_BUSY', 'no gateway has shown yet that the log continues the one seen')
+      throw rollback(trees)
+    }
+  }
+
+  async #askPath(gateway, trees, deniers, signal) {
+    const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
+    const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)
+    const path = linesOf(fromUtf8(body)).map(fromBase64)
+    if (path.every((hash) => hash.length === 32) && (await isConsistent(trees, path))) return
+    if (status === 200 || status === 404) deniers.add(gateway)
+    throw rollback(trees)
+  }
+}
+
+// ---- src/client/settings.js ----
+// Validation and defaults of the client's options.
+
+/** Browsers keep some fields to themselves, in both directions. */
+function isBrowser() {
+  return !new Request('http://localhost', { headers: { cookie: 'a=b' } }).headers.has('cookie')
+}
+
 function originOf(server) {
   const { origin, href } = tryTo(() => new URL(server)) ?? {}
   if (/^https?:/.test(origin) && href === `${origin}/`) return origin
@@ -1260,7 +1300,10 @@ function settingsOf(options) {
   return { ...options, servers, timeoutMs, deadlineMs, maxBodyBytes, partial: isBrowser() }
 }
 
-export function createClient(options) {
+// ---- src/client/client.js ----
+// The public client.
+
+function createClient(options) {
   const settings = settingsOf(options)
   const gateways = new Gateways(settings.servers)
   const log = new Log(settings, gateways)
@@ -1277,3 +1320,8 @@ export function createClient(options) {
     checkpoint: () => log.largest?.text,
   }
 }
+
+// ---- src/index.js ----
+// The public API. `npm run build` bundles it into ../byzantine.js.
+
+export { ByzantineError, createClient, parsePolicy, verify, verifySaved }

@@ -25,9 +25,11 @@ test('the module is at most 12 kB, minified and gzipped', async (t) => {
   assert.ok(length <= 12_000)
 })
 
-test('exports and error codes are the declared ones', () => {
-  const names = (file) => new Set(read(file).match(/'E_\w+'|(?<=^export .*(function|class) )\w+/gm))
-  assert.deepEqual(names('byzantine.js'), names('byzantine.d.ts'))
+test('exports and error codes are the declared ones', async () => {
+  const declared = read('byzantine.d.ts').match(/(?<=^export (function|class) )\w+/gm)
+  assert.deepEqual(Object.keys(await import('../byzantine.js')), declared.sort())
+  const codes = (file) => new Set(read(file).match(/'E_\w+'/g))
+  assert.deepEqual(codes('byzantine.js'), codes('byzantine.d.ts'))
 })
 
 function install(directory) {

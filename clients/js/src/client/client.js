@@ -1,0 +1,25 @@
+// The public client.
+
+import { parsePolicy } from '../policy.js'
+import { verifiedFetch } from './fetch.js'
+import { Gateways } from './gateways.js'
+import { Log } from './log.js'
+import { settingsOf } from './settings.js'
+
+export function createClient(options) {
+  const settings = settingsOf(options)
+  const gateways = new Gateways(settings.servers)
+  const log = new Log(settings, gateways)
+  let parsing
+  return {
+    async fetch(input, init) {
+      const resource = input instanceof Request ? input : new URL(input, settings.servers[0])
+      const request = new Request(resource, init)
+      if (request.integrity) throw new TypeError('for `integrity`, compare certified.digests()')
+      const policy = await (parsing ??= parsePolicy(settings.policy))
+      return verifiedFetch({ settings, gateways, log, policy }, request)
+    },
+    noticed: () => gateways.noticed(),
+    checkpoint: () => log.largest?.text,
+  }
+}

@@ -1,0 +1,64 @@
+// SHA-256 and strict Ed25519, on top of Web Crypto (§2).
+
+import { fromBytes, littleEndian, toBytes } from './bytes.js'
+import { ByzantineError, demand } from './errors.js'
+
+const FIELD_PRIME = 2n ** 255n - 19n
+const GROUP_ORDER = 2n ** 252n + 27742317777372353535851937790883648493n
+const PKCS8_BEFORE_SEED = atob('MC4CAQAwBQYDK2VwBCIEIA==')
+
+function subtle() {
+  const message =
+    'proofs cannot be checked without crypto.subtle, which browsers give to secure contexts ' +
+    'only. Load this page over HTTPS or from localhost, or go through `byz proxy`'
+  demand(globalThis.crypto?.subtle, 'E_NO_CRYPTO', message)
+  return crypto.subtle
+}
+
+export const digest = async (algorithm, bytes) => fromBytes(await subtle().digest(algorithm, bytes))
+export const sha256 = (data) => digest('SHA-256', typeof data === 'string' ? toBytes(data) : data)
+export const sha256Base64 = async (data) => btoa(await sha256(data))
+const yOf = (point) => littleEndian(point) % 2n ** 255n
+
+/**
+ * Whether a point is encoded canonically and not of small order, which Web Crypto need not ask.
+ * The factors vanish for the orders 4, then 1 and 2, then 8 (where x² = −y²).
+ */
+export function isStrong(point) {
+  const y = yOf(point)
+  const product = y * (y * y - 1n) * (121665n * y ** 4n - 121666n * (2n * y * y - 1n))
+  return y < FIELD_PRIME && product % FIELD_PRIME !== 0n
+}
+
+/** Whether x² = (y² − 1) / (d·y² + 1) has a solution, by Euler's criterion. */
+export function isOnCurve(point) {
+  const y = yOf(point)
+  let base = 121666n * (y * y - 1n) * (121666n + (FIELD_PRIME - 121665n) * y * y)
+  let power = 1n
+  for (let exponent = FIELD_PRIME / 2n; exponent > 0n; exponent /= 2n) {
+    if (exponent % 2n) power = (power * base) % FIELD_PRIME
+    base = (base * base) % FIELD_PRIME
+  }
+  return power === 1n
+}
+
+export async function importKey(format, bytes, usage) {
+  try {
+    return await subtle().importKey(format, toBytes(bytes), 'Ed25519', true, [usage])
+  } catch (cause) {
+    const remedy = 'Use Chrome 137, Firefox 129, Safari 17, Node 20 or later, or `byz proxy`'
+    throw new ByzantineError('E_NO_CRYPTO', `crypto.subtle lacks Ed25519. ${remedy}`, { cause })
+  }
+}
+
+export async function publicKeyOf(seed) {
+  const secret = await importKey('pkcs8', PKCS8_BEFORE_SEED + seed, 'sign')
+  const { x } = await subtle().exportKey('jwk', secret)
+  return atob(x.replaceAll('-', '+').replaceAll('_', '/'))
+}
+
+export async function isSigned(key, signature, message) {
+  const [r, s] = [signature.slice(0, 32), signature.slice(32)]
+  const strict = signature.length === 64 && isStrong(r) && littleEndian(s) < GROUP_ORDER
+  return strict && subtle().verify('Ed25519', key, toBytes(signature), toBytes(message))
+}

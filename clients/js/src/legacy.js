@@ -1,0 +1,58 @@
+// The legacy proof format (§14).
+
+import { hex } from './bytes.js'
+import { demand } from './errors.js'
+import { demandOfBlock, parseFields } from './field-block.js'
+import { ascends, fits63Bits, grammar, TOKEN } from './grammar.js'
+import { valuesOf } from './headers.js'
+import { LEGACY_LEAF } from './leaf.js'
+import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
+import { baseFields, forwardedNames } from './request.js'
+
+const LEGACY_BLOCK = grammar(
+  `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
+  'byzantine-fields/v1(?<fields>(?:\n.+)*)',
+)
+
+/**
+ * The steps in which the formats differ.
+ * @typedef {object} Format
+ * @property {(policy: object, text: string) => object} parseLeaf
+ * @property {(text: string) => object} parseBlock
+ * @property {(headers: string[][], block: object) => string[][]} baseFields
+ * @property {(request: object, leaf: object, block: object) => unknown} checkRequestFields
+ * @property {(leaf: object) => string | Promise<string>} proofLink
+ * @property {(leaf: object, block: object) => object} facts What only this format certifies.
+ */
+
+/** @type {Format} */
+export const LEGACY = {
+  parseLeaf(policy, text) {
+    const leaf = LEGACY_LEAF.exec(text).groups
+    const fits = [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
+    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
+    demand(leaf.origin === policy.origin, 'E_LEAF', `the leaf is one of ${leaf.origin}`)
+    return { ...leaf, text }
+  },
+  parseBlock(text) {
+    const parts = text.length <= 4096 && LEGACY_BLOCK.exec(text)?.groups
+    demandOfBlock(parts)
+    const covered = parts.covered?.split(' ').slice(1) ?? []
+    const repeated = covered.includes('content-digest') || covered.includes('idempotency-key')
+    demandOfBlock(ascends(covered) && !repeated)
+    return { covered, fields: parseFields(parts.fields) }
+  },
+  baseFields(headers, { covered }) {
+    const names = new Set([...covered, ...baseFields(headers).map(([name]) => name)])
+    return [...names].map((field) => {
+      const lines = valuesOf(headers, field)
+      const both = covered.includes(field) && lines.length > 0 && /^[\t -~]*$/.test(lines.join())
+      demand(both, 'E_REQUEST', `it answers a request with another \`${field}\``, { field })
+      return [field, lines.join(', ')]
+    })
+  },
+  checkRequestFields: ({ headers = [] }, _, { covered }) =>
+    forwardedNames(headers, []).filter((name) => !covered.includes(name)),
+  proofLink: ({ key }) => `<${WELL_KNOWN}/proof/${hex(atob(key))}>; ${PROOF_RELATION}`,
+  facts: (_, { covered }) => ({ legacy: true, covered }),
+}

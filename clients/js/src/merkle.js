@@ -1,0 +1,63 @@
+// Inclusion and consistency in the Merkle tree (§8; steps 7 and 16).
+
+import { fromBase64 } from './bytes.js'
+import { sha256 } from './crypto.js'
+import { ByzantineError, demand } from './errors.js'
+import { parseCheckpoint } from './proof.js'
+
+const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
+
+/** The sides on which the siblings of a node stand, from it up to the root. */
+function sidesAbove(node, last) {
+  const sides = []
+  for (; last > 0n; node /= 2n, last /= 2n) {
+    if (node % 2n) sides.push('left')
+    else if (node < last) sides.push('right')
+  }
+  return sides
+}
+
+async function climb(hash, siblings, sides) {
+  for (const [i, sibling] of siblings.entries()) {
+    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
+  }
+  return hash
+}
+
+async function leadsTo(root, hash, siblings, sides) {
+  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
+}
+
+export const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
+
+export async function isConsistent([first, second], path) {
+  if (first.origin !== second.origin || first.size === 0n) return false
+  if (first.size === second.size) return path.length === 0 && first.root === second.root
+  let [node, last] = [first.size - 1n, second.size - 1n]
+  while (node % 2n) [node, last] = [node / 2n, last / 2n]
+  const [start, ...siblings] = node === 0n ? [first.root, ...path] : path
+  const sides = sidesAbove(node, last)
+  if (!(await leadsTo(second.root, start, siblings, sides))) return false
+  const older = siblings.filter((_, i) => sides[i] === 'left')
+  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
+}
+
+export async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
+  const sides = sidesAbove(index, size - 1n)
+  const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
+  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the tree that was signed`)
+  return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
+}
+
+export async function checkContinuity(checkpoint, seen) {
+  const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
+  if (!(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
+}
+
+export function rollback([first, second], details) {
+  const message =
+    `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
+    'forked or set back. Keep both checkpoints, and tell who operates the service'
+  const checkpoints = [first.text, second.text]
+  return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
+}

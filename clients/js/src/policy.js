@@ -1,0 +1,60 @@
+// The policy: the keys that a proof is checked against (§4).
+
+import { fromBase64, hex, toUtf8 } from './bytes.js'
+import { importKey, isOnCurve, isStrong, publicKeyOf, sha256 } from './crypto.js'
+import { demand } from './errors.js'
+import { grammar, linesOf, ORIGIN, textOf, trim } from './grammar.js'
+
+const POLICY = grammar(
+  `log (?<log>(?<origin>${ORIGIN})\\+[^ \n]+)(?: [^ \n]+)?`,
+  `(?<witnesses>(?:witness(?: [^ \n]+){2,3}\n){1,32})` +
+    `group q (?<threshold>any|all|[1-9]\\d?) (?<group>[^\n]+)`,
+  'quorum q',
+)
+
+function demandOfPolicy(condition, why) {
+  demand(condition, 'E_POLICY', `the policy ${why}. Get it anew from who operates the service`)
+}
+
+export async function parsePolicy(text) {
+  demandOfPolicy(typeof text === 'string' && toUtf8(text).length <= 65536, 'is no text of ≤ 64 KiB')
+  const parts = POLICY.exec(withoutLayout(text))?.groups
+  demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
+  const { origin, witnesses } = parts
+  const seed = await sha256(textOf(['byzantine-log/v1', origin]))
+  const log = await verifierKey(origin, '\x01', await publicKeyOf(seed))
+  demandOfPolicy(log.text === parts.log, 'has another log key than that of its origin')
+  const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
+  const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
+  demandOfPolicy(distinct.size === replicas.length, 'has one key for two replicas')
+  return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
+}
+
+function withoutLayout(text) {
+  const lines = text.split('\n').map((line) => trim(line).replace(/[ \t]+/g, ' '))
+  return textOf(lines.filter((line) => line && !line.startsWith('#')))
+}
+
+async function verifierKey(name, type, point) {
+  const id = (await sha256(`${name}\n${type}${point}`)).slice(0, 4)
+  const text = `${name}+${hex(id)}+${btoa(type + point)}`
+  return { name, id, text, publicKey: btoa(point), key: await importKey('raw', point, 'verify') }
+}
+
+async function witness(origin, line, replica) {
+  const [, name, text] = line.split(' ')
+  const point = fromBase64(text.slice(-44)).slice(1)
+  const sound = point.length === 32 && isStrong(point) && isOnCurve(point)
+  demandOfPolicy(sound, `has a key for replica ${replica} that is malformed or of small order`)
+  const key = await verifierKey(`${origin}/r${replica}`, '\x04', point)
+  demandOfPolicy(name === `r${replica}` && key.text === text, `misnames replica ${replica}`)
+  return key
+}
+
+function quorumOf({ threshold, group }, replicas) {
+  const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
+  const everybody = replicas.map((_, i) => `r${i}`).join(' ')
+  demandOfPolicy(group === everybody, 'has a group other than all its witnesses in order')
+  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'demands too many signatures')
+  return quorum
+}

@@ -1,0 +1,113 @@
+// Comparison of the request with the certified one (§5; steps 10 and 11).
+
+import { EMPTY } from './bytes.js'
+import { sha256, sha256Base64 } from './crypto.js'
+import { demand } from './errors.js'
+import { textOf } from './grammar.js'
+import { membersOf, valuesOf } from './headers.js'
+
+const IN_FIRST_DIGEST = ['authorization', 'content-type']
+
+const NEVER_FORWARDED = new RegExp(
+  '^(accept-encoding|byzantine-.*|cache-control|cdn-loop|connection|content-length|expect|' +
+    'forwarded|host|http2-settings|idempotency-key|keep-alive|origin|pragma|priority|' +
+    'proxy-authenticate|proxy-authorization|proxy-connection|referer|sec-.*|te|traceparent|' +
+    'tracestate|trailer|transfer-encoding|upgrade|via|x-forwarded-.*|x-real-ip|x-request-id|' +
+    'x-varnish)$',
+)
+
+export const quoteKey = (key) => `"${key.replace(/["\\]/g, '\\$&')}"`
+
+export function parseKey(value = '') {
+  if (/^(?!")[!-~]{1,255}$/.test(value)) return value
+  return /^"((?:[ !#-[\]-~]|\\["\\]){1,255})"$/.exec(value)?.[1].replace(/\\(.)/g, '$1')
+}
+
+/** Returns the names of the fields that could not be checked. */
+export async function checkRequest(request, response, leaf, block, format) {
+  const key = request.key ?? parseKey(valuesOf(response.headers, 'idempotency-key')[0])
+  const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key])
+  demand(key && (await sha256Base64(keyed)) === leaf.key, 'E_KEY', 'it answers another key')
+  const base = await signatureBase(request, key, format.baseFields(request.headers ?? [], block))
+  const same = (await sha256Base64(base)) === leaf.request
+  const parts = 'method, target, body, `content-type` or `authorization`'
+  demand(same, 'E_REQUEST', `it answers a request with another ${parts}`)
+  return format.checkRequestFields(request, leaf, block)
+}
+
+/**
+ * The header fields of the signature base.
+ * @param {string[][]} headers
+ * @returns {string[][]}
+ */
+export function baseFields(headers) {
+  const present = IN_FIRST_DIGEST.filter((name) => valuesOf(headers, name).length > 0)
+  return present.map((name) => [name, requestValue(headers, name)])
+}
+
+async function signatureBase({ method, url, body = EMPTY, hashing }, key, fields) {
+  const { path, query } = targetOf(url)
+  const components = [
+    ['@method', method],
+    ['@path', path],
+    ['@query', query],
+    ['idempotency-key', quoteKey(key)],
+    ['content-digest', `sha-256=:${btoa(await (hashing ?? sha256(body)))}:`],
+    ...fields,
+  ].map(([name, value]) => component(name, value))
+  const names = components.map(([name]) => name).join(' ')
+  components.push(['"@signature-params"', `(${names});tag="byzantine-request"`])
+  return components.map(([name, value]) => `${name}: ${value}`).join('\n')
+}
+
+/**
+ * A signature base is ASCII, so other values are byte sequences (RFC 9421 §2.1.3).
+ * @param {string} name
+ * @param {string} value
+ * @returns {[string, string]}
+ */
+function component(name, value) {
+  return /[\x80-\xff]/.test(value) ? [`"${name}";bs`, `:${btoa(value)}:`] : [`"${name}"`, value]
+}
+
+/** Path and query as they are written; `URL` would normalise them. */
+function targetOf(url) {
+  const parts = /^(?:https?:\/\/[^/?#]+|(?=\/))(\/[^?#]*)?(\?[^#]*)?/i.exec(url)
+  const [, path = '/', query = '?'] = parts ?? []
+  const canonical = parts && /^[!-~]+$/.test(path + query) && !/\/(\.|%2e){1,2}(\/|$)/i.test(path)
+  demand(canonical, 'E_REQUEST', 'the URL is not one that a gateway accepts')
+  return { path, query }
+}
+
+function requestValue(headers, field) {
+  const value = valuesOf(headers, field).join(field === 'cookie' ? '; ' : ', ')
+  const invalid = `the field \`${field}\` has a character that HTTP does not allow`
+  demand(/^[\t -~\x80-\xff]*$/.test(value), 'E_REQUEST', invalid, { field })
+  return value
+}
+
+export async function checkRequestFields(
+  { headers = [], partial },
+  leaf,
+  { digest, listed, dropped },
+) {
+  const own = forwardedNames(headers, dropped)
+  const lines = own.map((name) => `${name}: ${requestValue(headers, name)}`)
+  const lost = own.find((name) => !listed.includes(name))
+  demand(!lost, 'E_REQUEST', `the field \`${lost}\` did not reach the app`, { field: lost })
+  const added = listed.find((name) => !own.includes(name))
+  if (added && partial) return listed
+  demand(!added, 'E_REQUEST', `the field \`${added}\` was added on the way`, { field: added })
+  const text = textOf(['byzantine-request-fields/v1', leaf.request, ...lines])
+  const altered = `one of these fields reached the app altered: ${listed.join(', ')}`
+  demand((await sha256Base64(text)) === digest, 'E_REQUEST', altered)
+  return []
+}
+
+export function forwardedNames(headers, dropped) {
+  const apart = [...IN_FIRST_DIGEST, ...membersOf(headers, 'connection')]
+  const hyphenated = (name) => name.replaceAll('_', '-')
+  const isDropped = (name) => NEVER_FORWARDED.test(name) || dropped.map(hyphenated).includes(name)
+  const names = [...new Set(headers.map(([name]) => name.toLowerCase()))].sort()
+  return names.filter((name) => !apart.includes(name) && !isDropped(hyphenated(name)))
+}

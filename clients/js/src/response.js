@@ -1,0 +1,62 @@
+// Comparison of the response with the certified one (steps 12 to 15).
+
+import { readUpTo } from './bytes.js'
+import { sha256Base64 } from './crypto.js'
+import { demand } from './errors.js'
+import { membersOf, valuesOf } from './headers.js'
+
+export function checkStatus(leaf, { status }) {
+  const altered = `the status is ${status}, but the replicas certified ${leaf.status}`
+  demand(status === Number(leaf.status), 'E_STATUS', altered)
+}
+
+export async function checkFields(leaf, { fields }, { headers, partial }, format) {
+  for (const field of new Set(fields.map(([name]) => name))) {
+    if (field === 'content-encoding' || field === 'vary') continue
+    const exempt = field === 'link' && (await format.proofLink(leaf))
+    const linesIn = (pairs) => valuesOf(pairs, field).filter((value) => value !== exempt)
+    const [certified, received] = [linesIn(fields), linesIn(headers)]
+    // Browsers hide fields from scripts. That does no harm: the proof's are handed on.
+    if (partial && received.length === 0) continue
+    const altered = `the field \`${field}\` was altered after the replicas certified it`
+    demand(isSameField(field, certified, received), 'E_FIELDS', altered, { field })
+  }
+}
+
+function isSameField(name, certified, received) {
+  if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
+    return JSON.stringify(certified) === JSON.stringify(received)
+  }
+  const [expected, found] = [certified.join(', '), received.join(', ')]
+  return found === expected || (name === 'etag' && found === `W/${expected}`)
+}
+
+export async function checkBody(leaf, { headers, body }) {
+  const length = Number(leaf.length)
+  const isCertified = async (bytes) =>
+    bytes?.length === length && (await sha256Base64(bytes)) === leaf.content
+  if (await isCertified(body)) return body
+  const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
+  const altered = 'the body was altered after the replicas certified it'
+  demand(await isCertified(decoded), 'E_BODY', altered)
+  return decoded
+}
+
+/** The content under the codings, or `undefined` if they cannot be undone within `limit` bytes. */
+async function decode(body, codings, limit) {
+  if (codings.length > 3) return undefined
+  for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
+  return body
+}
+
+async function undo(coding, body, limit) {
+  if (coding === 'identity') return body
+  if (!['gzip', 'x-gzip', 'deflate'].includes(coding)) return undefined
+  const inflater = new DecompressionStream(coding.replace('x-', ''))
+  return readUpTo(new Response(body).body.pipeThrough(inflater), limit).catch(() => undefined)
+}
+
+export function checkAge(leaf, { nowMs, maxAgeMs }) {
+  const age = (nowMs ?? Date.now()) - Number(leaf.time)
+  demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)
+}

@@ -1,0 +1,38 @@
+// The checkpoint's signatures (steps 3 to 5).
+
+import { bigEndian } from './bytes.js'
+import { isSigned } from './crypto.js'
+import { demand } from './errors.js'
+import { ascends, fits63Bits } from './grammar.js'
+
+const belongsTo = (line, key) => line.name === key.name && line.id === key.id
+
+export async function checkSignatures(
+  policy,
+  { checkpoint, signatures: [log, ...lines] },
+  onSignature,
+) {
+  const foreign = `the proof is of ${checkpoint.origin}, the policy of ${policy.origin}`
+  demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
+  const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
+  const cosigned = signers.map(async (replica, i) => {
+    // The line of an unknown key says nothing; the count below refuses it.
+    if (replica < 0) return true
+    const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
+    onSignature?.({ replica, valid })
+    return valid
+  })
+  const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
+  const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
+  const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
+  demand(invalid < 0, 'E_SIGNATURE', `what stands for the signature of ${whose} is not valid`)
+  const enough = signers.length === policy.quorum && ascends([-1, ...signers])
+  demand(enough, 'E_QUORUM', `not exactly ${policy.quorum} known replicas signed, in order`)
+  return signers
+}
+
+async function isCosigned(key, bytes, checkpoint) {
+  const time = bigEndian(bytes.slice(0, 8))
+  const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
+  return fits63Bits(time) && isSigned(key, bytes.slice(8), message)
+}
