@@ -10,20 +10,50 @@
 // ---- src/errors.js ----
 // The error class, and helpers that throw it.
 
-class ByzantineError extends Error {
+/** @typedef {Declared['code']} Code */
+
+/**
+ * The optional properties of an error.
+ * @typedef {Omit<Declared, 'code' | keyof Error> & { cause?: unknown, retryAfterMs?: number }} Details
+ */
+
+/** Declares the details without class fields, which would put all of them on every error. */
+const DetailedError = /** @type {new (message: string) => Error & Details} */ (Error)
+
+class ByzantineError extends DetailedError {
   name = 'ByzantineError'
 
+  /**
+   * @param {Code} code
+   * @param {string} message
+   * @param {Details} [details]
+   */
   constructor(code, message, details) {
     super(`${code}: ${message}`)
-    Object.assign(this, details, { code })
+    Object.assign(this, details)
+    this.code = code
   }
 }
 
+/**
+ * Throws a `ByzantineError` unless the condition holds.
+ * @param {unknown} condition
+ * @param {Code} code
+ * @param {string} message
+ * @param {Details} [details]
+ * @returns {asserts condition}
+ */
 function demand(condition, code, message, details) {
   if (!condition) throw new ByzantineError(code, message, details)
 }
 
-/** A copy of an error, with more details and further lines. */
+/**
+ * Copies an error, and adds details and message lines.
+ * @param {ByzantineError} error
+ * @param {Details} details
+ * @param {string[]} [notes]
+ * @returns {ByzantineError}
+ */
 function amended(error, details, notes = []) {
   const message = [error.message.slice(`${error.code}: `.length), ...notes].join('\n')
   return new ByzantineError(error.code, message, { ...error, ...details })
@@ -33,14 +63,19 @@ function amended(error, details, notes = []) {
 // Conversions between bytes, byte strings and text (§2).
 
 const EMPTY = new Uint8Array()
+/** @type {(text: string) => Uint8Array} */
 const toUtf8 = (text) => new TextEncoder().encode(text)
+/** @type {(byte: string) => string} */
 const hexByte = (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')
+/** @type {(bytes: Iterable<string>) => string} */
 const hex = (bytes) => Array.from(bytes, hexByte).join('')
+/** @type {(bytes: Iterable<string>) => bigint} */
 const bigEndian = (bytes) => BigInt(`0x${hex(bytes)}`)
+/** @type {(bytes: string) => bigint} */
 const littleEndian = (bytes) => bigEndian([...bytes].reverse())
 
 /**
- * In slices, since a call takes only so many arguments.
+ * Converts in slices, because a function call takes a limited number of arguments.
  * @param {ArrayBuffer | Uint8Array} buffer
  * @returns {string}
  */
@@ -48,18 +83,27 @@ function fromBytes(buffer) {
   const bytes = new Uint8Array(buffer)
   let string = ''
   for (let i = 0; i < bytes.length; i += 8192) {
-    string += String.fromCharCode.apply(null, bytes.subarray(i, i + 8192))
+    string += Reflect.apply(String.fromCharCode, null, bytes.subarray(i, i + 8192))
   }
   return string
 }
 
+/**
+ * @param {string} string
+ * @returns {Uint8Array<ArrayBuffer>}
+ */
 function toBytes(string) {
   const bytes = new Uint8Array(string.length)
   for (let i = 0; i < bytes.length; i++) bytes[i] = string.charCodeAt(i)
   return bytes
 }
 
-/** What `read` returns, or `undefined` where it throws. */
+/**
+ * Returns the result of `read`, or `undefined` if it throws.
+ * @template T
+ * @param {() => T} read
+ * @returns {T | undefined}
+ */
 function tryTo(read) {
   try {
     return read()
@@ -68,25 +112,40 @@ function tryTo(read) {
   }
 }
 
-/** The bytes of canonical base64, and none for any other text. */
+/**
+ * Decodes canonical base64. Any other text gives an empty string.
+ * @param {string} text
+ * @returns {string}
+ */
 function fromBase64(text) {
   const bytes = tryTo(() => atob(text)) ?? ''
   return btoa(bytes) === text ? bytes : ''
 }
 
-/** The text of valid UTF-8, and an empty one for any other bytes. */
+/**
+ * Decodes valid UTF-8. Any other bytes give an empty string.
+ * @param {Uint8Array} bytes
+ * @returns {string}
+ */
 function fromUtf8(bytes) {
   const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
   return tryTo(() => decoder.decode(bytes)) ?? ''
 }
 
+/**
+ * Reads a whole stream, and fails if it has more than `limit` bytes.
+ * @param {ReadableStream<Uint8Array> | null | undefined} stream
+ * @param {number} limit
+ * @returns {Promise<Uint8Array<ArrayBuffer>>}
+ */
 async function readUpTo(stream, limit) {
+  /** @type {[chunk: Uint8Array, offset: number][]} */
   const chunks = []
   const reader = stream?.getReader()
   let length = 0
   for (let chunk; (chunk = (await reader?.read())?.value); length += chunk.length) {
     if (length + chunk.length > limit) {
-      await reader.cancel()
+      await reader?.cancel()
       throw new ByzantineError('E_TOO_LARGE', `more than the ${limit} bytes allowed were sent`)
     }
     chunks.push([chunk, length])
@@ -103,6 +162,7 @@ const FIELD_PRIME = 2n ** 255n - 19n
 const GROUP_ORDER = 2n ** 252n + 27742317777372353535851937790883648493n
 const PKCS8_BEFORE_SEED = atob('MC4CAQAwBQYDK2VwBCIEIA==')
 
+/** @returns {SubtleCrypto} */
 function subtle() {
   const message =
     'proofs cannot be checked without crypto.subtle, which browsers give to secure contexts ' +
@@ -111,14 +171,21 @@ function subtle() {
   return crypto.subtle
 }
 
-const digest = async (algorithm, bytes) => fromBytes(await subtle().digest(algorithm, bytes))
+/** @type {(algorithm: string, bytes: Uint8Array) => Promise<string>} */
+const digest = async (algorithm, bytes) =>
+  fromBytes(await subtle().digest(algorithm, /** @type {BufferSource} */ (bytes)))
+/** @type {(data: string | Uint8Array) => Promise<string>} */
 const sha256 = (data) => digest('SHA-256', typeof data === 'string' ? toBytes(data) : data)
+/** @type {(data: string | Uint8Array) => Promise<string>} */
 const sha256Base64 = async (data) => btoa(await sha256(data))
+/** @type {(point: string) => bigint} */
 const yOf = (point) => littleEndian(point) % 2n ** 255n
 
 /**
- * Whether a point is encoded canonically and not of small order, which Web Crypto need not ask.
- * The factors vanish for the orders 4, then 1 and 2, then 8 (where x² = −y²).
+ * Whether a point is encoded canonically and is not of small order. Web Crypto need not check this.
+ * The factors are zero for order 4, for orders 1 and 2, and for order 8 (where x² = −y²).
+ * @param {string} point
+ * @returns {boolean}
  */
 function isStrong(point) {
   const y = yOf(point)
@@ -126,7 +193,11 @@ function isStrong(point) {
   return y < FIELD_PRIME && product % FIELD_PRIME !== 0n
 }
 
-/** Whether x² = (y² − 1) / (d·y² + 1) has a solution, by Euler's criterion. */
+/**
+ * Whether x² = (y² − 1) / (d·y² + 1) has a solution, by Euler's criterion.
+ * @param {string} point
+ * @returns {boolean}
+ */
 function isOnCurve(point) {
   const y = yOf(point)
   let base = 121666n * (y * y - 1n) * (121666n + (FIELD_PRIME - 121665n) * y * y)
@@ -138,6 +209,12 @@ function isOnCurve(point) {
   return power === 1n
 }
 
+/**
+ * @param {'raw' | 'pkcs8'} format
+ * @param {string} bytes
+ * @param {KeyUsage} usage
+ * @returns {Promise<CryptoKey>}
+ */
 async function importKey(format, bytes, usage) {
   try {
     return await subtle().importKey(format, toBytes(bytes), 'Ed25519', true, [usage])
@@ -147,12 +224,22 @@ async function importKey(format, bytes, usage) {
   }
 }
 
+/**
+ * @param {string} seed
+ * @returns {Promise<string>}
+ */
 async function publicKeyOf(seed) {
   const secret = await importKey('pkcs8', PKCS8_BEFORE_SEED + seed, 'sign')
-  const { x } = await subtle().exportKey('jwk', secret)
+  const { x = '' } = await subtle().exportKey('jwk', secret)
   return atob(x.replaceAll('-', '+').replaceAll('_', '/'))
 }
 
+/**
+ * @param {CryptoKey} key
+ * @param {string} signature
+ * @param {string} message
+ * @returns {Promise<boolean>}
+ */
 async function isSigned(key, signature, message) {
   const [r, s] = [signature.slice(0, 32), signature.slice(32)]
   const strict = signature.length === 64 && isStrong(r) && littleEndian(s) < GROUP_ORDER
@@ -167,20 +254,50 @@ const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
 const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
 const ORIGIN = '[!-*,-~]{1,400}'
 
-/** The pattern of a text that consists of these lines. */
+/**
+ * Builds the pattern of a text that consists of exactly these lines.
+ * @type {(...lines: string[]) => RegExp}
+ */
 const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
 
+/** @type {(lines: string[]) => string} */
 const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
+/** @type {(text: string) => string[]} */
 const linesOf = (text) => text.split('\n').slice(0, -1)
+/** @type {(number: string | bigint) => boolean} */
 const fits63Bits = (number) => BigInt(number) < 2n ** 63n
+/** @type {(items: string[] | number[]) => boolean} */
 const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
+/** @type {(text: string) => boolean} */
 const isPrintable = (text) => /^[ -~]*$/.test(text)
 
-/** Without outer spaces and tabs. The usual `[ \t]+$` would let a liar cost quadratic time. */
+/**
+ * Removes outer spaces and tabs. The usual `[ \t]+$` takes quadratic time on hostile input.
+ * @type {(value: string) => string}
+ */
 const trim = (value) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? ''
 
 // ---- src/policy.js ----
 // The policy: the keys that a proof is checked against (§4).
+
+/**
+ * @typedef {object} VerifierKey
+ * @property {string} name
+ * @property {string} id
+ * @property {string} text The key as a policy writes it.
+ * @property {string} publicKey In base64.
+ * @property {CryptoKey} key
+ */
+
+/**
+ * The public `Policy`, with the keys that verification needs.
+ * @typedef {object} ParsedPolicy
+ * @property {string} origin
+ * @property {string} service
+ * @property {VerifierKey} log
+ * @property {VerifierKey[]} replicas
+ * @property {number} quorum
+ */
 
 const POLICY = grammar(
   `log (?<log>(?<origin>${ORIGIN})\\+[^ \n]+)(?: [^ \n]+)?`,
@@ -189,10 +306,19 @@ const POLICY = grammar(
   'quorum q',
 )
 
+/**
+ * @param {unknown} condition
+ * @param {string} why
+ * @returns {asserts condition}
+ */
 function demandOfPolicy(condition, why) {
   demand(condition, 'E_POLICY', `the policy ${why}. Get it anew from who operates the service`)
 }
 
+/**
+ * @param {string} text
+ * @returns {Promise<ParsedPolicy>}
+ */
 async function parsePolicy(text) {
   demandOfPolicy(typeof text === 'string' && toUtf8(text).length <= 65536, 'is no text of ≤ 64 KiB')
   const parts = POLICY.exec(withoutLayout(text))?.groups
@@ -207,17 +333,33 @@ async function parsePolicy(text) {
   return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
 }
 
+/**
+ * @param {string} text
+ * @returns {string}
+ */
 function withoutLayout(text) {
   const lines = text.split('\n').map((line) => trim(line).replace(/[ \t]+/g, ' '))
   return textOf(lines.filter((line) => line && !line.startsWith('#')))
 }
 
+/**
+ * @param {string} name
+ * @param {string} type
+ * @param {string} point
+ * @returns {Promise<VerifierKey>}
+ */
 async function verifierKey(name, type, point) {
   const id = (await sha256(`${name}\n${type}${point}`)).slice(0, 4)
   const text = `${name}+${hex(id)}+${btoa(type + point)}`
   return { name, id, text, publicKey: btoa(point), key: await importKey('raw', point, 'verify') }
 }
 
+/**
+ * @param {string} origin
+ * @param {string} line
+ * @param {number} replica
+ * @returns {Promise<VerifierKey>}
+ */
 async function witness(origin, line, replica) {
   const [, name, text] = line.split(' ')
   const point = fromBase64(text.slice(-44)).slice(1)
@@ -228,6 +370,11 @@ async function witness(origin, line, replica) {
   return key
 }
 
+/**
+ * @param {Record<string, string>} parts
+ * @param {VerifierKey[]} replicas
+ * @returns {number}
+ */
 function quorumOf({ threshold, group }, replicas) {
   const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
   const everybody = replicas.map((_, i) => `r${i}`).join(' ')
@@ -239,6 +386,14 @@ function quorumOf({ threshold, group }, replicas) {
 // ---- src/field-block.js ----
 // The block of certified header fields (§6; step 8).
 
+/**
+ * @typedef {object} FieldBlock
+ * @property {string} digest The digest of the request fields that reached the app.
+ * @property {string[]} listed Their names.
+ * @property {string[]} dropped The request fields that the service is configured to drop.
+ * @property {Fields} fields The certified response fields.
+ */
+
 const MAX_BLOCK_BYTES = 96 * 1024
 
 const BLOCK = grammar(
@@ -249,8 +404,21 @@ const BLOCK = grammar(
 
 const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
 
-const demandOfBlock = (condition) => demand(condition, 'E_FIELDS', 'the field block is malformed')
+/**
+ * @param {unknown} condition
+ * @returns {asserts condition}
+ */
+function demandOfBlock(condition) {
+  demand(condition, 'E_FIELDS', 'the field block is malformed')
+}
 
+/**
+ * @template Block
+ * @param {Leaf} leaf
+ * @param {string} text
+ * @param {Format<Block>} format
+ * @returns {Promise<Block>}
+ */
 async function checkBlock(leaf, text, format) {
   const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
   demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
@@ -259,7 +427,7 @@ async function checkBlock(leaf, text, format) {
 
 /**
  * @param {string} text
- * @returns {{ digest: string, listed: string[], dropped: string[], fields: string[][] }}
+ * @returns {FieldBlock}
  */
 function parseBlock(text) {
   const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
@@ -270,8 +438,9 @@ function parseBlock(text) {
 }
 
 /**
- * @param {string} text Field lines, each after a line feed.
- * @returns {string[][]}
+ * Parses field lines, each of which follows a line feed.
+ * @param {string} text
+ * @returns {Fields}
  */
 function parseFields(text) {
   const fields = text.split('\n').slice(1).map(parseField)
@@ -279,6 +448,10 @@ function parseFields(text) {
   return fields
 }
 
+/**
+ * @param {string} line
+ * @returns {Fields[number]}
+ */
 function parseField(line) {
   const [, name, binary, text] = FIELD.exec(line) ?? []
   const value = binary ? fromBase64(text) : text
@@ -290,16 +463,42 @@ function parseField(line) {
 // ---- src/headers.js ----
 // Lookup in a list of header fields.
 
+/**
+ * @param {Fields} fields
+ * @param {string} name
+ * @returns {string[]}
+ */
 function valuesOf(fields, name) {
   return fields.filter(([other]) => other.toLowerCase() === name).map(([, value]) => trim(value))
 }
 
+/**
+ * Returns the members of a field that is a list of tokens.
+ * @param {Fields} fields
+ * @param {string} name
+ * @returns {string[]}
+ */
 function membersOf(fields, name) {
   return valuesOf(fields, name).flatMap((value) => value.toLowerCase().split(',').map(trim))
 }
 
 // ---- src/proof.js ----
 // Parsing of proofs (§9, §10; steps 1 and 2).
+
+/** @typedef {{ text: string, origin: string, size: bigint, root: string }} Checkpoint */
+
+/** @typedef {{ name: string, id: string, bytes: string }} SignatureLine */
+
+/**
+ * @typedef {object} Proof
+ * @property {string} text
+ * @property {string} leaf
+ * @property {string} block
+ * @property {bigint} index
+ * @property {string[]} path
+ * @property {Checkpoint} checkpoint
+ * @property {SignatureLine[]} signatures
+ */
 
 const WELL_KNOWN = '/.well-known/byzantine'
 const PROOF_RELATION = 'rel="https://byzantine.dev/rel/proof"'
@@ -317,10 +516,20 @@ const PROOF = grammar(
   '(?<signatures>.+(?:\n.+){0,15})',
 )
 
+/**
+ * @param {unknown} condition
+ * @param {string} part
+ * @returns {asserts condition}
+ */
 function demandForm(condition, part) {
   demand(condition, 'E_PROOF_FORMAT', `the proof's ${part} is malformed`)
 }
 
+/**
+ * Returns the text of the proof in the `Byzantine-Proof` field.
+ * @param {Fields} headers
+ * @returns {string}
+ */
 function proofIn(headers) {
   const [value, ...more] = valuesOf(headers, 'byzantine-proof')
   demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
@@ -331,6 +540,10 @@ function proofIn(headers) {
   return text
 }
 
+/**
+ * @param {string} text
+ * @returns {Proof}
+ */
 function parseProof(text) {
   const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
   demandForm(parts && fits63Bits(parts.index), 'text')
@@ -347,12 +560,20 @@ function parseProof(text) {
   }
 }
 
+/**
+ * @param {string} text
+ * @returns {Checkpoint}
+ */
 function parseCheckpoint(text) {
   const [, origin, size, root] = CHECKPOINT.exec(text) ?? []
   demandForm(origin && fits63Bits(size), 'checkpoint')
   return { text, origin, size: BigInt(size), root: atob(root) }
 }
 
+/**
+ * @param {string} line
+ * @returns {SignatureLine}
+ */
 function parseSignature(line) {
   const [, name, encoded] = /^\u2014 ([^\p{White_Space}+]+) (.+)$/u.exec(line) ?? []
   const bytes = fromBase64(encoded ?? '')
@@ -362,6 +583,11 @@ function parseSignature(line) {
 
 // ---- src/leaf.js ----
 // The response leaf (§7; step 6).
+
+/**
+ * The named groups of a leaf's pattern, and its whole `text`.
+ * @typedef {Record<string, string>} Leaf
+ */
 
 const LEAF = grammar(
   'byzantine-response/v1',
@@ -393,6 +619,11 @@ const LEGACY_LEAF = grammar(
   `state (?:${DIGEST}|-)`,
 )
 
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} text
+ * @returns {Leaf}
+ */
 function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
   const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
@@ -402,12 +633,22 @@ function parseLeaf(policy, text) {
   return { ...leaf, text }
 }
 
+/**
+ * Returns the `Link` value that a gateway may send in place of the proof.
+ * @param {Leaf} leaf
+ * @returns {Promise<string>}
+ */
 async function proofLink({ key, text }) {
   return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
 }
 
 // ---- src/request.js ----
 // Comparison of the request with the certified one (§5; steps 10 and 11).
+
+/**
+ * `hashing` is the body's SHA-256, if the caller has already started to compute it.
+ * @typedef {OwnRequest & { hashing?: Promise<string> }} SentRequest
+ */
 
 const IN_FIRST_DIGEST = ['authorization', 'content-type']
 
@@ -419,17 +660,32 @@ const NEVER_FORWARDED = new RegExp(
     'x-varnish)$',
 )
 
+/** @type {(key: string) => string} */
 const quoteKey = (key) => `"${key.replace(/["\\]/g, '\\$&')}"`
 
+/**
+ * Returns the key in a value of `Idempotency-Key`, if the value is valid.
+ * @param {string} [value]
+ * @returns {string | undefined}
+ */
 function parseKey(value = '') {
   if (/^(?!")[!-~]{1,255}$/.test(value)) return value
   return /^"((?:[ !#-[\]-~]|\\["\\]){1,255})"$/.exec(value)?.[1].replace(/\\(.)/g, '$1')
 }
 
-/** Returns the names of the fields that could not be checked. */
+/**
+ * Returns the names of the fields that could not be checked.
+ * @template Block
+ * @param {SentRequest} request
+ * @param {Received} response
+ * @param {Leaf} leaf
+ * @param {Block} block
+ * @param {Format<Block>} format
+ * @returns {Promise<string[]>}
+ */
 async function checkRequest(request, response, leaf, block, format) {
   const key = request.key ?? parseKey(valuesOf(response.headers, 'idempotency-key')[0])
-  const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key])
+  const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key ?? ''])
   demand(key && (await sha256Base64(keyed)) === leaf.key, 'E_KEY', 'it answers another key')
   const base = await signatureBase(request, key, format.baseFields(request.headers ?? [], block))
   const same = (await sha256Base64(base)) === leaf.request
@@ -439,15 +695,21 @@ async function checkRequest(request, response, leaf, block, format) {
 }
 
 /**
- * The header fields of the signature base.
- * @param {string[][]} headers
- * @returns {string[][]}
+ * Returns the header fields of the signature base.
+ * @param {Fields} headers
+ * @returns {Fields}
  */
 function baseFields(headers) {
   const present = IN_FIRST_DIGEST.filter((name) => valuesOf(headers, name).length > 0)
   return present.map((name) => [name, requestValue(headers, name)])
 }
 
+/**
+ * @param {SentRequest} request
+ * @param {string} key
+ * @param {Fields} fields
+ * @returns {Promise<string>}
+ */
 async function signatureBase({ method, url, body = EMPTY, hashing }, key, fields) {
   const { path, query } = targetOf(url)
   const components = [
@@ -473,7 +735,11 @@ function component(name, value) {
   return /[\x80-\xff]/.test(value) ? [`"${name}";bs`, `:${btoa(value)}:`] : [`"${name}"`, value]
 }
 
-/** Path and query as they are written; `URL` would normalise them. */
+/**
+ * Returns path and query as written; `URL` would normalize them.
+ * @param {string} url
+ * @returns {{ path: string, query: string }}
+ */
 function targetOf(url) {
   const parts = /^(?:https?:\/\/[^/?#]+|(?=\/))(\/[^?#]*)?(\?[^#]*)?/i.exec(url)
   const [, path = '/', query = '?'] = parts ?? []
@@ -482,6 +748,11 @@ function targetOf(url) {
   return { path, query }
 }
 
+/**
+ * @param {Fields} headers
+ * @param {string} field
+ * @returns {string}
+ */
 function requestValue(headers, field) {
   const value = valuesOf(headers, field).join(field === 'cookie' ? '; ' : ', ')
   const invalid = `the field \`${field}\` has a character that HTTP does not allow`
@@ -489,6 +760,12 @@ function requestValue(headers, field) {
   return value
 }
 
+/**
+ * @param {OwnRequest} request
+ * @param {Leaf} leaf
+ * @param {FieldBlock} block
+ * @returns {Promise<string[]>}
+ */
 async function checkRequestFields({ headers = [], partial }, leaf, { digest, listed, dropped }) {
   const own = forwardedNames(headers, dropped)
   const lines = own.map((name) => `${name}: ${requestValue(headers, name)}`)
@@ -503,9 +780,17 @@ async function checkRequestFields({ headers = [], partial }, leaf, { digest, lis
   return []
 }
 
+/**
+ * Returns the sorted names of the fields that the second request digest covers.
+ * @param {Fields} headers
+ * @param {string[]} dropped
+ * @returns {string[]}
+ */
 function forwardedNames(headers, dropped) {
   const apart = [...IN_FIRST_DIGEST, ...membersOf(headers, 'connection')]
+  /** @param {string} name */
   const hyphenated = (name) => name.replaceAll('_', '-')
+  /** @param {string} name */
   const isDropped = (name) => NEVER_FORWARDED.test(name) || dropped.map(hyphenated).includes(name)
   const names = [...new Set(headers.map(([name]) => name.toLowerCase()))].sort()
   return names.filter((name) => !apart.includes(name) && !isDropped(hyphenated(name)))
@@ -514,27 +799,18 @@ function forwardedNames(headers, dropped) {
 // ---- src/legacy.js ----
 // The legacy proof format (§14).
 
+/** @typedef {Pick<CertifiedLegacy, 'kind' | 'legacy' | 'covered'>} LegacyFacts */
+
 const LEGACY_BLOCK = grammar(
   `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
   'byzantine-fields/v1(?<fields>(?:\n.+)*)',
 )
 
-/**
- * The steps in which the formats differ.
- * @typedef {object} Format
- * @property {(policy: object, text: string) => object} parseLeaf
- * @property {(text: string) => object} parseBlock
- * @property {(headers: string[][], block: object) => string[][]} baseFields
- * @property {(request: object, leaf: object, block: object) => unknown} checkRequestFields
- * @property {(leaf: object) => string | Promise<string>} proofLink
- * @property {(leaf: object, block: object) => object} facts What only this format certifies.
- */
-
-/** @type {Format} */
+/** @type {Format<{ covered: string[], fields: Fields }, LegacyFacts>} */
 const LEGACY = {
   parseLeaf(policy, text) {
-    const leaf = LEGACY_LEAF.exec(text).groups
-    const fits = [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
+    const leaf = LEGACY_LEAF.exec(text)?.groups
+    const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
     demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
     demand(leaf.origin === policy.origin, 'E_LEAF', `the leaf is one of ${leaf.origin}`)
     return { ...leaf, text }
@@ -559,16 +835,34 @@ const LEGACY = {
   checkRequestFields: ({ headers = [] }, _, { covered }) =>
     forwardedNames(headers, []).filter((name) => !covered.includes(name)),
   proofLink: ({ key }) => `<${WELL_KNOWN}/proof/${hex(atob(key))}>; ${PROOF_RELATION}`,
-  facts: (_, { covered }) => ({ legacy: true, covered }),
+  facts: ({ kind }, { covered }) => ({
+    kind: /** @type {LegacyFacts['kind']} */ (kind),
+    legacy: true,
+    covered,
+  }),
 }
 
 // ---- src/merkle.js ----
 // Inclusion and consistency in the Merkle tree (§8; steps 7 and 16).
 
+/** @typedef {'left' | 'right'} Side */
+
+/**
+ * Two trees, the smaller one first.
+ * @typedef {[Checkpoint, Checkpoint]} Trees
+ */
+
+/** @type {(left: string, right: string) => Promise<string>} */
 const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
 
-/** The sides on which the siblings of a node stand, from it up to the root. */
+/**
+ * Returns the side of each sibling on the path from a node to the root.
+ * @param {bigint} node
+ * @param {bigint} last
+ * @returns {Side[]}
+ */
 function sidesAbove(node, last) {
+  /** @type {Side[]} */
   const sides = []
   for (; last > 0n; node /= 2n, last /= 2n) {
     if (node % 2n) sides.push('left')
@@ -577,6 +871,12 @@ function sidesAbove(node, last) {
   return sides
 }
 
+/**
+ * @param {string} hash
+ * @param {string[]} siblings
+ * @param {Side[]} sides
+ * @returns {Promise<string>}
+ */
 async function climb(hash, siblings, sides) {
   for (const [i, sibling] of siblings.entries()) {
     hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
@@ -584,12 +884,26 @@ async function climb(hash, siblings, sides) {
   return hash
 }
 
+/**
+ * @param {string} root
+ * @param {string} hash
+ * @param {string[]} siblings
+ * @param {Side[]} sides
+ * @returns {Promise<boolean>}
+ */
 async function leadsTo(root, hash, siblings, sides) {
   return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
 }
 
+/** @type {(one: Checkpoint, other: Checkpoint) => Trees} */
 const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
 
+/**
+ * Whether the path proves that the first tree is a prefix of the second.
+ * @param {Trees} trees
+ * @param {string[]} path
+ * @returns {Promise<boolean>}
+ */
 async function isConsistent([first, second], path) {
   if (first.origin !== second.origin || first.size === 0n) return false
   if (first.size === second.size) return path.length === 0 && first.root === second.root
@@ -602,6 +916,10 @@ async function isConsistent([first, second], path) {
   return leadsTo(first.root, start, older, Array(older.length).fill('left'))
 }
 
+/**
+ * @param {Proof} proof
+ * @returns {Promise<Certified['path']>}
+ */
 async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
   const sides = sidesAbove(index, size - 1n)
   const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
@@ -609,15 +927,26 @@ async function checkInclusion({ leaf, index, path, checkpoint: { size, root } })
   return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
 }
 
+/**
+ * @param {Checkpoint} checkpoint
+ * @param {{ checkpoint: string, path: string[] }} seen
+ * @returns {Promise<void>}
+ */
 async function checkContinuity(checkpoint, seen) {
   const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
   if (!(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
 }
 
+/**
+ * @param {Trees} trees
+ * @param {Details} [details]
+ * @returns {ByzantineError}
+ */
 function rollback([first, second], details) {
   const message =
     `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
     'forked or set back. Keep both checkpoints, and tell who operates the service'
+  /** @type {[string, string]} */
   const checkpoints = [first.text, second.text]
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
 }
@@ -625,24 +954,44 @@ function rollback([first, second], details) {
 // ---- src/response.js ----
 // Comparison of the response with the certified one (steps 12 to 15).
 
+/**
+ * @param {Leaf} leaf
+ * @param {Received} response
+ * @returns {void}
+ */
 function checkStatus(leaf, { status }) {
   const altered = `the status is ${status}, but the replicas certified ${leaf.status}`
   demand(status === Number(leaf.status), 'E_STATUS', altered)
 }
 
+/**
+ * @template Block
+ * @param {Leaf} leaf
+ * @param {{ fields: Fields }} block
+ * @param {Received} response
+ * @param {Format<Block>} format
+ * @returns {Promise<void>}
+ */
 async function checkFields(leaf, { fields }, { headers, partial }, format) {
   for (const field of new Set(fields.map(([name]) => name))) {
     if (field === 'content-encoding' || field === 'vary') continue
     const exempt = field === 'link' && (await format.proofLink(leaf))
+    /** @param {Fields} pairs */
     const linesIn = (pairs) => valuesOf(pairs, field).filter((value) => value !== exempt)
     const [certified, received] = [linesIn(fields), linesIn(headers)]
-    // Browsers hide fields from scripts. That does no harm: the proof's are handed on.
+    // Browsers hide some fields from scripts. That is safe: the caller gets the certified ones.
     if (partial && received.length === 0) continue
     const altered = `the field \`${field}\` was altered after the replicas certified it`
     demand(isSameField(field, certified, received), 'E_FIELDS', altered, { field })
   }
 }
 
+/**
+ * @param {string} name
+ * @param {string[]} certified
+ * @param {string[]} received
+ * @returns {boolean}
+ */
 function isSameField(name, certified, received) {
   if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
     return JSON.stringify(certified) === JSON.stringify(received)
@@ -651,31 +1000,56 @@ function isSameField(name, certified, received) {
   return found === expected || (name === 'etag' && found === `W/${expected}`)
 }
 
+/**
+ * Returns the certified content.
+ * @param {Leaf} leaf
+ * @param {Received} response
+ * @returns {Promise<Uint8Array>}
+ */
 async function checkBody(leaf, { headers, body }) {
   const length = Number(leaf.length)
+  /** @param {Uint8Array} bytes */
   const isCertified = async (bytes) =>
-    bytes?.length === length && (await sha256Base64(bytes)) === leaf.content
+    bytes.length === length && (await sha256Base64(bytes)) === leaf.content
   if (await isCertified(body)) return body
   const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
   const altered = 'the body was altered after the replicas certified it'
-  demand(await isCertified(decoded), 'E_BODY', altered)
+  demand(decoded && (await isCertified(decoded)), 'E_BODY', altered)
   return decoded
 }
 
-/** The content under the codings, or `undefined` if they cannot be undone within `limit` bytes. */
+/**
+ * Removes the content codings. Returns `undefined` if that fails or exceeds `limit` bytes.
+ * @param {Uint8Array | undefined} body
+ * @param {string[]} codings
+ * @param {number} limit
+ * @returns {Promise<Uint8Array | undefined>}
+ */
 async function decode(body, codings, limit) {
   if (codings.length > 3) return undefined
   for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
   return body
 }
 
+/**
+ * @param {string} coding
+ * @param {Uint8Array} body
+ * @param {number} limit
+ * @returns {Promise<Uint8Array | undefined>}
+ */
 async function undo(coding, body, limit) {
   if (coding === 'identity') return body
   if (!['gzip', 'x-gzip', 'deflate'].includes(coding)) return undefined
-  const inflater = new DecompressionStream(coding.replace('x-', ''))
-  return readUpTo(new Response(body).body.pipeThrough(inflater), limit).catch(() => undefined)
+  const inflater = new DecompressionStream(coding === 'deflate' ? 'deflate' : 'gzip')
+  const stream = new Response(/** @type {BufferSource} */ (body)).body
+  return readUpTo(stream?.pipeThrough(inflater), limit).catch(() => undefined)
 }
 
+/**
+ * @param {Leaf} leaf
+ * @param {Conditions} conditions
+ * @returns {void}
+ */
 function checkAge(leaf, { nowMs, maxAgeMs }) {
   const age = (nowMs ?? Date.now()) - Number(leaf.time)
   demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)
@@ -684,14 +1058,22 @@ function checkAge(leaf, { nowMs, maxAgeMs }) {
 // ---- src/signatures.js ----
 // The checkpoint's signatures (steps 3 to 5).
 
+/** @type {(line: SignatureLine, key: VerifierKey) => boolean} */
 const belongsTo = (line, key) => line.name === key.name && line.id === key.id
 
+/**
+ * Returns the replicas that signed.
+ * @param {ParsedPolicy} policy
+ * @param {Proof} proof
+ * @param {Conditions['onSignature']} onSignature
+ * @returns {Promise<number[]>}
+ */
 async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
   const foreign = `the proof is of ${checkpoint.origin}, the policy of ${policy.origin}`
   demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
-    // The line of an unknown key says nothing; the count below refuses it.
+    // A line with an unknown key cannot be checked. The quorum check below rejects it.
     if (replica < 0) return true
     const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
     onSignature?.({ replica, valid })
@@ -706,6 +1088,12 @@ async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines]
   return signers
 }
 
+/**
+ * @param {CryptoKey} key
+ * @param {string} bytes
+ * @param {Checkpoint} checkpoint
+ * @returns {Promise<boolean>}
+ */
 async function isCosigned(key, bytes, checkpoint) {
   const time = bigEndian(bytes.slice(0, 8))
   const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
@@ -715,32 +1103,56 @@ async function isCosigned(key, bytes, checkpoint) {
 // ---- src/verify.js ----
 // Verification: all steps in their order (§11).
 
-/** @type {Format} */
+/** @typedef {Pick<Certified, 'kind' | 'untilMs'>} CurrentFacts */
+
+/** @type {Format<FieldBlock, CurrentFacts>} */
 const CURRENT = {
   parseLeaf,
   parseBlock,
   baseFields,
   checkRequestFields,
   proofLink,
-  facts: (leaf) => ({ untilMs: Number(leaf.until) }),
-}
-
-async function verify(policy, response, conditions = {}) {
-  return verifyIn(() => CURRENT, policy, response, conditions)
-}
-
-/** @type {import('./byzantine.js').verifySaved} */
-async function verifySaved(policy, response, conditions = {}) {
-  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
-  return { legacy: false, ...(await verifyIn(formatOf, policy, response, conditions)) }
+  facts: ({ kind, until }) => ({
+    kind: /** @type {CurrentFacts['kind']} */ (kind),
+    untilMs: Number(until),
+  }),
 }
 
 /**
- * @param {(leaf: string) => Format} formatOf
- * @param {import('./byzantine.js').Policy} policy
- * @param {import('./byzantine.js').Received} response
- * @param {import('./byzantine.js').Conditions} conditions
- * @returns {Promise<object>}
+ * @param {Policy} policy
+ * @param {Received} response
+ * @param {Conditions} [conditions]
+ * @returns {Promise<Certified>}
+ */
+async function verify(policy, response, conditions = {}) {
+  return verifyIn(() => CURRENT, /** @type {ParsedPolicy} */ (policy), response, conditions)
+}
+
+/**
+ * @param {Policy} policy
+ * @param {Received} response
+ * @param {Conditions} [conditions]
+ * @returns {Promise<(Certified & { legacy: false }) | CertifiedLegacy>}
+ */
+async function verifySaved(policy, response, conditions = {}) {
+  /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
+  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
+  const certified = await verifyIn(
+    formatOf,
+    /** @type {ParsedPolicy} */ (policy),
+    response,
+    conditions,
+  )
+  return 'legacy' in certified ? certified : { legacy: false, ...certified }
+}
+
+/**
+ * @template {object} Facts
+ * @param {(leaf: string) => Format<any, Facts>} formatOf
+ * @param {ParsedPolicy} policy
+ * @param {Received} response
+ * @param {Conditions} conditions
+ * @returns {Promise<Omit<Certified, keyof CurrentFacts> & Facts>}
  */
 async function verifyIn(formatOf, policy, response, conditions) {
   const { request, redirected, seen, onSignature } = conditions
@@ -770,13 +1182,16 @@ async function verifyIn(formatOf, policy, response, conditions) {
   }
 }
 
+/**
+ * @param {Proof} proof
+ * @param {Leaf} leaf
+ */
 function factsOf(proof, leaf) {
   return {
     proof: proof.text,
     checkpoint: proof.checkpoint.text,
     position: Number(proof.index),
     leaf: leaf.text,
-    kind: leaf.kind,
     status: Number(leaf.status),
     sequence: Number(leaf.sequence),
     index: Number(leaf.index),
@@ -787,7 +1202,20 @@ function factsOf(proof, leaf) {
 // ---- src/client/exchange.js ----
 // One HTTP exchange with one gateway.
 
-/** A shorter body is sent whole before a gateway can close the connection. */
+/**
+ * A request that can be sent to any gateway.
+ * @typedef {object} Outgoing
+ * @property {string} method
+ * @property {string} url Path and query.
+ * @property {Fields} headers
+ * @property {Uint8Array<ArrayBuffer>} body
+ * @property {RequestCredentials} credentials
+ * @property {string} [key] The caller's idempotency key.
+ */
+
+/** @typedef {{ response: Received, proof?: string }} Delivery */
+
+/** A shorter body is sent completely before a gateway can close the connection. */
 const LONG_UPLOAD_BYTES = 16 * 1024
 
 const MAX_SERVICE_BYTES = 64 * 1024
@@ -796,7 +1224,14 @@ const PROOF_LINK = new RegExp(
   `(?:^|, )(<${WELL_KNOWN}/proof/[0-9a-f]{64}/[0-9a-f]{64}>; ${PROOF_RELATION})(?:, |$)`,
 )
 
-/** A whole response of at most `limit` bytes. Nobody is followed elsewhere on a gateway's word. */
+/**
+ * Reads a whole response of at most `limit` bytes. Unverified redirects are never followed.
+ * @param {Settings} settings
+ * @param {string} url
+ * @param {RequestInit} init
+ * @param {number} limit
+ * @returns {Promise<Received>}
+ */
 async function exchange(settings, url, init, limit) {
   const send = settings.fetch ?? fetch
   try {
@@ -808,17 +1243,30 @@ async function exchange(settings, url, init, limit) {
     return { status: response.status, headers, body, partial: settings.partial }
   } catch (cause) {
     if (cause instanceof ByzantineError) throw cause
-    throw new ByzantineError('E_UNREACHABLE', (cause?.cause ?? cause)?.message, { cause })
+    // Node reports the network error as the cause of a generic `TypeError`.
+    const error = /** @type {Error & { cause?: Error }} */ (cause)
+    throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
   }
 }
 
-/** `Headers` joins the gateway's link to the proof with the app's links. */
+/**
+ * Separates the gateway's proof link from the app's links, which `Headers` has joined.
+ * @param {Fields[number]} field
+ * @returns {Fields}
+ */
 function withProofLinkApart([name, value]) {
   const lines = name === 'link' && value ? value.split(PROOF_LINK).filter(Boolean) : [value]
   return lines.map((line) => [name, line])
 }
 
-/** A response, and its proof if that is behind a link. */
+/**
+ * Sends a request. Also fetches the proof if the response only links to it.
+ * @param {Settings} settings
+ * @param {string} gateway
+ * @param {Outgoing} request
+ * @param {AbortSignal} signal
+ * @returns {Promise<Delivery>}
+ */
 async function ask(settings, gateway, { url, method, headers, body, credentials }, signal) {
   const init = { method, headers, body: body.length > 0 ? body : null, credentials, signal }
   const response = await exchange(settings, gateway + url, init, settings.maxBodyBytes).catch(
@@ -837,9 +1285,9 @@ async function ask(settings, gateway, { url, method, headers, body, credentials 
 }
 
 /**
- * A gateway that refuses a body may close while it is being sent, and `fetch` then loses the
- * response. This asks for the gateway's limit instead.
- * @param {object} settings
+ * A gateway that rejects a body may close the connection during the upload, and `fetch` then loses
+ * the response. This reads the gateway's size limit instead.
+ * @param {Settings} settings
  * @param {string} gateway
  * @param {number} length
  * @param {AbortSignal} signal
@@ -848,7 +1296,7 @@ async function ask(settings, gateway, { url, method, headers, body, credentials 
 async function sizeRefusal(settings, gateway, length, signal) {
   const url = `${gateway}${WELL_KNOWN}/service`
   const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
-  const limit = tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
+  const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
   if (!Number.isInteger(limit) || length <= limit) return undefined
   const message = `the gateway closed the connection, and takes bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
@@ -857,12 +1305,16 @@ async function sizeRefusal(settings, gateway, length, signal) {
 /** The statuses with which a gateway, or a proxy in front of it, refuses a request. */
 const REFUSALS = [400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505]
 
-/** Honest gateways answer so, too: with errors of their own, and on unordered paths. */
+/**
+ * Correct gateways also respond without a proof: with their own errors, and on unordered paths.
+ * @param {Received} response
+ * @returns {ByzantineError}
+ */
 function withoutProof({ status, headers, body }) {
   const detail = tryTo(() => `${JSON.parse(fromUtf8(body.subarray(0, 4096))).detail ?? ''}`)
   const says = detail ? `, and says "${detail.slice(0, 300).replace(/[^ -~]/g, '?')}"` : ''
   const code = [408, 429, 500, 502, 503, 504].includes(status) ? 'E_BUSY' : 'E_NO_PROOF'
-  const retryAfterMs = 1000 * valuesOf(headers, 'retry-after')[0] || 0
+  const retryAfterMs = 1000 * Number(valuesOf(headers, 'retry-after')[0]) || 0
   const message = `the gateway answers ${status} without a proof${says}`
   return new ByzantineError(code, message, {
     status,
@@ -874,11 +1326,18 @@ function withoutProof({ status, headers, body }) {
 // ---- src/client/timeout.js ----
 // Timeouts and cancellation.
 
-/** Runs `work` with a signal that aborts with `outer`, after `ms`, and when the work is over. */
+/**
+ * Runs `work` with a signal that aborts when `outer` does, after `ms`, or when the work ends.
+ * @template T
+ * @param {number} ms
+ * @param {AbortSignal | undefined} outer
+ * @param {(signal: AbortSignal) => Promise<T>} work
+ * @returns {Promise<T>}
+ */
 async function within(ms, outer, work) {
   outer?.throwIfAborted()
   const inner = new AbortController()
-  const follow = () => inner.abort(outer.reason)
+  const follow = () => inner.abort(outer?.reason)
   const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no answer within ${ms} ms`))
   const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
   outer?.addEventListener('abort', follow)
@@ -891,46 +1350,82 @@ async function within(ms, outer, work) {
   }
 }
 
+/**
+ * @param {AbortSignal} signal
+ * @returns {Promise<never>}
+ */
 function aborted(signal) {
   return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
 }
 
+/** @type {(ms: number, signal: AbortSignal) => Promise<void>} */
 const pause = (ms, signal) => within(ms, signal, aborted).catch(() => signal.throwIfAborted())
 
 // ---- src/client/call.js ----
 // Failover: one request under one idempotency key, sent until a response verifies.
 
+/**
+ * What all calls of one client share.
+ * @typedef {{ settings: Settings, gateways: Gateways, log: Log, policy: Policy }} Context
+ */
+
+/** @typedef {Omit<Answer, 'digests'>} Result */
+
 const FIRST_PAUSE_MS = 200
 const LONGEST_PAUSE_MS = 2000
 const TRANSIENT = ['E_BUSY', 'E_TIMEOUT', 'E_UNREACHABLE']
 
-/** The most faulty replicas that a service with this policy can tolerate. */
+/**
+ * The number of faulty replicas that a service with this policy tolerates.
+ * @type {(policy: Policy) => number}
+ */
 const faultsOf = ({ replicas }) => Math.floor((replicas.length - 1) / 3)
 
 class Call {
   #client
+  /** @type {Outgoing & SentRequest & { key: string }} */
   #request
-  /** The last error of each gateway. */
+  /**
+   * The last error of each gateway.
+   * @type {Map<string, ByzantineError>}
+   */
   #errors = new Map()
-  /** The last error of each gateway whose answer did not verify. */
+  /**
+   * The last error of each gateway whose response failed verification.
+   * @type {Map<string, ByzantineError>}
+   */
   #suspects = new Map()
-  /** The errors, after the first lap, that waiting will not cure. */
+  /**
+   * The permanent errors since the first round.
+   * @type {Map<string, ByzantineError>}
+   */
   #refusals = new Map()
 
+  /**
+   * @param {Context} client
+   * @param {Outgoing} request
+   */
   constructor(client, request) {
     const key = request.key ?? hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
+    /** @type {Fields} */
     const headers = [...request.headers, ['idempotency-key', quoteKey(key)]]
     this.#client = client
     this.#request = { ...request, key, headers, partial: client.settings.partial }
   }
 
+  /**
+   * @param {string[]} lap
+   * @param {AbortSignal} outer
+   * @returns {Promise<Result>}
+   */
   async run(lap, outer) {
     const { settings, gateways } = this.#client
     try {
-      const failOver = (signal) => this.#failOver(lap, signal)
-      const answer = await within(settings.deadlineMs, outer, failOver)
-      // Only now is it known that the fault is theirs, and not that of our policy or request.
-      for (const error of this.#suspects.values()) gateways.lied(error)
+      const answer = await within(settings.deadlineMs, outer, (signal) =>
+        this.#failOver(lap, signal),
+      )
+      // A verified response shows that those gateways are at fault, not the policy or the request.
+      for (const [gateway, error] of this.#suspects) gateways.lied(gateway, error)
       this.#tell('verified', answer.gateway)
       return answer
     } catch (error) {
@@ -939,6 +1434,11 @@ class Call {
     }
   }
 
+  /**
+   * @param {string[]} lap
+   * @param {AbortSignal} signal
+   * @returns {Promise<Result>}
+   */
   async #failOver(lap, signal) {
     for (const gateway of lap) {
       const answer = await this.#attempt(gateway, this.#client.settings.timeoutMs, signal)
@@ -947,36 +1447,52 @@ class Call {
     return Promise.race(lap.map((gateway) => this.#insist(gateway, signal)))
   }
 
-  /** Asks one gateway again and again, at a pace of its own: a slow one holds up no other. */
+  /**
+   * Retries one gateway with its own backoff, so that a slow gateway delays no other.
+   * @param {string} gateway
+   * @param {AbortSignal} signal
+   * @returns {Promise<Result>}
+   */
   async #insist(gateway, signal) {
     for (let round = 0; ; round++) {
       const backoff = FIRST_PAUSE_MS * 2 ** round * (0.5 + Math.random() / 2)
-      const wanted = Math.max(backoff, this.#errors.get(gateway).retryAfterMs ?? 0)
+      const wanted = Math.max(backoff, this.#errors.get(gateway)?.retryAfterMs ?? 0)
       await pause(Math.min(wanted, LONGEST_PAUSE_MS), signal)
       const timeoutMs = this.#client.settings.timeoutMs * 2 ** (round + 1)
       const answer = await this.#attempt(gateway, timeoutMs, signal)
       if (answer) return answer
-      this.#giveUpIfRefused(this.#errors.get(gateway), round)
+      this.#giveUpIfRefused(gateway, round)
     }
   }
 
-  /** Ends the call once all but the tolerated faults refuse it, and not liars alone. */
-  #giveUpIfRefused(error, round) {
-    if (TRANSIENT.includes(error.code)) this.#refusals.delete(error.gateway)
-    else this.#refusals.set(error.gateway, error)
+  /**
+   * Ends the call once all gateways but f refuse it, and a correct one is among them.
+   * @param {string} gateway
+   * @param {number} round
+   */
+  #giveUpIfRefused(gateway, round) {
+    const error = /** @type {ByzantineError} */ (this.#errors.get(gateway))
+    if (TRANSIENT.includes(error.code)) this.#refusals.delete(gateway)
+    else this.#refusals.set(gateway, error)
     const [faults, all] = [faultsOf(this.#client.policy), this.#client.settings.servers.length]
     const refusals = [...this.#refusals.values()]
     const alike = refusals.filter(
       ({ code, status }) => code === error.code && status === error.status,
     ).length
     if (alike > faults && refusals.length >= all - faults) throw error
-    // Few addresses may be those of a load balancer, which gets some more chances.
+    // A short list of addresses may hide a load balancer, so it gets a few more attempts.
     if (refusals.length === all && round > faults) {
       throw amended(error, { refused: error.refused && alike === all })
     }
   }
 
-  /** A verified answer, or `undefined` if it is worth asking on. */
+  /**
+   * Returns a verified response, or `undefined` if the call should go on.
+   * @param {string} gateway
+   * @param {number} timeoutMs
+   * @param {AbortSignal} signal
+   * @returns {Promise<Result | undefined>}
+   */
   async #attempt(gateway, timeoutMs, signal) {
     const { log, policy, gateways } = this.#client
     try {
@@ -987,7 +1503,7 @@ class Call {
     } catch (cause) {
       signal.throwIfAborted()
       if (!(cause instanceof ByzantineError) || cause.proven) throw cause
-      // A copy, since attempts that share a question about the log share its error.
+      // Copied, because attempts that share a consistency request also share its error.
       const error = amended(cause, { gateway })
       this.#errors.set(gateway, error)
       if (error.evidence) this.#suspects.set(gateway, error)
@@ -996,7 +1512,12 @@ class Call {
     }
   }
 
-  /** Sends first, and hashes while the request travels. */
+  /**
+   * Sends first, and hashes the body while the request is in flight.
+   * @param {string} gateway
+   * @param {AbortSignal} signal
+   * @returns {Promise<Delivery>}
+   */
   #send(gateway, signal) {
     const received = ask(this.#client.settings, gateway, this.#request, signal)
     this.#request.hashing ??= sha256(this.#request.body)
@@ -1004,25 +1525,40 @@ class Call {
     return received
   }
 
+  /**
+   * @param {string} gateway
+   * @param {Delivery} delivery
+   * @returns {Promise<Result>}
+   */
   async #verify(gateway, { response, proof }) {
     const request = this.#request
+    /** @type {Conditions['onSignature']} */
     const onSignature = (signature) => this.#tell('signature', gateway, signature)
     this.#tell('answered', gateway)
     try {
       const certified = await verify(this.#client.policy, response, { request, proof, onSignature })
       return { ...certified, gateway, key: request.key }
     } catch (error) {
-      throw Object.assign(error, { evidence: { response, proof } })
+      throw Object.assign(/** @type {Error} */ (error), { evidence: { response, proof } })
     }
   }
 
-  /** In a microtask, so that what a listener throws is not taken for a gateway's fault. */
+  /**
+   * Reports an event in a microtask, so that a listener's exception is not blamed on a gateway.
+   * @param {CallEvent['type']} type
+   * @param {string} gateway
+   * @param {object} [details]
+   */
   #tell(type, gateway, details) {
     const { onEvent } = this.#client.settings
-    if (onEvent)
-      queueMicrotask(() => onEvent({ type, gateway, key: this.#request.key, ...details }))
+    const event = /** @type {CallEvent} */ ({ type, gateway, key: this.#request.key, ...details })
+    if (onEvent) queueMicrotask(() => onEvent(event))
   }
 
+  /**
+   * @param {ByzantineError} error
+   * @returns {ByzantineError}
+   */
   #failure(error) {
     const [{ key }, attempts] = [this.#request, [...this.#errors.values()]]
     const notes = [
@@ -1034,7 +1570,13 @@ class Call {
   }
 }
 
-/** A gateway that has seen a fresh key can order a request of its own under it first. */
+/**
+ * Makes a call, and detects that a faulty gateway ordered another request under its random key.
+ * @param {Context} client
+ * @param {Outgoing} request
+ * @param {AbortSignal} signal
+ * @returns {Promise<Result>}
+ */
 async function callWithOwnKey(client, request, signal) {
   const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
@@ -1046,7 +1588,7 @@ async function callWithOwnKey(client, request, signal) {
       "Look at the service's state before you send it again"
     const again = safe && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
-    lap.push(lap.shift())
+    lap.push(...lap.splice(0, 1))
   }
 }
 
@@ -1056,16 +1598,26 @@ async function callWithOwnKey(client, request, signal) {
 const MAX_REDIRECTS = 20
 const REDIRECTS = [301, 302, 303, 307, 308]
 
-/** What runtimes add unasked. Set here, the values are known and can be checked. */
+/** Fields that runtimes add by default. Setting them here makes their values known and checkable. */
 const USUAL_FIELDS = { accept: '*/*', 'accept-language': '*', 'user-agent': 'byzantine-js' }
 
+/**
+ * @param {string[]} servers
+ * @param {string | URL} url
+ * @returns {string}
+ */
 function targetAt(servers, url) {
   const { origin, pathname, search } = new URL(url)
   if (servers.includes(origin)) return pathname + search
   throw new TypeError(`${origin} is none of the client's servers, so nothing there can be verified`)
 }
 
-/** A request that can be sent again and again, and reaches every gateway alike. */
+/**
+ * Builds a request that can be resent, and that is identical for every gateway.
+ * @param {Settings} settings
+ * @param {Request} request
+ * @returns {Promise<Outgoing>}
+ */
 async function repeatable({ servers, partial }, request) {
   const headers = new Headers(request.headers)
   const key = takeKey(headers)
@@ -1074,7 +1626,7 @@ async function repeatable({ servers, partial }, request) {
   for (const [name, value] of partial ? [] : Object.entries(USUAL_FIELDS)) {
     if (!headers.has(name)) headers.set(name, value)
   }
-  // Cookies that go to one gateway only would make two requests of one.
+  // If only one gateway got the cookies, a retry at another would be a different request.
   const uneven = partial && servers.length > 1 && request.credentials === 'same-origin'
   return {
     method: request.method,
@@ -1086,14 +1638,24 @@ async function repeatable({ servers, partial }, request) {
   }
 }
 
+/**
+ * @param {Headers} headers
+ * @returns {string | undefined}
+ */
 function takeKey(headers) {
-  if (!headers.has('idempotency-key')) return undefined
-  const key = parseKey(headers.get('idempotency-key'))
+  const value = headers.get('idempotency-key')
+  if (value === null) return undefined
+  const key = parseKey(value)
   if (!key) throw new TypeError('Idempotency-Key must be 1 to 255 visible ASCII characters')
   headers.delete('idempotency-key')
   return key
 }
 
+/**
+ * @param {Context} client
+ * @param {Request} original
+ * @returns {Promise<VerifiedResponse>}
+ */
 async function verifiedFetch(client, original) {
   let request = await repeatable(client.settings, original)
   for (let redirects = 0; ; redirects++) {
@@ -1111,8 +1673,8 @@ async function verifiedFetch(client, original) {
 }
 
 /**
- * Where a redirect leads. An app that is not told its client's host names the service's own.
- * @param {{ settings: { servers: string[] }, policy: { service: string } }} client
+ * Resolves a redirect. An app that is not given the client's host uses the service's own.
+ * @param {Context} client
  * @param {URL} url
  * @returns {string}
  */
@@ -1121,7 +1683,13 @@ function nextTarget({ settings, policy }, url) {
   return own ? url.pathname + url.search : targetAt(settings.servers, url)
 }
 
-/** The next request. Its key follows from the caller's, so that a repeated chain runs once. */
+/**
+ * Builds the next request. Its key is derived from the caller's, so a repeated chain runs once.
+ * @param {Outgoing} request
+ * @param {number} status
+ * @param {string} url
+ * @returns {Promise<Outgoing>}
+ */
 async function redirect(request, status, url) {
   const key = request.key && hex(await sha256(textOf(['byzantine-redirect/v1', request.key])))
   const { method } = request
@@ -1131,7 +1699,13 @@ async function redirect(request, status, url) {
   return { ...request, url, key, method: 'GET', headers, body: EMPTY }
 }
 
-/** A `Response` of what was certified, and of nothing that the wire said. */
+/**
+ * Builds a `Response` from certified data only.
+ * @param {Outgoing} request
+ * @param {Result} answer
+ * @param {{ url: string, redirected: boolean }} properties
+ * @returns {VerifiedResponse}
+ */
 function responseOf(request, answer, properties) {
   const { status, fields, body } = answer
   const bodiless = request.method === 'HEAD' || [204, 205, 304].includes(status)
@@ -1139,18 +1713,28 @@ function responseOf(request, answer, properties) {
     input: hex(await digest(algorithm, request.body)),
     output: hex(await digest(algorithm, body)),
   })
-  // The constructor stops at 599, HTTP at 999.
+  // The constructor accepts statuses up to 599, but HTTP allows up to 999.
   const init = { status: Math.min(status, 599), headers: fields }
   const certified = { ...answer, digests }
-  return adorn(new Response(bodiless ? null : body, init), { ...properties, status, certified })
+  return adorn(new Response(bodiless ? null : /** @type {BufferSource} */ (body), init), {
+    ...properties,
+    status,
+    certified,
+  })
 }
 
+/**
+ * Overrides read-only properties of a response and of its clones.
+ * @param {Response} response
+ * @param {{ certified: Answer, status: number }} properties
+ * @returns {VerifiedResponse}
+ */
 function adorn(response, properties) {
   const clone = () => adorn(Response.prototype.clone.call(response), properties)
   for (const [name, value] of Object.entries({ ...properties, clone })) {
     Object.defineProperty(response, name, { value })
   }
-  return response
+  return /** @type {VerifiedResponse} */ (response)
 }
 
 // ---- src/client/gateways.js ----
@@ -1159,16 +1743,23 @@ function adorn(response, properties) {
 const SHUNNED_MS = 10_000
 
 class Gateways {
+  /** @type {Map<string, Noticed>} */
   #records
   #turn = Math.floor(Math.random() * 2 ** 30)
 
+  /** @param {string[]} servers */
   constructor(servers) {
+    /** @type {(gateway: string) => [string, Noticed]} */
     const blank = (gateway) => [gateway, { gateway, lies: 0, failures: 0, failedAtMs: 0 }]
     this.#records = new Map(servers.map(blank))
   }
 
-  /** All of them: the sound ones in rotation, then who failed lately, then who ever lied. */
+  /**
+   * Returns all gateways: healthy ones in rotation, then recently failed ones, then faulty ones.
+   * @returns {string[]}
+   */
   nextLap() {
+    /** @type {string[][]} */
     const ranks = [[], [], []]
     for (const { gateway, lies, failedAtMs } of this.#records.values()) {
       ranks[lies > 0 ? 2 : Number(Date.now() - failedAtMs < SHUNNED_MS)].push(gateway)
@@ -1177,23 +1768,39 @@ class Gateways {
     return ranks.flatMap((rank) => rank.map((_, i) => rank[(turn + i) % rank.length]))
   }
 
+  /** @param {string} gateway */
   failed(gateway) {
-    this.#records.get(gateway).failures++
+    this.#record(gateway).failures++
     this.shun(gateway)
   }
 
+  /**
+   * Moves a gateway behind the healthy ones for a while.
+   * @param {string} gateway
+   */
   shun(gateway) {
-    this.#records.get(gateway).failedAtMs = Date.now()
+    this.#record(gateway).failedAtMs = Date.now()
   }
 
-  lied(error) {
-    const record = this.#records.get(error.gateway)
+  /**
+   * Records a response that failed verification while another one passed.
+   * @param {string} gateway
+   * @param {ByzantineError} error
+   */
+  lied(gateway, error) {
+    const record = this.#record(gateway)
     record.lies++
     record.lastLie = error
   }
 
+  /** @returns {Noticed[]} */
   noticed() {
     return [...this.#records.values()].filter(({ failures }) => failures).map((it) => ({ ...it }))
+  }
+
+  /** @param {string} gateway One of the client's servers. */
+  #record(gateway) {
+    return /** @type {Noticed} */ (this.#records.get(gateway))
   }
 }
 
@@ -1206,11 +1813,19 @@ const HEAD_START_MS = 1000
 class Log {
   #settings
   #gateways
+  /** @type {Map<string, Promise<void>>} */
   #linking = new Map()
   #queue = Promise.resolve()
-  /** What `largest` will be if all in the queue are admitted. */
+  /**
+   * The value of `largest` once all queued checkpoints are admitted.
+   * @type {Checkpoint | undefined}
+   */
   #expected
 
+  /**
+   * @param {Settings} settings
+   * @param {Gateways} gateways
+   */
   constructor(settings, gateways) {
     this.#settings = settings
     this.#gateways = gateways
@@ -1218,25 +1833,38 @@ class Log {
   }
 
   /**
-   * Demands consistency with the largest checkpoint. Calls take turns, or two of them could each
-   * accept a branch; but each asks for its path at once, so that none waits for a row of questions.
+   * Requires consistency with the largest checkpoint. Calls are admitted one at a time, or two of
+   * them could each accept a different branch. Each still requests its path at once, so that no
+   * call waits for a series of requests.
+   * @param {Checkpoint} checkpoint
+   * @param {string} gateway
+   * @param {number} faults
+   * @returns {Promise<void>}
    */
   admit(checkpoint, gateway, faults) {
     this.largest ??= checkpoint
+    /** @param {Checkpoint} known */
     const linkTo = (known) => this.#linkOnce(bySize(known, checkpoint), gateway, faults)
     const expected = this.#expected ?? this.largest
     const early = linkTo(expected)
     early.catch(() => (this.#expected = undefined))
     this.#expected = bySize(expected, checkpoint)[1]
     const turn = this.#queue.then(async () => {
-      await (this.largest.text === expected.text ? early : linkTo(this.largest))
-      this.largest = bySize(this.largest, checkpoint)[1]
+      const largest = this.largest ?? checkpoint
+      await (largest.text === expected.text ? early : linkTo(largest))
+      this.largest = bySize(largest, checkpoint)[1]
     })
     this.#queue = turn.catch(() => undefined)
     return turn
   }
 
-  /** The answers of one batch share their checkpoint, and so one question. */
+  /**
+   * The responses of one batch share a checkpoint, so they share one consistency request.
+   * @param {Trees} trees
+   * @param {string} gateway
+   * @param {number} faults
+   * @returns {Promise<void>}
+   */
   #linkOnce(trees, gateway, faults) {
     const name = trees[0].text + trees[1].text
     const forget = () => this.#linking.delete(name)
@@ -1245,7 +1873,13 @@ class Log {
     return linking
   }
 
-  /** A bad path proves nothing and a good one everything, whoever sends it. */
+  /**
+   * An invalid path proves nothing, and a valid one is conclusive, whichever gateway sends it.
+   * @param {Trees} trees
+   * @param {string} gateway
+   * @param {number} faults
+   * @returns {Promise<void>}
+   */
   async #link(trees, gateway, faults) {
     if (trees[0].size === trees[1].size) {
       if (await isConsistent(trees, [])) return
@@ -1253,6 +1887,7 @@ class Log {
     }
     const { servers, timeoutMs } = this.#settings
     const deniers = new Set()
+    /** @type {(gateways: string[], ms: number) => Promise<void>} */
     const askAll = (gateways, ms) =>
       within(ms, undefined, (signal) =>
         Promise.any(gateways.map((one) => this.#askPath(one, trees, deniers, signal))),
@@ -1269,6 +1904,13 @@ class Log {
     }
   }
 
+  /**
+   * @param {string} gateway
+   * @param {Trees} trees
+   * @param {Set<string>} deniers
+   * @param {AbortSignal} signal
+   * @returns {Promise<void>}
+   */
   async #askPath(gateway, trees, deniers, signal) {
     const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
     const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)
@@ -1282,17 +1924,35 @@ class Log {
 // ---- src/client/settings.js ----
 // Validation and defaults of the client's options.
 
-/** Browsers keep some fields to themselves, in both directions. */
+/**
+ * The options with their defaults. `partial` is true where header fields may be hidden.
+ * @typedef {Omit<ClientOptions, 'servers'> & {
+ *   servers: string[], timeoutMs: number, deadlineMs: number, maxBodyBytes: number, partial: boolean
+ * }} Settings
+ */
+
+/**
+ * Browsers hide some header fields from scripts, in requests and in responses.
+ * @returns {boolean}
+ */
 function isBrowser() {
   return !new Request('http://localhost', { headers: { cookie: 'a=b' } }).headers.has('cookie')
 }
 
+/**
+ * @param {string | URL} server
+ * @returns {string}
+ */
 function originOf(server) {
-  const { origin, href } = tryTo(() => new URL(server)) ?? {}
+  const { origin = '', href } = tryTo(() => new URL(server)) ?? {}
   if (/^https?:/.test(origin) && href === `${origin}/`) return origin
   throw new TypeError(`${server} is no gateway's address: write it as https://host[:port]`)
 }
 
+/**
+ * @param {ClientOptions} options
+ * @returns {Settings}
+ */
 function settingsOf(options) {
   const { timeoutMs = 3000, deadlineMs = 30_000, maxBodyBytes = 8 * 2 ** 20 } = options
   const servers = [...new Set(Array.from(options.servers ?? [], originOf))]
@@ -1303,10 +1963,15 @@ function settingsOf(options) {
 // ---- src/client/client.js ----
 // The public client.
 
+/**
+ * @param {ClientOptions} options
+ * @returns {Client}
+ */
 function createClient(options) {
   const settings = settingsOf(options)
   const gateways = new Gateways(settings.servers)
   const log = new Log(settings, gateways)
+  /** @type {Promise<Policy> | undefined} */
   let parsing
   return {
     async fetch(input, init) {

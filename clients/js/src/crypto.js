@@ -7,6 +7,7 @@ const FIELD_PRIME = 2n ** 255n - 19n
 const GROUP_ORDER = 2n ** 252n + 27742317777372353535851937790883648493n
 const PKCS8_BEFORE_SEED = atob('MC4CAQAwBQYDK2VwBCIEIA==')
 
+/** @returns {SubtleCrypto} */
 function subtle() {
   const message =
     'proofs cannot be checked without crypto.subtle, which browsers give to secure contexts ' +
@@ -15,14 +16,21 @@ function subtle() {
   return crypto.subtle
 }
 
-export const digest = async (algorithm, bytes) => fromBytes(await subtle().digest(algorithm, bytes))
+/** @type {(algorithm: string, bytes: Uint8Array) => Promise<string>} */
+export const digest = async (algorithm, bytes) =>
+  fromBytes(await subtle().digest(algorithm, /** @type {BufferSource} */ (bytes)))
+/** @type {(data: string | Uint8Array) => Promise<string>} */
 export const sha256 = (data) => digest('SHA-256', typeof data === 'string' ? toBytes(data) : data)
+/** @type {(data: string | Uint8Array) => Promise<string>} */
 export const sha256Base64 = async (data) => btoa(await sha256(data))
+/** @type {(point: string) => bigint} */
 const yOf = (point) => littleEndian(point) % 2n ** 255n
 
 /**
- * Whether a point is encoded canonically and not of small order, which Web Crypto need not ask.
- * The factors vanish for the orders 4, then 1 and 2, then 8 (where x² = −y²).
+ * Whether a point is encoded canonically and is not of small order. Web Crypto need not check this.
+ * The factors are zero for order 4, for orders 1 and 2, and for order 8 (where x² = −y²).
+ * @param {string} point
+ * @returns {boolean}
  */
 export function isStrong(point) {
   const y = yOf(point)
@@ -30,7 +38,11 @@ export function isStrong(point) {
   return y < FIELD_PRIME && product % FIELD_PRIME !== 0n
 }
 
-/** Whether x² = (y² − 1) / (d·y² + 1) has a solution, by Euler's criterion. */
+/**
+ * Whether x² = (y² − 1) / (d·y² + 1) has a solution, by Euler's criterion.
+ * @param {string} point
+ * @returns {boolean}
+ */
 export function isOnCurve(point) {
   const y = yOf(point)
   let base = 121666n * (y * y - 1n) * (121666n + (FIELD_PRIME - 121665n) * y * y)
@@ -42,6 +54,12 @@ export function isOnCurve(point) {
   return power === 1n
 }
 
+/**
+ * @param {'raw' | 'pkcs8'} format
+ * @param {string} bytes
+ * @param {KeyUsage} usage
+ * @returns {Promise<CryptoKey>}
+ */
 export async function importKey(format, bytes, usage) {
   try {
     return await subtle().importKey(format, toBytes(bytes), 'Ed25519', true, [usage])
@@ -51,12 +69,22 @@ export async function importKey(format, bytes, usage) {
   }
 }
 
+/**
+ * @param {string} seed
+ * @returns {Promise<string>}
+ */
 export async function publicKeyOf(seed) {
   const secret = await importKey('pkcs8', PKCS8_BEFORE_SEED + seed, 'sign')
-  const { x } = await subtle().exportKey('jwk', secret)
+  const { x = '' } = await subtle().exportKey('jwk', secret)
   return atob(x.replaceAll('-', '+').replaceAll('_', '/'))
 }
 
+/**
+ * @param {CryptoKey} key
+ * @param {string} signature
+ * @param {string} message
+ * @returns {Promise<boolean>}
+ */
 export async function isSigned(key, signature, message) {
   const [r, s] = [signature.slice(0, 32), signature.slice(32)]
   const strict = signature.length === 64 && isStrong(r) && littleEndian(s) < GROUP_ORDER

@@ -1,19 +1,51 @@
 // The error class, and helpers that throw it.
 
-export class ByzantineError extends Error {
+/** @import { ByzantineError as Declared } from '../byzantine.js' */
+
+/** @typedef {Declared['code']} Code */
+
+/**
+ * The optional properties of an error.
+ * @typedef {Omit<Declared, 'code' | keyof Error> & { cause?: unknown, retryAfterMs?: number }} Details
+ */
+
+/** Declares the details without class fields, which would put all of them on every error. */
+const DetailedError = /** @type {new (message: string) => Error & Details} */ (Error)
+
+export class ByzantineError extends DetailedError {
   name = 'ByzantineError'
 
+  /**
+   * @param {Code} code
+   * @param {string} message
+   * @param {Details} [details]
+   */
   constructor(code, message, details) {
     super(`${code}: ${message}`)
-    Object.assign(this, details, { code })
+    Object.assign(this, details)
+    this.code = code
   }
 }
 
+/**
+ * Throws a `ByzantineError` unless the condition holds.
+ * @param {unknown} condition
+ * @param {Code} code
+ * @param {string} message
+ * @param {Details} [details]
+ * @returns {asserts condition}
+ */
 export function demand(condition, code, message, details) {
   if (!condition) throw new ByzantineError(code, message, details)
 }
 
-/** A copy of an error, with more details and further lines. */
+/**
+ * Copies an error, and adds details and message lines.
+ * @param {ByzantineError} error
+ * @param {Details} details
+ * @param {string[]} [notes]
+ * @returns {ByzantineError}
+ */
 export function amended(error, details, notes = []) {
   const message = [error.message.slice(`${error.code}: `.length), ...notes].join('\n')
   return new ByzantineError(error.code, message, { ...error, ...details })

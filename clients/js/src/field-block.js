@@ -5,6 +5,18 @@ import { sha256Base64 } from './crypto.js'
 import { demand } from './errors.js'
 import { ascends, DIGEST, grammar, isPrintable, TOKEN, trim } from './grammar.js'
 
+/** @import { Fields } from '../byzantine.js' */
+/** @import { Format } from './format.js' */
+/** @import { Leaf } from './leaf.js' */
+
+/**
+ * @typedef {object} FieldBlock
+ * @property {string} digest The digest of the request fields that reached the app.
+ * @property {string[]} listed Their names.
+ * @property {string[]} dropped The request fields that the service is configured to drop.
+ * @property {Fields} fields The certified response fields.
+ */
+
 const MAX_BLOCK_BYTES = 96 * 1024
 
 const BLOCK = grammar(
@@ -15,9 +27,21 @@ const BLOCK = grammar(
 
 const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
 
-export const demandOfBlock = (condition) =>
+/**
+ * @param {unknown} condition
+ * @returns {asserts condition}
+ */
+export function demandOfBlock(condition) {
   demand(condition, 'E_FIELDS', 'the field block is malformed')
+}
 
+/**
+ * @template Block
+ * @param {Leaf} leaf
+ * @param {string} text
+ * @param {Format<Block>} format
+ * @returns {Promise<Block>}
+ */
 export async function checkBlock(leaf, text, format) {
   const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
   demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
@@ -26,7 +50,7 @@ export async function checkBlock(leaf, text, format) {
 
 /**
  * @param {string} text
- * @returns {{ digest: string, listed: string[], dropped: string[], fields: string[][] }}
+ * @returns {FieldBlock}
  */
 export function parseBlock(text) {
   const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
@@ -37,8 +61,9 @@ export function parseBlock(text) {
 }
 
 /**
- * @param {string} text Field lines, each after a line feed.
- * @returns {string[][]}
+ * Parses field lines, each of which follows a line feed.
+ * @param {string} text
+ * @returns {Fields}
  */
 export function parseFields(text) {
   const fields = text.split('\n').slice(1).map(parseField)
@@ -46,6 +71,10 @@ export function parseFields(text) {
   return fields
 }
 
+/**
+ * @param {string} line
+ * @returns {Fields[number]}
+ */
 function parseField(line) {
   const [, name, binary, text] = FIELD.exec(line) ?? []
   const value = binary ? fromBase64(text) : text

@@ -5,14 +5,25 @@ export const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
 export const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
 export const ORIGIN = '[!-*,-~]{1,400}'
 
-/** The pattern of a text that consists of these lines. */
+/**
+ * Builds the pattern of a text that consists of exactly these lines.
+ * @type {(...lines: string[]) => RegExp}
+ */
 export const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
 
+/** @type {(lines: string[]) => string} */
 export const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
+/** @type {(text: string) => string[]} */
 export const linesOf = (text) => text.split('\n').slice(0, -1)
+/** @type {(number: string | bigint) => boolean} */
 export const fits63Bits = (number) => BigInt(number) < 2n ** 63n
+/** @type {(items: string[] | number[]) => boolean} */
 export const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
+/** @type {(text: string) => boolean} */
 export const isPrintable = (text) => /^[ -~]*$/.test(text)
 
-/** Without outer spaces and tabs. The usual `[ \t]+$` would let a liar cost quadratic time. */
+/**
+ * Removes outer spaces and tabs. The usual `[ \t]+$` takes quadratic time on hostile input.
+ * @type {(value: string) => string}
+ */
 export const trim = (value) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? ''

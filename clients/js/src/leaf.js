@@ -6,6 +6,13 @@ import { demand } from './errors.js'
 import { DECIMAL, DIGEST, fits63Bits, grammar, ORIGIN } from './grammar.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 
+/** @import { ParsedPolicy } from './policy.js' */
+
+/**
+ * The named groups of a leaf's pattern, and its whole `text`.
+ * @typedef {Record<string, string>} Leaf
+ */
+
 const LEAF = grammar(
   'byzantine-response/v1',
   'service (?<service>[a-z0-9.-]{1,253})',
@@ -36,6 +43,11 @@ export const LEGACY_LEAF = grammar(
   `state (?:${DIGEST}|-)`,
 )
 
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} text
+ * @returns {Leaf}
+ */
 export function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
   const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
@@ -45,6 +57,11 @@ export function parseLeaf(policy, text) {
   return { ...leaf, text }
 }
 
+/**
+ * Returns the `Link` value that a gateway may send in place of the proof.
+ * @param {Leaf} leaf
+ * @returns {Promise<string>}
+ */
 export async function proofLink({ key, text }) {
   return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
 }

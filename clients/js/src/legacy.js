@@ -9,27 +9,21 @@ import { LEGACY_LEAF } from './leaf.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 import { baseFields, forwardedNames } from './request.js'
 
+/** @import { CertifiedLegacy, Fields } from '../byzantine.js' */
+/** @import { Format } from './format.js' */
+
+/** @typedef {Pick<CertifiedLegacy, 'kind' | 'legacy' | 'covered'>} LegacyFacts */
+
 const LEGACY_BLOCK = grammar(
   `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
   'byzantine-fields/v1(?<fields>(?:\n.+)*)',
 )
 
-/**
- * The steps in which the formats differ.
- * @typedef {object} Format
- * @property {(policy: object, text: string) => object} parseLeaf
- * @property {(text: string) => object} parseBlock
- * @property {(headers: string[][], block: object) => string[][]} baseFields
- * @property {(request: object, leaf: object, block: object) => unknown} checkRequestFields
- * @property {(leaf: object) => string | Promise<string>} proofLink
- * @property {(leaf: object, block: object) => object} facts What only this format certifies.
- */
-
-/** @type {Format} */
+/** @type {Format<{ covered: string[], fields: Fields }, LegacyFacts>} */
 export const LEGACY = {
   parseLeaf(policy, text) {
-    const leaf = LEGACY_LEAF.exec(text).groups
-    const fits = [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
+    const leaf = LEGACY_LEAF.exec(text)?.groups
+    const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
     demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
     demand(leaf.origin === policy.origin, 'E_LEAF', `the leaf is one of ${leaf.origin}`)
     return { ...leaf, text }
@@ -54,5 +48,9 @@ export const LEGACY = {
   checkRequestFields: ({ headers = [] }, _, { covered }) =>
     forwardedNames(headers, []).filter((name) => !covered.includes(name)),
   proofLink: ({ key }) => `<${WELL_KNOWN}/proof/${hex(atob(key))}>; ${PROOF_RELATION}`,
-  facts: (_, { covered }) => ({ legacy: true, covered }),
+  facts: ({ kind }, { covered }) => ({
+    kind: /** @type {LegacyFacts['kind']} */ (kind),
+    legacy: true,
+    covered,
+  }),
 }

@@ -5,10 +5,28 @@ import { sha256 } from './crypto.js'
 import { ByzantineError, demand } from './errors.js'
 import { parseCheckpoint } from './proof.js'
 
+/** @import { Certified } from '../byzantine.js' */
+/** @import { Details } from './errors.js' */
+/** @import { Checkpoint, Proof } from './proof.js' */
+
+/** @typedef {'left' | 'right'} Side */
+
+/**
+ * Two trees, the smaller one first.
+ * @typedef {[Checkpoint, Checkpoint]} Trees
+ */
+
+/** @type {(left: string, right: string) => Promise<string>} */
 const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
 
-/** The sides on which the siblings of a node stand, from it up to the root. */
+/**
+ * Returns the side of each sibling on the path from a node to the root.
+ * @param {bigint} node
+ * @param {bigint} last
+ * @returns {Side[]}
+ */
 function sidesAbove(node, last) {
+  /** @type {Side[]} */
   const sides = []
   for (; last > 0n; node /= 2n, last /= 2n) {
     if (node % 2n) sides.push('left')
@@ -17,6 +35,12 @@ function sidesAbove(node, last) {
   return sides
 }
 
+/**
+ * @param {string} hash
+ * @param {string[]} siblings
+ * @param {Side[]} sides
+ * @returns {Promise<string>}
+ */
 async function climb(hash, siblings, sides) {
   for (const [i, sibling] of siblings.entries()) {
     hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
@@ -24,12 +48,26 @@ async function climb(hash, siblings, sides) {
   return hash
 }
 
+/**
+ * @param {string} root
+ * @param {string} hash
+ * @param {string[]} siblings
+ * @param {Side[]} sides
+ * @returns {Promise<boolean>}
+ */
 async function leadsTo(root, hash, siblings, sides) {
   return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
 }
 
+/** @type {(one: Checkpoint, other: Checkpoint) => Trees} */
 export const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
 
+/**
+ * Whether the path proves that the first tree is a prefix of the second.
+ * @param {Trees} trees
+ * @param {string[]} path
+ * @returns {Promise<boolean>}
+ */
 export async function isConsistent([first, second], path) {
   if (first.origin !== second.origin || first.size === 0n) return false
   if (first.size === second.size) return path.length === 0 && first.root === second.root
@@ -42,6 +80,10 @@ export async function isConsistent([first, second], path) {
   return leadsTo(first.root, start, older, Array(older.length).fill('left'))
 }
 
+/**
+ * @param {Proof} proof
+ * @returns {Promise<Certified['path']>}
+ */
 export async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
   const sides = sidesAbove(index, size - 1n)
   const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
@@ -49,15 +91,26 @@ export async function checkInclusion({ leaf, index, path, checkpoint: { size, ro
   return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
 }
 
+/**
+ * @param {Checkpoint} checkpoint
+ * @param {{ checkpoint: string, path: string[] }} seen
+ * @returns {Promise<void>}
+ */
 export async function checkContinuity(checkpoint, seen) {
   const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
   if (!(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
 }
 
+/**
+ * @param {Trees} trees
+ * @param {Details} [details]
+ * @returns {ByzantineError}
+ */
 export function rollback([first, second], details) {
   const message =
     `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
     'forked or set back. Keep both checkpoints, and tell who operates the service'
+  /** @type {[string, string]} */
   const checkpoints = [first.text, second.text]
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
 }

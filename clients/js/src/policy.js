@@ -5,6 +5,25 @@ import { importKey, isOnCurve, isStrong, publicKeyOf, sha256 } from './crypto.js
 import { demand } from './errors.js'
 import { grammar, linesOf, ORIGIN, textOf, trim } from './grammar.js'
 
+/**
+ * @typedef {object} VerifierKey
+ * @property {string} name
+ * @property {string} id
+ * @property {string} text The key as a policy writes it.
+ * @property {string} publicKey In base64.
+ * @property {CryptoKey} key
+ */
+
+/**
+ * The public `Policy`, with the keys that verification needs.
+ * @typedef {object} ParsedPolicy
+ * @property {string} origin
+ * @property {string} service
+ * @property {VerifierKey} log
+ * @property {VerifierKey[]} replicas
+ * @property {number} quorum
+ */
+
 const POLICY = grammar(
   `log (?<log>(?<origin>${ORIGIN})\\+[^ \n]+)(?: [^ \n]+)?`,
   `(?<witnesses>(?:witness(?: [^ \n]+){2,3}\n){1,32})` +
@@ -12,10 +31,19 @@ const POLICY = grammar(
   'quorum q',
 )
 
+/**
+ * @param {unknown} condition
+ * @param {string} why
+ * @returns {asserts condition}
+ */
 function demandOfPolicy(condition, why) {
   demand(condition, 'E_POLICY', `the policy ${why}. Get it anew from who operates the service`)
 }
 
+/**
+ * @param {string} text
+ * @returns {Promise<ParsedPolicy>}
+ */
 export async function parsePolicy(text) {
   demandOfPolicy(typeof text === 'string' && toUtf8(text).length <= 65536, 'is no text of ≤ 64 KiB')
   const parts = POLICY.exec(withoutLayout(text))?.groups
@@ -30,17 +58,33 @@ export async function parsePolicy(text) {
   return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
 }
 
+/**
+ * @param {string} text
+ * @returns {string}
+ */
 function withoutLayout(text) {
   const lines = text.split('\n').map((line) => trim(line).replace(/[ \t]+/g, ' '))
   return textOf(lines.filter((line) => line && !line.startsWith('#')))
 }
 
+/**
+ * @param {string} name
+ * @param {string} type
+ * @param {string} point
+ * @returns {Promise<VerifierKey>}
+ */
 async function verifierKey(name, type, point) {
   const id = (await sha256(`${name}\n${type}${point}`)).slice(0, 4)
   const text = `${name}+${hex(id)}+${btoa(type + point)}`
   return { name, id, text, publicKey: btoa(point), key: await importKey('raw', point, 'verify') }
 }
 
+/**
+ * @param {string} origin
+ * @param {string} line
+ * @param {number} replica
+ * @returns {Promise<VerifierKey>}
+ */
 async function witness(origin, line, replica) {
   const [, name, text] = line.split(' ')
   const point = fromBase64(text.slice(-44)).slice(1)
@@ -51,6 +95,11 @@ async function witness(origin, line, replica) {
   return key
 }
 
+/**
+ * @param {Record<string, string>} parts
+ * @param {VerifierKey[]} replicas
+ * @returns {number}
+ */
 function quorumOf({ threshold, group }, replicas) {
   const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
   const everybody = replicas.map((_, i) => `r${i}`).join(' ')

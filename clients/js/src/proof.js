@@ -5,6 +5,23 @@ import { demand } from './errors.js'
 import { DECIMAL, DIGEST, fits63Bits, grammar, isPrintable, linesOf, ORIGIN } from './grammar.js'
 import { valuesOf } from './headers.js'
 
+/** @import { Fields } from '../byzantine.js' */
+
+/** @typedef {{ text: string, origin: string, size: bigint, root: string }} Checkpoint */
+
+/** @typedef {{ name: string, id: string, bytes: string }} SignatureLine */
+
+/**
+ * @typedef {object} Proof
+ * @property {string} text
+ * @property {string} leaf
+ * @property {string} block
+ * @property {bigint} index
+ * @property {string[]} path
+ * @property {Checkpoint} checkpoint
+ * @property {SignatureLine[]} signatures
+ */
+
 export const WELL_KNOWN = '/.well-known/byzantine'
 export const PROOF_RELATION = 'rel="https://byzantine.dev/rel/proof"'
 
@@ -21,10 +38,20 @@ const PROOF = grammar(
   '(?<signatures>.+(?:\n.+){0,15})',
 )
 
+/**
+ * @param {unknown} condition
+ * @param {string} part
+ * @returns {asserts condition}
+ */
 function demandForm(condition, part) {
   demand(condition, 'E_PROOF_FORMAT', `the proof's ${part} is malformed`)
 }
 
+/**
+ * Returns the text of the proof in the `Byzantine-Proof` field.
+ * @param {Fields} headers
+ * @returns {string}
+ */
 export function proofIn(headers) {
   const [value, ...more] = valuesOf(headers, 'byzantine-proof')
   demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
@@ -35,6 +62,10 @@ export function proofIn(headers) {
   return text
 }
 
+/**
+ * @param {string} text
+ * @returns {Proof}
+ */
 export function parseProof(text) {
   const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
   demandForm(parts && fits63Bits(parts.index), 'text')
@@ -51,12 +82,20 @@ export function parseProof(text) {
   }
 }
 
+/**
+ * @param {string} text
+ * @returns {Checkpoint}
+ */
 export function parseCheckpoint(text) {
   const [, origin, size, root] = CHECKPOINT.exec(text) ?? []
   demandForm(origin && fits63Bits(size), 'checkpoint')
   return { text, origin, size: BigInt(size), root: atob(root) }
 }
 
+/**
+ * @param {string} line
+ * @returns {SignatureLine}
+ */
 function parseSignature(line) {
   const [, name, encoded] = /^\u2014 ([^\p{White_Space}+]+) (.+)$/u.exec(line) ?? []
   const bytes = fromBase64(encoded ?? '')

@@ -6,6 +6,16 @@ import { demand } from './errors.js'
 import { textOf } from './grammar.js'
 import { membersOf, valuesOf } from './headers.js'
 
+/** @import { Fields, OwnRequest, Received } from '../byzantine.js' */
+/** @import { FieldBlock } from './field-block.js' */
+/** @import { Format } from './format.js' */
+/** @import { Leaf } from './leaf.js' */
+
+/**
+ * `hashing` is the body's SHA-256, if the caller has already started to compute it.
+ * @typedef {OwnRequest & { hashing?: Promise<string> }} SentRequest
+ */
+
 const IN_FIRST_DIGEST = ['authorization', 'content-type']
 
 const NEVER_FORWARDED = new RegExp(
@@ -16,17 +26,32 @@ const NEVER_FORWARDED = new RegExp(
     'x-varnish)$',
 )
 
+/** @type {(key: string) => string} */
 export const quoteKey = (key) => `"${key.replace(/["\\]/g, '\\$&')}"`
 
+/**
+ * Returns the key in a value of `Idempotency-Key`, if the value is valid.
+ * @param {string} [value]
+ * @returns {string | undefined}
+ */
 export function parseKey(value = '') {
   if (/^(?!")[!-~]{1,255}$/.test(value)) return value
   return /^"((?:[ !#-[\]-~]|\\["\\]){1,255})"$/.exec(value)?.[1].replace(/\\(.)/g, '$1')
 }
 
-/** Returns the names of the fields that could not be checked. */
+/**
+ * Returns the names of the fields that could not be checked.
+ * @template Block
+ * @param {SentRequest} request
+ * @param {Received} response
+ * @param {Leaf} leaf
+ * @param {Block} block
+ * @param {Format<Block>} format
+ * @returns {Promise<string[]>}
+ */
 export async function checkRequest(request, response, leaf, block, format) {
   const key = request.key ?? parseKey(valuesOf(response.headers, 'idempotency-key')[0])
-  const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key])
+  const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key ?? ''])
   demand(key && (await sha256Base64(keyed)) === leaf.key, 'E_KEY', 'it answers another key')
   const base = await signatureBase(request, key, format.baseFields(request.headers ?? [], block))
   const same = (await sha256Base64(base)) === leaf.request
@@ -36,15 +61,21 @@ export async function checkRequest(request, response, leaf, block, format) {
 }
 
 /**
- * The header fields of the signature base.
- * @param {string[][]} headers
- * @returns {string[][]}
+ * Returns the header fields of the signature base.
+ * @param {Fields} headers
+ * @returns {Fields}
  */
 export function baseFields(headers) {
   const present = IN_FIRST_DIGEST.filter((name) => valuesOf(headers, name).length > 0)
   return present.map((name) => [name, requestValue(headers, name)])
 }
 
+/**
+ * @param {SentRequest} request
+ * @param {string} key
+ * @param {Fields} fields
+ * @returns {Promise<string>}
+ */
 async function signatureBase({ method, url, body = EMPTY, hashing }, key, fields) {
   const { path, query } = targetOf(url)
   const components = [
@@ -70,7 +101,11 @@ function component(name, value) {
   return /[\x80-\xff]/.test(value) ? [`"${name}";bs`, `:${btoa(value)}:`] : [`"${name}"`, value]
 }
 
-/** Path and query as they are written; `URL` would normalise them. */
+/**
+ * Returns path and query as written; `URL` would normalize them.
+ * @param {string} url
+ * @returns {{ path: string, query: string }}
+ */
 function targetOf(url) {
   const parts = /^(?:https?:\/\/[^/?#]+|(?=\/))(\/[^?#]*)?(\?[^#]*)?/i.exec(url)
   const [, path = '/', query = '?'] = parts ?? []
@@ -79,6 +114,11 @@ function targetOf(url) {
   return { path, query }
 }
 
+/**
+ * @param {Fields} headers
+ * @param {string} field
+ * @returns {string}
+ */
 function requestValue(headers, field) {
   const value = valuesOf(headers, field).join(field === 'cookie' ? '; ' : ', ')
   const invalid = `the field \`${field}\` has a character that HTTP does not allow`
@@ -86,6 +126,12 @@ function requestValue(headers, field) {
   return value
 }
 
+/**
+ * @param {OwnRequest} request
+ * @param {Leaf} leaf
+ * @param {FieldBlock} block
+ * @returns {Promise<string[]>}
+ */
 export async function checkRequestFields(
   { headers = [], partial },
   leaf,
@@ -104,9 +150,17 @@ export async function checkRequestFields(
   return []
 }
 
+/**
+ * Returns the sorted names of the fields that the second request digest covers.
+ * @param {Fields} headers
+ * @param {string[]} dropped
+ * @returns {string[]}
+ */
 export function forwardedNames(headers, dropped) {
   const apart = [...IN_FIRST_DIGEST, ...membersOf(headers, 'connection')]
+  /** @param {string} name */
   const hyphenated = (name) => name.replaceAll('_', '-')
+  /** @param {string} name */
   const isDropped = (name) => NEVER_FORWARDED.test(name) || dropped.map(hyphenated).includes(name)
   const names = [...new Set(headers.map(([name]) => name.toLowerCase()))].sort()
   return names.filter((name) => !apart.includes(name) && !isDropped(hyphenated(name)))

@@ -5,24 +5,48 @@ import { sha256Base64 } from './crypto.js'
 import { demand } from './errors.js'
 import { membersOf, valuesOf } from './headers.js'
 
+/** @import { Conditions, Fields, Received } from '../byzantine.js' */
+/** @import { Format } from './format.js' */
+/** @import { Leaf } from './leaf.js' */
+
+/**
+ * @param {Leaf} leaf
+ * @param {Received} response
+ * @returns {void}
+ */
 export function checkStatus(leaf, { status }) {
   const altered = `the status is ${status}, but the replicas certified ${leaf.status}`
   demand(status === Number(leaf.status), 'E_STATUS', altered)
 }
 
+/**
+ * @template Block
+ * @param {Leaf} leaf
+ * @param {{ fields: Fields }} block
+ * @param {Received} response
+ * @param {Format<Block>} format
+ * @returns {Promise<void>}
+ */
 export async function checkFields(leaf, { fields }, { headers, partial }, format) {
   for (const field of new Set(fields.map(([name]) => name))) {
     if (field === 'content-encoding' || field === 'vary') continue
     const exempt = field === 'link' && (await format.proofLink(leaf))
+    /** @param {Fields} pairs */
     const linesIn = (pairs) => valuesOf(pairs, field).filter((value) => value !== exempt)
     const [certified, received] = [linesIn(fields), linesIn(headers)]
-    // Browsers hide fields from scripts. That does no harm: the proof's are handed on.
+    // Browsers hide some fields from scripts. That is safe: the caller gets the certified ones.
     if (partial && received.length === 0) continue
     const altered = `the field \`${field}\` was altered after the replicas certified it`
     demand(isSameField(field, certified, received), 'E_FIELDS', altered, { field })
   }
 }
 
+/**
+ * @param {string} name
+ * @param {string[]} certified
+ * @param {string[]} received
+ * @returns {boolean}
+ */
 function isSameField(name, certified, received) {
   if (name === 'set-cookie' || certified.length === 0 || received.length === 0) {
     return JSON.stringify(certified) === JSON.stringify(received)
@@ -31,31 +55,56 @@ function isSameField(name, certified, received) {
   return found === expected || (name === 'etag' && found === `W/${expected}`)
 }
 
+/**
+ * Returns the certified content.
+ * @param {Leaf} leaf
+ * @param {Received} response
+ * @returns {Promise<Uint8Array>}
+ */
 export async function checkBody(leaf, { headers, body }) {
   const length = Number(leaf.length)
+  /** @param {Uint8Array} bytes */
   const isCertified = async (bytes) =>
-    bytes?.length === length && (await sha256Base64(bytes)) === leaf.content
+    bytes.length === length && (await sha256Base64(bytes)) === leaf.content
   if (await isCertified(body)) return body
   const decoded = await decode(body, membersOf(headers, 'content-encoding'), length)
   const altered = 'the body was altered after the replicas certified it'
-  demand(await isCertified(decoded), 'E_BODY', altered)
+  demand(decoded && (await isCertified(decoded)), 'E_BODY', altered)
   return decoded
 }
 
-/** The content under the codings, or `undefined` if they cannot be undone within `limit` bytes. */
+/**
+ * Removes the content codings. Returns `undefined` if that fails or exceeds `limit` bytes.
+ * @param {Uint8Array | undefined} body
+ * @param {string[]} codings
+ * @param {number} limit
+ * @returns {Promise<Uint8Array | undefined>}
+ */
 async function decode(body, codings, limit) {
   if (codings.length > 3) return undefined
   for (const coding of codings.toReversed()) body &&= await undo(coding, body, limit)
   return body
 }
 
+/**
+ * @param {string} coding
+ * @param {Uint8Array} body
+ * @param {number} limit
+ * @returns {Promise<Uint8Array | undefined>}
+ */
 async function undo(coding, body, limit) {
   if (coding === 'identity') return body
   if (!['gzip', 'x-gzip', 'deflate'].includes(coding)) return undefined
-  const inflater = new DecompressionStream(coding.replace('x-', ''))
-  return readUpTo(new Response(body).body.pipeThrough(inflater), limit).catch(() => undefined)
+  const inflater = new DecompressionStream(coding === 'deflate' ? 'deflate' : 'gzip')
+  const stream = new Response(/** @type {BufferSource} */ (body)).body
+  return readUpTo(stream?.pipeThrough(inflater), limit).catch(() => undefined)
 }
 
+/**
+ * @param {Leaf} leaf
+ * @param {Conditions} conditions
+ * @returns {void}
+ */
 export function checkAge(leaf, { nowMs, maxAgeMs }) {
   const age = (nowMs ?? Date.now()) - Number(leaf.time)
   demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)

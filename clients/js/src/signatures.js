@@ -5,8 +5,20 @@ import { isSigned } from './crypto.js'
 import { demand } from './errors.js'
 import { ascends, fits63Bits } from './grammar.js'
 
+/** @import { Conditions } from '../byzantine.js' */
+/** @import { ParsedPolicy, VerifierKey } from './policy.js' */
+/** @import { Checkpoint, Proof, SignatureLine } from './proof.js' */
+
+/** @type {(line: SignatureLine, key: VerifierKey) => boolean} */
 const belongsTo = (line, key) => line.name === key.name && line.id === key.id
 
+/**
+ * Returns the replicas that signed.
+ * @param {ParsedPolicy} policy
+ * @param {Proof} proof
+ * @param {Conditions['onSignature']} onSignature
+ * @returns {Promise<number[]>}
+ */
 export async function checkSignatures(
   policy,
   { checkpoint, signatures: [log, ...lines] },
@@ -16,7 +28,7 @@ export async function checkSignatures(
   demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
-    // The line of an unknown key says nothing; the count below refuses it.
+    // A line with an unknown key cannot be checked. The quorum check below rejects it.
     if (replica < 0) return true
     const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
     onSignature?.({ replica, valid })
@@ -31,6 +43,12 @@ export async function checkSignatures(
   return signers
 }
 
+/**
+ * @param {CryptoKey} key
+ * @param {string} bytes
+ * @param {Checkpoint} checkpoint
+ * @returns {Promise<boolean>}
+ */
 async function isCosigned(key, bytes, checkpoint) {
   const time = bigEndian(bytes.slice(0, 8))
   const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`

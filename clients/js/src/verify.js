@@ -10,32 +10,64 @@ import { baseFields, checkRequest, checkRequestFields } from './request.js'
 import { checkAge, checkBody, checkFields, checkStatus } from './response.js'
 import { checkSignatures } from './signatures.js'
 
-/** @type {Format} */
+/** @import { Certified, CertifiedLegacy, Conditions, Policy, Received } from '../byzantine.js' */
+/** @import { FieldBlock } from './field-block.js' */
+/** @import { Format } from './format.js' */
+/** @import { Leaf } from './leaf.js' */
+/** @import { LegacyFacts } from './legacy.js' */
+/** @import { ParsedPolicy } from './policy.js' */
+/** @import { Proof } from './proof.js' */
+
+/** @typedef {Pick<Certified, 'kind' | 'untilMs'>} CurrentFacts */
+
+/** @type {Format<FieldBlock, CurrentFacts>} */
 const CURRENT = {
   parseLeaf,
   parseBlock,
   baseFields,
   checkRequestFields,
   proofLink,
-  facts: (leaf) => ({ untilMs: Number(leaf.until) }),
-}
-
-export async function verify(policy, response, conditions = {}) {
-  return verifyIn(() => CURRENT, policy, response, conditions)
-}
-
-/** @type {import('./byzantine.js').verifySaved} */
-export async function verifySaved(policy, response, conditions = {}) {
-  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
-  return { legacy: false, ...(await verifyIn(formatOf, policy, response, conditions)) }
+  facts: ({ kind, until }) => ({
+    kind: /** @type {CurrentFacts['kind']} */ (kind),
+    untilMs: Number(until),
+  }),
 }
 
 /**
- * @param {(leaf: string) => Format} formatOf
- * @param {import('./byzantine.js').Policy} policy
- * @param {import('./byzantine.js').Received} response
- * @param {import('./byzantine.js').Conditions} conditions
- * @returns {Promise<object>}
+ * @param {Policy} policy
+ * @param {Received} response
+ * @param {Conditions} [conditions]
+ * @returns {Promise<Certified>}
+ */
+export async function verify(policy, response, conditions = {}) {
+  return verifyIn(() => CURRENT, /** @type {ParsedPolicy} */ (policy), response, conditions)
+}
+
+/**
+ * @param {Policy} policy
+ * @param {Received} response
+ * @param {Conditions} [conditions]
+ * @returns {Promise<(Certified & { legacy: false }) | CertifiedLegacy>}
+ */
+export async function verifySaved(policy, response, conditions = {}) {
+  /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
+  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
+  const certified = await verifyIn(
+    formatOf,
+    /** @type {ParsedPolicy} */ (policy),
+    response,
+    conditions,
+  )
+  return 'legacy' in certified ? certified : { legacy: false, ...certified }
+}
+
+/**
+ * @template {object} Facts
+ * @param {(leaf: string) => Format<any, Facts>} formatOf
+ * @param {ParsedPolicy} policy
+ * @param {Received} response
+ * @param {Conditions} conditions
+ * @returns {Promise<Omit<Certified, keyof CurrentFacts> & Facts>}
  */
 async function verifyIn(formatOf, policy, response, conditions) {
   const { request, redirected, seen, onSignature } = conditions
@@ -65,13 +97,16 @@ async function verifyIn(formatOf, policy, response, conditions) {
   }
 }
 
+/**
+ * @param {Proof} proof
+ * @param {Leaf} leaf
+ */
 function factsOf(proof, leaf) {
   return {
     proof: proof.text,
     checkpoint: proof.checkpoint.text,
     position: Number(proof.index),
     leaf: leaf.text,
-    kind: leaf.kind,
     status: Number(leaf.status),
     sequence: Number(leaf.sequence),
     index: Number(leaf.index),

@@ -9,37 +9,75 @@ import { verify } from '../verify.js'
 import { ask } from './exchange.js'
 import { pause, within } from './timeout.js'
 
+/** @import { Answer, CallEvent, Conditions, Fields, Policy } from '../../byzantine.js' */
+/** @import { SentRequest } from '../request.js' */
+/** @import { Delivery, Outgoing } from './exchange.js' */
+/** @import { Gateways } from './gateways.js' */
+/** @import { Log } from './log.js' */
+/** @import { Settings } from './settings.js' */
+
+/**
+ * What all calls of one client share.
+ * @typedef {{ settings: Settings, gateways: Gateways, log: Log, policy: Policy }} Context
+ */
+
+/** @typedef {Omit<Answer, 'digests'>} Result */
+
 const FIRST_PAUSE_MS = 200
 const LONGEST_PAUSE_MS = 2000
 const TRANSIENT = ['E_BUSY', 'E_TIMEOUT', 'E_UNREACHABLE']
 
-/** The most faulty replicas that a service with this policy can tolerate. */
+/**
+ * The number of faulty replicas that a service with this policy tolerates.
+ * @type {(policy: Policy) => number}
+ */
 const faultsOf = ({ replicas }) => Math.floor((replicas.length - 1) / 3)
 
 class Call {
   #client
+  /** @type {Outgoing & SentRequest & { key: string }} */
   #request
-  /** The last error of each gateway. */
+  /**
+   * The last error of each gateway.
+   * @type {Map<string, ByzantineError>}
+   */
   #errors = new Map()
-  /** The last error of each gateway whose answer did not verify. */
+  /**
+   * The last error of each gateway whose response failed verification.
+   * @type {Map<string, ByzantineError>}
+   */
   #suspects = new Map()
-  /** The errors, after the first lap, that waiting will not cure. */
+  /**
+   * The permanent errors since the first round.
+   * @type {Map<string, ByzantineError>}
+   */
   #refusals = new Map()
 
+  /**
+   * @param {Context} client
+   * @param {Outgoing} request
+   */
   constructor(client, request) {
     const key = request.key ?? hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
+    /** @type {Fields} */
     const headers = [...request.headers, ['idempotency-key', quoteKey(key)]]
     this.#client = client
     this.#request = { ...request, key, headers, partial: client.settings.partial }
   }
 
+  /**
+   * @param {string[]} lap
+   * @param {AbortSignal} outer
+   * @returns {Promise<Result>}
+   */
   async run(lap, outer) {
     const { settings, gateways } = this.#client
     try {
-      const failOver = (signal) => this.#failOver(lap, signal)
-      const answer = await within(settings.deadlineMs, outer, failOver)
-      // Only now is it known that the fault is theirs, and not that of our policy or request.
-      for (const error of this.#suspects.values()) gateways.lied(error)
+      const answer = await within(settings.deadlineMs, outer, (signal) =>
+        this.#failOver(lap, signal),
+      )
+      // A verified response shows that those gateways are at fault, not the policy or the request.
+      for (const [gateway, error] of this.#suspects) gateways.lied(gateway, error)
       this.#tell('verified', answer.gateway)
       return answer
     } catch (error) {
@@ -48,6 +86,11 @@ class Call {
     }
   }
 
+  /**
+   * @param {string[]} lap
+   * @param {AbortSignal} signal
+   * @returns {Promise<Result>}
+   */
   async #failOver(lap, signal) {
     for (const gateway of lap) {
       const answer = await this.#attempt(gateway, this.#client.settings.timeoutMs, signal)
@@ -56,36 +99,52 @@ class Call {
     return Promise.race(lap.map((gateway) => this.#insist(gateway, signal)))
   }
 
-  /** Asks one gateway again and again, at a pace of its own: a slow one holds up no other. */
+  /**
+   * Retries one gateway with its own backoff, so that a slow gateway delays no other.
+   * @param {string} gateway
+   * @param {AbortSignal} signal
+   * @returns {Promise<Result>}
+   */
   async #insist(gateway, signal) {
     for (let round = 0; ; round++) {
       const backoff = FIRST_PAUSE_MS * 2 ** round * (0.5 + Math.random() / 2)
-      const wanted = Math.max(backoff, this.#errors.get(gateway).retryAfterMs ?? 0)
+      const wanted = Math.max(backoff, this.#errors.get(gateway)?.retryAfterMs ?? 0)
       await pause(Math.min(wanted, LONGEST_PAUSE_MS), signal)
       const timeoutMs = this.#client.settings.timeoutMs * 2 ** (round + 1)
       const answer = await this.#attempt(gateway, timeoutMs, signal)
       if (answer) return answer
-      this.#giveUpIfRefused(this.#errors.get(gateway), round)
+      this.#giveUpIfRefused(gateway, round)
     }
   }
 
-  /** Ends the call once all but the tolerated faults refuse it, and not liars alone. */
-  #giveUpIfRefused(error, round) {
-    if (TRANSIENT.includes(error.code)) this.#refusals.delete(error.gateway)
-    else this.#refusals.set(error.gateway, error)
+  /**
+   * Ends the call once all gateways but f refuse it, and a correct one is among them.
+   * @param {string} gateway
+   * @param {number} round
+   */
+  #giveUpIfRefused(gateway, round) {
+    const error = /** @type {ByzantineError} */ (this.#errors.get(gateway))
+    if (TRANSIENT.includes(error.code)) this.#refusals.delete(gateway)
+    else this.#refusals.set(gateway, error)
     const [faults, all] = [faultsOf(this.#client.policy), this.#client.settings.servers.length]
     const refusals = [...this.#refusals.values()]
     const alike = refusals.filter(
       ({ code, status }) => code === error.code && status === error.status,
     ).length
     if (alike > faults && refusals.length >= all - faults) throw error
-    // Few addresses may be those of a load balancer, which gets some more chances.
+    // A short list of addresses may hide a load balancer, so it gets a few more attempts.
     if (refusals.length === all && round > faults) {
       throw amended(error, { refused: error.refused && alike === all })
     }
   }
 
-  /** A verified answer, or `undefined` if it is worth asking on. */
+  /**
+   * Returns a verified response, or `undefined` if the call should go on.
+   * @param {string} gateway
+   * @param {number} timeoutMs
+   * @param {AbortSignal} signal
+   * @returns {Promise<Result | undefined>}
+   */
   async #attempt(gateway, timeoutMs, signal) {
     const { log, policy, gateways } = this.#client
     try {
@@ -96,7 +155,7 @@ class Call {
     } catch (cause) {
       signal.throwIfAborted()
       if (!(cause instanceof ByzantineError) || cause.proven) throw cause
-      // A copy, since attempts that share a question about the log share its error.
+      // Copied, because attempts that share a consistency request also share its error.
       const error = amended(cause, { gateway })
       this.#errors.set(gateway, error)
       if (error.evidence) this.#suspects.set(gateway, error)
@@ -105,7 +164,12 @@ class Call {
     }
   }
 
-  /** Sends first, and hashes while the request travels. */
+  /**
+   * Sends first, and hashes the body while the request is in flight.
+   * @param {string} gateway
+   * @param {AbortSignal} signal
+   * @returns {Promise<Delivery>}
+   */
   #send(gateway, signal) {
     const received = ask(this.#client.settings, gateway, this.#request, signal)
     this.#request.hashing ??= sha256(this.#request.body)
@@ -113,25 +177,40 @@ class Call {
     return received
   }
 
+  /**
+   * @param {string} gateway
+   * @param {Delivery} delivery
+   * @returns {Promise<Result>}
+   */
   async #verify(gateway, { response, proof }) {
     const request = this.#request
+    /** @type {Conditions['onSignature']} */
     const onSignature = (signature) => this.#tell('signature', gateway, signature)
     this.#tell('answered', gateway)
     try {
       const certified = await verify(this.#client.policy, response, { request, proof, onSignature })
       return { ...certified, gateway, key: request.key }
     } catch (error) {
-      throw Object.assign(error, { evidence: { response, proof } })
+      throw Object.assign(/** @type {Error} */ (error), { evidence: { response, proof } })
     }
   }
 
-  /** In a microtask, so that what a listener throws is not taken for a gateway's fault. */
+  /**
+   * Reports an event in a microtask, so that a listener's exception is not blamed on a gateway.
+   * @param {CallEvent['type']} type
+   * @param {string} gateway
+   * @param {object} [details]
+   */
   #tell(type, gateway, details) {
     const { onEvent } = this.#client.settings
-    if (onEvent)
-      queueMicrotask(() => onEvent({ type, gateway, key: this.#request.key, ...details }))
+    const event = /** @type {CallEvent} */ ({ type, gateway, key: this.#request.key, ...details })
+    if (onEvent) queueMicrotask(() => onEvent(event))
   }
 
+  /**
+   * @param {ByzantineError} error
+   * @returns {ByzantineError}
+   */
   #failure(error) {
     const [{ key }, attempts] = [this.#request, [...this.#errors.values()]]
     const notes = [
@@ -143,7 +222,13 @@ class Call {
   }
 }
 
-/** A gateway that has seen a fresh key can order a request of its own under it first. */
+/**
+ * Makes a call, and detects that a faulty gateway ordered another request under its random key.
+ * @param {Context} client
+ * @param {Outgoing} request
+ * @param {AbortSignal} signal
+ * @returns {Promise<Result>}
+ */
 export async function callWithOwnKey(client, request, signal) {
   const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
@@ -155,6 +240,6 @@ export async function callWithOwnKey(client, request, signal) {
       "Look at the service's state before you send it again"
     const again = safe && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
-    lap.push(lap.shift())
+    lap.push(...lap.splice(0, 1))
   }
 }

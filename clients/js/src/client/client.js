@@ -6,10 +6,17 @@ import { Gateways } from './gateways.js'
 import { Log } from './log.js'
 import { settingsOf } from './settings.js'
 
+/** @import { Client, ClientOptions, Policy } from '../../byzantine.js' */
+
+/**
+ * @param {ClientOptions} options
+ * @returns {Client}
+ */
 export function createClient(options) {
   const settings = settingsOf(options)
   const gateways = new Gateways(settings.servers)
   const log = new Log(settings, gateways)
+  /** @type {Promise<Policy> | undefined} */
   let parsing
   return {
     async fetch(input, init) {

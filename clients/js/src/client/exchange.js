@@ -5,7 +5,23 @@ import { ByzantineError, demand } from '../errors.js'
 import { valuesOf } from '../headers.js'
 import { MAX_PROOF_BYTES, PROOF_RELATION, WELL_KNOWN } from '../proof.js'
 
-/** A shorter body is sent whole before a gateway can close the connection. */
+/** @import { Fields, Received } from '../../byzantine.js' */
+/** @import { Settings } from './settings.js' */
+
+/**
+ * A request that can be sent to any gateway.
+ * @typedef {object} Outgoing
+ * @property {string} method
+ * @property {string} url Path and query.
+ * @property {Fields} headers
+ * @property {Uint8Array<ArrayBuffer>} body
+ * @property {RequestCredentials} credentials
+ * @property {string} [key] The caller's idempotency key.
+ */
+
+/** @typedef {{ response: Received, proof?: string }} Delivery */
+
+/** A shorter body is sent completely before a gateway can close the connection. */
 const LONG_UPLOAD_BYTES = 16 * 1024
 
 const MAX_SERVICE_BYTES = 64 * 1024
@@ -14,7 +30,14 @@ const PROOF_LINK = new RegExp(
   `(?:^|, )(<${WELL_KNOWN}/proof/[0-9a-f]{64}/[0-9a-f]{64}>; ${PROOF_RELATION})(?:, |$)`,
 )
 
-/** A whole response of at most `limit` bytes. Nobody is followed elsewhere on a gateway's word. */
+/**
+ * Reads a whole response of at most `limit` bytes. Unverified redirects are never followed.
+ * @param {Settings} settings
+ * @param {string} url
+ * @param {RequestInit} init
+ * @param {number} limit
+ * @returns {Promise<Received>}
+ */
 export async function exchange(settings, url, init, limit) {
   const send = settings.fetch ?? fetch
   try {
@@ -26,17 +49,30 @@ export async function exchange(settings, url, init, limit) {
     return { status: response.status, headers, body, partial: settings.partial }
   } catch (cause) {
     if (cause instanceof ByzantineError) throw cause
-    throw new ByzantineError('E_UNREACHABLE', (cause?.cause ?? cause)?.message, { cause })
+    // Node reports the network error as the cause of a generic `TypeError`.
+    const error = /** @type {Error & { cause?: Error }} */ (cause)
+    throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
   }
 }
 
-/** `Headers` joins the gateway's link to the proof with the app's links. */
+/**
+ * Separates the gateway's proof link from the app's links, which `Headers` has joined.
+ * @param {Fields[number]} field
+ * @returns {Fields}
+ */
 function withProofLinkApart([name, value]) {
   const lines = name === 'link' && value ? value.split(PROOF_LINK).filter(Boolean) : [value]
   return lines.map((line) => [name, line])
 }
 
-/** A response, and its proof if that is behind a link. */
+/**
+ * Sends a request. Also fetches the proof if the response only links to it.
+ * @param {Settings} settings
+ * @param {string} gateway
+ * @param {Outgoing} request
+ * @param {AbortSignal} signal
+ * @returns {Promise<Delivery>}
+ */
 export async function ask(settings, gateway, { url, method, headers, body, credentials }, signal) {
   const init = { method, headers, body: body.length > 0 ? body : null, credentials, signal }
   const response = await exchange(settings, gateway + url, init, settings.maxBodyBytes).catch(
@@ -55,9 +91,9 @@ export async function ask(settings, gateway, { url, method, headers, body, crede
 }
 
 /**
- * A gateway that refuses a body may close while it is being sent, and `fetch` then loses the
- * response. This asks for the gateway's limit instead.
- * @param {object} settings
+ * A gateway that rejects a body may close the connection during the upload, and `fetch` then loses
+ * the response. This reads the gateway's size limit instead.
+ * @param {Settings} settings
  * @param {string} gateway
  * @param {number} length
  * @param {AbortSignal} signal
@@ -66,7 +102,7 @@ export async function ask(settings, gateway, { url, method, headers, body, crede
 async function sizeRefusal(settings, gateway, length, signal) {
   const url = `${gateway}${WELL_KNOWN}/service`
   const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
-  const limit = tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
+  const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
   if (!Number.isInteger(limit) || length <= limit) return undefined
   const message = `the gateway closed the connection, and takes bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
@@ -75,12 +111,16 @@ async function sizeRefusal(settings, gateway, length, signal) {
 /** The statuses with which a gateway, or a proxy in front of it, refuses a request. */
 const REFUSALS = [400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505]
 
-/** Honest gateways answer so, too: with errors of their own, and on unordered paths. */
+/**
+ * Correct gateways also respond without a proof: with their own errors, and on unordered paths.
+ * @param {Received} response
+ * @returns {ByzantineError}
+ */
 function withoutProof({ status, headers, body }) {
   const detail = tryTo(() => `${JSON.parse(fromUtf8(body.subarray(0, 4096))).detail ?? ''}`)
   const says = detail ? `, and says "${detail.slice(0, 300).replace(/[^ -~]/g, '?')}"` : ''
   const code = [408, 429, 500, 502, 503, 504].includes(status) ? 'E_BUSY' : 'E_NO_PROOF'
-  const retryAfterMs = 1000 * valuesOf(headers, 'retry-after')[0] || 0
+  const retryAfterMs = 1000 * Number(valuesOf(headers, 'retry-after')[0]) || 0
   const message = `the gateway answers ${status} without a proof${says}`
   return new ByzantineError(code, message, {
     status,

@@ -8,19 +8,34 @@ import { parseKey } from '../request.js'
 import { callWithOwnKey } from './call.js'
 import { within } from './timeout.js'
 
+/** @import { Answer, VerifiedResponse } from '../../byzantine.js' */
+/** @import { Context, Result } from './call.js' */
+/** @import { Outgoing } from './exchange.js' */
+/** @import { Settings } from './settings.js' */
+
 const MAX_REDIRECTS = 20
 const REDIRECTS = [301, 302, 303, 307, 308]
 
-/** What runtimes add unasked. Set here, the values are known and can be checked. */
+/** Fields that runtimes add by default. Setting them here makes their values known and checkable. */
 const USUAL_FIELDS = { accept: '*/*', 'accept-language': '*', 'user-agent': 'byzantine-js' }
 
+/**
+ * @param {string[]} servers
+ * @param {string | URL} url
+ * @returns {string}
+ */
 function targetAt(servers, url) {
   const { origin, pathname, search } = new URL(url)
   if (servers.includes(origin)) return pathname + search
   throw new TypeError(`${origin} is none of the client's servers, so nothing there can be verified`)
 }
 
-/** A request that can be sent again and again, and reaches every gateway alike. */
+/**
+ * Builds a request that can be resent, and that is identical for every gateway.
+ * @param {Settings} settings
+ * @param {Request} request
+ * @returns {Promise<Outgoing>}
+ */
 async function repeatable({ servers, partial }, request) {
   const headers = new Headers(request.headers)
   const key = takeKey(headers)
@@ -29,7 +44,7 @@ async function repeatable({ servers, partial }, request) {
   for (const [name, value] of partial ? [] : Object.entries(USUAL_FIELDS)) {
     if (!headers.has(name)) headers.set(name, value)
   }
-  // Cookies that go to one gateway only would make two requests of one.
+  // If only one gateway got the cookies, a retry at another would be a different request.
   const uneven = partial && servers.length > 1 && request.credentials === 'same-origin'
   return {
     method: request.method,
@@ -41,14 +56,24 @@ async function repeatable({ servers, partial }, request) {
   }
 }
 
+/**
+ * @param {Headers} headers
+ * @returns {string | undefined}
+ */
 function takeKey(headers) {
-  if (!headers.has('idempotency-key')) return undefined
-  const key = parseKey(headers.get('idempotency-key'))
+  const value = headers.get('idempotency-key')
+  if (value === null) return undefined
+  const key = parseKey(value)
   if (!key) throw new TypeError('Idempotency-Key must be 1 to 255 visible ASCII characters')
   headers.delete('idempotency-key')
   return key
 }
 
+/**
+ * @param {Context} client
+ * @param {Request} original
+ * @returns {Promise<VerifiedResponse>}
+ */
 export async function verifiedFetch(client, original) {
   let request = await repeatable(client.settings, original)
   for (let redirects = 0; ; redirects++) {
@@ -66,8 +91,8 @@ export async function verifiedFetch(client, original) {
 }
 
 /**
- * Where a redirect leads. An app that is not told its client's host names the service's own.
- * @param {{ settings: { servers: string[] }, policy: { service: string } }} client
+ * Resolves a redirect. An app that is not given the client's host uses the service's own.
+ * @param {Context} client
  * @param {URL} url
  * @returns {string}
  */
@@ -76,7 +101,13 @@ function nextTarget({ settings, policy }, url) {
   return own ? url.pathname + url.search : targetAt(settings.servers, url)
 }
 
-/** The next request. Its key follows from the caller's, so that a repeated chain runs once. */
+/**
+ * Builds the next request. Its key is derived from the caller's, so a repeated chain runs once.
+ * @param {Outgoing} request
+ * @param {number} status
+ * @param {string} url
+ * @returns {Promise<Outgoing>}
+ */
 async function redirect(request, status, url) {
   const key = request.key && hex(await sha256(textOf(['byzantine-redirect/v1', request.key])))
   const { method } = request
@@ -86,7 +117,13 @@ async function redirect(request, status, url) {
   return { ...request, url, key, method: 'GET', headers, body: EMPTY }
 }
 
-/** A `Response` of what was certified, and of nothing that the wire said. */
+/**
+ * Builds a `Response` from certified data only.
+ * @param {Outgoing} request
+ * @param {Result} answer
+ * @param {{ url: string, redirected: boolean }} properties
+ * @returns {VerifiedResponse}
+ */
 function responseOf(request, answer, properties) {
   const { status, fields, body } = answer
   const bodiless = request.method === 'HEAD' || [204, 205, 304].includes(status)
@@ -94,16 +131,26 @@ function responseOf(request, answer, properties) {
     input: hex(await digest(algorithm, request.body)),
     output: hex(await digest(algorithm, body)),
   })
-  // The constructor stops at 599, HTTP at 999.
+  // The constructor accepts statuses up to 599, but HTTP allows up to 999.
   const init = { status: Math.min(status, 599), headers: fields }
   const certified = { ...answer, digests }
-  return adorn(new Response(bodiless ? null : body, init), { ...properties, status, certified })
+  return adorn(new Response(bodiless ? null : /** @type {BufferSource} */ (body), init), {
+    ...properties,
+    status,
+    certified,
+  })
 }
 
+/**
+ * Overrides read-only properties of a response and of its clones.
+ * @param {Response} response
+ * @param {{ certified: Answer, status: number }} properties
+ * @returns {VerifiedResponse}
+ */
 function adorn(response, properties) {
   const clone = () => adorn(Response.prototype.clone.call(response), properties)
   for (const [name, value] of Object.entries({ ...properties, clone })) {
     Object.defineProperty(response, name, { value })
   }
-  return response
+  return /** @type {VerifiedResponse} */ (response)
 }

@@ -1,18 +1,28 @@
 // The gateways' failures, and the order in which gateways are tried.
 
+/** @import { Noticed } from '../../byzantine.js' */
+/** @import { ByzantineError } from '../errors.js' */
+
 const SHUNNED_MS = 10_000
 
 export class Gateways {
+  /** @type {Map<string, Noticed>} */
   #records
   #turn = Math.floor(Math.random() * 2 ** 30)
 
+  /** @param {string[]} servers */
   constructor(servers) {
+    /** @type {(gateway: string) => [string, Noticed]} */
     const blank = (gateway) => [gateway, { gateway, lies: 0, failures: 0, failedAtMs: 0 }]
     this.#records = new Map(servers.map(blank))
   }
 
-  /** All of them: the sound ones in rotation, then who failed lately, then who ever lied. */
+  /**
+   * Returns all gateways: healthy ones in rotation, then recently failed ones, then faulty ones.
+   * @returns {string[]}
+   */
   nextLap() {
+    /** @type {string[][]} */
     const ranks = [[], [], []]
     for (const { gateway, lies, failedAtMs } of this.#records.values()) {
       ranks[lies > 0 ? 2 : Number(Date.now() - failedAtMs < SHUNNED_MS)].push(gateway)
@@ -21,22 +31,38 @@ export class Gateways {
     return ranks.flatMap((rank) => rank.map((_, i) => rank[(turn + i) % rank.length]))
   }
 
+  /** @param {string} gateway */
   failed(gateway) {
-    this.#records.get(gateway).failures++
+    this.#record(gateway).failures++
     this.shun(gateway)
   }
 
+  /**
+   * Moves a gateway behind the healthy ones for a while.
+   * @param {string} gateway
+   */
   shun(gateway) {
-    this.#records.get(gateway).failedAtMs = Date.now()
+    this.#record(gateway).failedAtMs = Date.now()
   }
 
-  lied(error) {
-    const record = this.#records.get(error.gateway)
+  /**
+   * Records a response that failed verification while another one passed.
+   * @param {string} gateway
+   * @param {ByzantineError} error
+   */
+  lied(gateway, error) {
+    const record = this.#record(gateway)
     record.lies++
     record.lastLie = error
   }
 
+  /** @returns {Noticed[]} */
   noticed() {
     return [...this.#records.values()].filter(({ failures }) => failures).map((it) => ({ ...it }))
+  }
+
+  /** @param {string} gateway One of the client's servers. */
+  #record(gateway) {
+    return /** @type {Noticed} */ (this.#records.get(gateway))
   }
 }

@@ -8,17 +8,30 @@ import { parseCheckpoint, WELL_KNOWN } from '../proof.js'
 import { exchange } from './exchange.js'
 import { within } from './timeout.js'
 
+/** @import { Trees } from '../merkle.js' */
+/** @import { Checkpoint } from '../proof.js' */
+/** @import { Gateways } from './gateways.js' */
+/** @import { Settings } from './settings.js' */
+
 const MAX_PATH_BYTES = 64 * 45
 const HEAD_START_MS = 1000
 
 export class Log {
   #settings
   #gateways
+  /** @type {Map<string, Promise<void>>} */
   #linking = new Map()
   #queue = Promise.resolve()
-  /** What `largest` will be if all in the queue are admitted. */
+  /**
+   * The value of `largest` once all queued checkpoints are admitted.
+   * @type {Checkpoint | undefined}
+   */
   #expected
 
+  /**
+   * @param {Settings} settings
+   * @param {Gateways} gateways
+   */
   constructor(settings, gateways) {
     this.#settings = settings
     this.#gateways = gateways
@@ -26,25 +39,38 @@ export class Log {
   }
 
   /**
-   * Demands consistency with the largest checkpoint. Calls take turns, or two of them could each
-   * accept a branch; but each asks for its path at once, so that none waits for a row of questions.
+   * Requires consistency with the largest checkpoint. Calls are admitted one at a time, or two of
+   * them could each accept a different branch. Each still requests its path at once, so that no
+   * call waits for a series of requests.
+   * @param {Checkpoint} checkpoint
+   * @param {string} gateway
+   * @param {number} faults
+   * @returns {Promise<void>}
    */
   admit(checkpoint, gateway, faults) {
     this.largest ??= checkpoint
+    /** @param {Checkpoint} known */
     const linkTo = (known) => this.#linkOnce(bySize(known, checkpoint), gateway, faults)
     const expected = this.#expected ?? this.largest
     const early = linkTo(expected)
     early.catch(() => (this.#expected = undefined))
     this.#expected = bySize(expected, checkpoint)[1]
     const turn = this.#queue.then(async () => {
-      await (this.largest.text === expected.text ? early : linkTo(this.largest))
-      this.largest = bySize(this.largest, checkpoint)[1]
+      const largest = this.largest ?? checkpoint
+      await (largest.text === expected.text ? early : linkTo(largest))
+      this.largest = bySize(largest, checkpoint)[1]
     })
     this.#queue = turn.catch(() => undefined)
     return turn
   }
 
-  /** The answers of one batch share their checkpoint, and so one question. */
+  /**
+   * The responses of one batch share a checkpoint, so they share one consistency request.
+   * @param {Trees} trees
+   * @param {string} gateway
+   * @param {number} faults
+   * @returns {Promise<void>}
+   */
   #linkOnce(trees, gateway, faults) {
     const name = trees[0].text + trees[1].text
     const forget = () => this.#linking.delete(name)
@@ -53,7 +79,13 @@ export class Log {
     return linking
   }
 
-  /** A bad path proves nothing and a good one everything, whoever sends it. */
+  /**
+   * An invalid path proves nothing, and a valid one is conclusive, whichever gateway sends it.
+   * @param {Trees} trees
+   * @param {string} gateway
+   * @param {number} faults
+   * @returns {Promise<void>}
+   */
   async #link(trees, gateway, faults) {
     if (trees[0].size === trees[1].size) {
       if (await isConsistent(trees, [])) return
@@ -61,6 +93,7 @@ export class Log {
     }
     const { servers, timeoutMs } = this.#settings
     const deniers = new Set()
+    /** @type {(gateways: string[], ms: number) => Promise<void>} */
     const askAll = (gateways, ms) =>
       within(ms, undefined, (signal) =>
         Promise.any(gateways.map((one) => this.#askPath(one, trees, deniers, signal))),
@@ -77,6 +110,13 @@ export class Log {
     }
   }
 
+  /**
+   * @param {string} gateway
+   * @param {Trees} trees
+   * @param {Set<string>} deniers
+   * @param {AbortSignal} signal
+   * @returns {Promise<void>}
+   */
   async #askPath(gateway, trees, deniers, signal) {
     const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
     const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)

@@ -2,17 +2,37 @@
 
 import { tryTo } from '../bytes.js'
 
-/** Browsers keep some fields to themselves, in both directions. */
+/** @import { ClientOptions } from '../../byzantine.js' */
+
+/**
+ * The options with their defaults. `partial` is true where header fields may be hidden.
+ * @typedef {Omit<ClientOptions, 'servers'> & {
+ *   servers: string[], timeoutMs: number, deadlineMs: number, maxBodyBytes: number, partial: boolean
+ * }} Settings
+ */
+
+/**
+ * Browsers hide some header fields from scripts, in requests and in responses.
+ * @returns {boolean}
+ */
 function isBrowser() {
   return !new Request('http://localhost', { headers: { cookie: 'a=b' } }).headers.has('cookie')
 }
 
+/**
+ * @param {string | URL} server
+ * @returns {string}
+ */
 function originOf(server) {
-  const { origin, href } = tryTo(() => new URL(server)) ?? {}
+  const { origin = '', href } = tryTo(() => new URL(server)) ?? {}
   if (/^https?:/.test(origin) && href === `${origin}/`) return origin
   throw new TypeError(`${server} is no gateway's address: write it as https://host[:port]`)
 }
 
+/**
+ * @param {ClientOptions} options
+ * @returns {Settings}
+ */
 export function settingsOf(options) {
   const { timeoutMs = 3000, deadlineMs = 30_000, maxBodyBytes = 8 * 2 ** 20 } = options
   const servers = [...new Set(Array.from(options.servers ?? [], originOf))]
