@@ -1,8 +1,11 @@
 /** A client that takes any gateway's answer with a valid proof, and none without. */
 export function createClient(options: ClientOptions): Client
 
-/** Reads a policy for {@link verify}. Rejects with `E_POLICY` or `E_NO_CRYPTO`. */
-export function parsePolicy(text: string): Promise<Policy>
+/**
+ * Reads a policy for {@link verify}, from its text or from a file's contents (UTF-8, or UTF-16 with
+ * a byte order mark). Rejects with `E_POLICY` or `E_NO_CRYPTO`.
+ */
+export function parsePolicy(text: string | Uint8Array): Promise<Policy>
 
 /** Checks one response, offline. Rejects with the error of the first step that fails. */
 export function verify(
@@ -21,8 +24,8 @@ export function verifySaved(
 export interface ClientOptions {
   /** The gateways' origins, such as `https://r0.example`; each gateway once. */
   servers: Iterable<string | URL>
-  /** The policy's text, from whoever operates the service. All trust starts here. */
-  policy: string
+  /** The policy, as {@link parsePolicy} takes it. Get it from whoever operates the service. */
+  policy: string | Uint8Array
   /** How long one gateway is waited for in the first lap; doubled in each later one. 3000. */
   timeoutMs?: number
   /** How long one request is tried under one key. 30000. */

@@ -1,9 +1,9 @@
 // The policy: the keys that a proof is checked against (§4).
 
-import { fromBase64, hex, toUtf8 } from './bytes.js'
+import { fromBase64, hex } from './bytes.js'
 import { importKey, isOnCurve, isStrong, publicKeyOf, sha256 } from './crypto.js'
-import { demand } from './errors.js'
-import { grammar, linesOf, ORIGIN, textOf, trim } from './grammar.js'
+import { grammar, linesOf, ORIGIN, textOf } from './grammar.js'
+import { demandOfPolicy, statementsOf } from './policy-text.js'
 
 /**
  * @typedef {object} VerifierKey
@@ -32,21 +32,11 @@ const POLICY = grammar(
 )
 
 /**
- * @param {unknown} condition
- * @param {string} why
- * @returns {asserts condition}
- */
-function demandOfPolicy(condition, why) {
-  demand(condition, 'E_POLICY', `the policy ${why}. Get it anew from who operates the service`)
-}
-
-/**
- * @param {string} text
+ * @param {string | Uint8Array} text
  * @returns {Promise<ParsedPolicy>}
  */
 export async function parsePolicy(text) {
-  demandOfPolicy(typeof text === 'string' && toUtf8(text).length <= 65536, 'is no text of ≤ 64 KiB')
-  const parts = POLICY.exec(withoutLayout(text))?.groups
+  const parts = POLICY.exec(textOf(statementsOf(text)))?.groups
   demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
   const { origin, witnesses } = parts
   const seed = await sha256(textOf(['byzantine-log/v1', origin]))
@@ -56,15 +46,6 @@ export async function parsePolicy(text) {
   const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
   demandOfPolicy(distinct.size === replicas.length, 'has one key for two replicas')
   return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
-}
-
-/**
- * @param {string} text
- * @returns {string}
- */
-function withoutLayout(text) {
-  const lines = text.split('\n').map((line) => trim(line).replace(/[ \t]+/g, ' '))
-  return textOf(lines.filter((line) => line && !line.startsWith('#')))
 }
 
 /**

@@ -1,6 +1,5 @@
 """The policy (§4): whose signatures count."""
 
-import re
 from dataclasses import dataclass
 from os import PathLike
 from pathlib import Path
@@ -8,10 +7,10 @@ from typing import Self
 
 from ._errors import failing_as
 from ._keys import VerifierKey
+from ._policy_text import MAX_FILE_BYTES, statements
 from ._text import decimal, match, require
 from ._tree import ORIGIN
 
-MAX_POLICY_BYTES = 64 * 1024
 MAX_REPLICAS = 32
 MAX_QUORUM = 15
 
@@ -26,12 +25,12 @@ class Policy:
 
     @classmethod
     def read(cls, path: str | PathLike[str]) -> Self:
-        """Reads a file, as `parse` reads a text."""
-        with failing_as("E_POLICY"):
-            return cls.parse(Path(path).read_bytes().decode())
+        """Reads a policy file: UTF-8, or UTF-16 with a byte order mark."""
+        with Path(path).open("rb") as file:
+            return cls.parse(file.read(MAX_FILE_BYTES + 1))
 
     @classmethod
-    def parse(cls, text: str) -> Self:
+    def parse(cls, text: str | bytes) -> Self:
         """Reads a tlog-policy, or raises a `VerificationError` with the code `E_POLICY`."""
         with failing_as("E_POLICY"):
             first, *witnesses, group, last = _statements(text)
@@ -50,15 +49,11 @@ class Policy:
         return self.origin.partition("/")[0]
 
 
-def _statements(text: str) -> list[str]:
-    require(
-        len(text.encode()) <= MAX_POLICY_BYTES, f"a policy has {MAX_POLICY_BYTES} bytes at most"
-    )
-    tidy = (re.sub("[ \t]+", " ", line).strip(" ") for line in text.split("\n"))
-    statements = [line for line in tidy if line and not line.startswith("#")]
+def _statements(text: str | bytes) -> list[str]:
+    found = statements(text)
     expected = f"expected a log, 1 to {MAX_REPLICAS} witnesses, a group and a quorum"
-    require(1 <= len(statements) - 3 <= MAX_REPLICAS, expected)
-    return statements
+    require(1 <= len(found) - 3 <= MAX_REPLICAS, expected)
+    return found
 
 
 def _log(line: str) -> VerifierKey:

@@ -1,0 +1,70 @@
+// Decoding of a policy as editors, Git and Windows save it (§4).
+
+import { toUtf8, tryTo } from './bytes.js'
+import { demand } from './errors.js'
+import { trim } from './grammar.js'
+
+const MAX_POLICY_BYTES = 64 * 1024
+const PASS_CONTENTS = "Pass the policy's text as a string, or the file's contents as bytes"
+
+/**
+ * @param {unknown} condition
+ * @param {string} problem
+ * @param {string} [remedy]
+ * @returns {asserts condition}
+ */
+export function demandOfPolicy(
+  condition,
+  problem,
+  remedy = 'Get it again from whoever operates the service',
+) {
+  demand(condition, 'E_POLICY', `the policy ${problem}. ${remedy}`)
+}
+
+/**
+ * Returns the lines that are neither blank nor comments, with single spaces between their words.
+ * @param {unknown} input
+ * @returns {string[]}
+ */
+export function statementsOf(input) {
+  demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
+  const text = ArrayBuffer.isView(input) ? decodePolicy(input) : input
+  demandOfPolicy(typeof text === 'string', 'is not a string', PASS_CONTENTS)
+  demandOfPolicy(toUtf8(text).length <= MAX_POLICY_BYTES, 'is larger than 64 KiB')
+  demandOfPolicy(!text.includes('\0'), 'has NUL bytes and is probably UTF-16', 'Save it as UTF-8')
+  const content = text.replace(/^\ufeff/, '')
+  demandOfPolicy(/[^ \t\n\f\r]/.test(content), 'is empty')
+  const statements = content.split(/\r\n?|\n/).flatMap(statementIn)
+  const mayBePath = !/[\r\n]|^(log |#)/.test(content)
+  demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
+  return statements
+}
+
+/**
+ * @param {ArrayBufferView} view
+ * @returns {string}
+ */
+function decodePolicy(view) {
+  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+  const utf16 = { 0xfffe: 'UTF-16LE', 0xfeff: 'UTF-16BE' }[bytes[0] * 256 + bytes[1]]
+  const encoding = utf16 ?? 'UTF-8'
+  // UTF-16 without a byte order mark is decoded leniently, so that its NUL bytes get reported.
+  const options = { fatal: Boolean(utf16) || !bytes.includes(0), ignoreBOM: !utf16 }
+  const text = tryTo(() => new TextDecoder(encoding, options).decode(bytes))
+  demandOfPolicy(text !== undefined, `is not valid ${encoding}`, 'Save it as UTF-8')
+  return text
+}
+
+/**
+ * @param {string} line
+ * @param {number} index
+ * @returns {string[]} One statement, or none.
+ */
+function statementIn(line, index) {
+  const statement = trim(line).replace(/[ \t]+/g, ' ')
+  if (!statement || statement.startsWith('#')) return []
+  const foreign = /\P{ASCII}/u.exec(statement)?.[0].codePointAt(0)
+  const name = `U+${foreign?.toString(16).toUpperCase().padStart(4, '0')}`
+  demandOfPolicy(!foreign, `has the non-ASCII character ${name} on line ${index + 1}`, 'Retype it')
+  return [statement]
+}

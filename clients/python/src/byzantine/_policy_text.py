@@ -1,0 +1,53 @@
+"""Decoding of a policy as editors, Git and Windows save it (§4)."""
+
+import codecs
+import re
+
+from ._text import require
+
+MAX_POLICY_BYTES = 64 * 1024
+
+# The same text in UTF-16, with its byte order mark.
+MAX_FILE_BYTES = 2 * MAX_POLICY_BYTES + 2
+
+TOO_LARGE = f"the policy is larger than {MAX_POLICY_BYTES} bytes"
+HAS_NUL = "the policy has NUL bytes and is probably UTF-16; save it as UTF-8"
+PASS_CONTENTS = "pass the policy's text to Policy.parse, or a path to Policy.read"
+
+
+def statements(source: object) -> list[str]:
+    """The lines that are neither blank nor comments, with single spaces between their words."""
+    text = _decode(bytes(source)) if isinstance(source, bytes | bytearray) else source
+    if not isinstance(text, str):
+        raise ValueError(f"expected a policy, found {type(text).__name__}; {PASS_CONTENTS}")
+    require(len(text.encode(errors="replace")) <= MAX_POLICY_BYTES, TOO_LARGE)
+    require("\0" not in text, HAS_NUL)
+    text = text.removeprefix("\ufeff")
+    empty = "the policy is empty; get it again from whoever operates the service"
+    require(text.strip(" \t\n\f\r"), empty)
+    lines = re.split("\r\n?|\n", text)
+    found = [_statement(number, line) for number, line in enumerate(lines, 1)]
+    may_be_path = len(lines) == 1 and not text.startswith(("log ", "#"))
+    require(not may_be_path, f"the policy is a single line, perhaps a path; {PASS_CONTENTS}")
+    return [statement for statement in found if statement]
+
+
+def _decode(data: bytes) -> str:
+    require(len(data) <= MAX_FILE_BYTES, TOO_LARGE)
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    require(is_utf16 or 0 not in data, HAS_NUL)
+    encoding = "UTF-16" if is_utf16 else "UTF-8"
+    try:
+        return data.decode(encoding)
+    except UnicodeDecodeError:
+        raise ValueError(f"the policy is not valid {encoding}; save it as UTF-8") from None
+
+
+def _statement(number: int, line: str) -> str:
+    statement = re.sub("[ \t]+", " ", line).strip(" ")
+    if statement.startswith("#"):
+        return ""
+    if foreign := re.search("[^\0-\x7f]", statement):
+        character = f"the non-ASCII character U+{ord(foreign[0]):04X}"
+        raise ValueError(f"the policy has {character} on line {number}; retype it")
+    return statement
