@@ -1,7 +1,8 @@
 """The response leaf (§7)."""
 
+import re
 from dataclasses import dataclass, field
-from typing import Self
+from typing import Any, Self
 
 from ._text import decimal, digest, match, require
 
@@ -53,19 +54,26 @@ class Leaf:
         require(not legacy, "the legacy format is accepted from saved files only")
         item = match(FORM, text, "a response leaf")
         return cls(
-            text=text,
             service=item["service"],
-            sequence=decimal(item["sequence"]),
-            index=decimal(item["index"], largest=2**32 - 1),
-            time_ms=decimal(item["time"]),
-            kind=item["kind"],
-            key=digest(item["key"]),
             id=digest(item["id"]),
             until_ms=decimal(item["until"]),
-            request=digest(item["request"]),
-            status=int(item["status"]),
-            fields=digest(item["fields"]),
-            content_length=decimal(item["length"]),
-            content=digest(item["content"]),
-            state=None if item["state"] == "-" else digest(item["state"]),
+            **common_items(item),
         )
+
+
+def common_items(item: re.Match[str]) -> dict[str, Any]:
+    """Parses the items that the current and the legacy leaf share."""
+    return dict(
+        text=item.string,
+        sequence=decimal(item["sequence"]),
+        index=decimal(item["index"], largest=2**32 - 1),
+        time_ms=decimal(item["time"]),
+        kind=item["kind"],
+        key=digest(item["key"]),
+        request=digest(item["request"]),
+        status=int(item["status"]),
+        fields=digest(item["fields"]),
+        content_length=decimal(item["length"]),
+        content=digest(item["content"]),
+        state=None if item["state"] == "-" else digest(item["state"]),
+    )

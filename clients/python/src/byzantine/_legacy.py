@@ -5,9 +5,10 @@ from dataclasses import dataclass, field
 from typing import Self
 
 from ._fields import TOKEN, Fields, parse_fields, parse_names, values
+from ._leaf import common_items
 from ._proof import PAGES, RELATION
 from ._request import IN_FIRST_DIGEST, OwnRequest, base_digest, forwarded_names
-from ._text import decimal, digest, match, require
+from ._text import match, require
 
 MAX_BLOCK_BYTES = 4096
 
@@ -52,21 +53,7 @@ class LegacyLeaf:
     @classmethod
     def parse(cls, text: str) -> Self:
         item = match(LEAF, text, "a legacy response leaf")
-        return cls(
-            text=text,
-            origin=item["origin"],
-            sequence=decimal(item["sequence"]),
-            index=decimal(item["index"], largest=2**32 - 1),
-            time_ms=decimal(item["time"]),
-            kind=item["kind"],
-            key=digest(item["key"]),
-            request=digest(item["request"]),
-            status=int(item["status"]),
-            fields=digest(item["fields"]),
-            content_length=decimal(item["length"]),
-            content=digest(item["content"]),
-            state=None if item["state"] == "-" else digest(item["state"]),
-        )
+        return cls(origin=item["origin"], **common_items(item))
 
     @property
     def link(self) -> str:

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Generic, Literal, TypeVar
 
 from ._errors import VerificationError, failing_as
 from ._fields import FieldBlock, Fields
@@ -19,39 +19,37 @@ from ._tree import Checkpoint
 Freshness = Literal["unbound", "gateway-key", "own-key"]
 
 
-@dataclass(frozen=True)
-class Verified:
-    """What a quorum certified, and nothing else of the response."""
+AnyLeaf = TypeVar("AnyLeaf", Leaf, LegacyLeaf)
 
-    leaf: Leaf
+
+@dataclass(frozen=True)
+class _Certified(Generic[AnyLeaf]):
+    """The part of a result that both proof formats share."""
+
+    leaf: AnyLeaf
     fields: Fields = field(repr=False)
     body: bytes = field(repr=False)
     proof: str = field(repr=False)
     """The text of the tlog-proof."""
     position: int
-    """The leaf's place in the log."""
+    """The leaf's index in the log."""
     checkpoint: Checkpoint
     signers: tuple[int, ...]
     freshness: Freshness
-    """It answers some request; an equal, perhaps earlier one; or the one with the own key."""
+    """The response is to some request; to an equal, perhaps earlier one; or to this very one."""
     unchecked: tuple[str, ...]
-    """Fields that reached the app, and that a partial request could not be compared with."""
+    """Request fields whose values could not be compared with the proof."""
 
 
 @dataclass(frozen=True)
-class VerifiedLegacy:
-    """As `Verified`, for a proof in the legacy format, which covers less of the request."""
+class Verified(_Certified[Leaf]):
+    """The parts of a response that a quorum certified."""
 
-    leaf: LegacyLeaf
-    fields: Fields = field(repr=False)
-    body: bytes = field(repr=False)
-    proof: str = field(repr=False)
-    position: int
-    checkpoint: Checkpoint
-    signers: tuple[int, ...]
-    freshness: Freshness
-    unchecked: tuple[str, ...]
-    """The end-to-end fields of the own request that are not covered."""
+
+@dataclass(frozen=True)
+class VerifiedLegacy(_Certified[LegacyLeaf]):
+    """Like `Verified`, for a proof in the legacy format, which covers less of the request."""
+
     covered: tuple[str, ...]
     """The only request fields covered. A gateway may have added, changed or removed any other."""
 
