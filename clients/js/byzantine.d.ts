@@ -1,4 +1,4 @@
-/** A client that takes any gateway's answer with a valid proof, and none without. */
+/** Creates a client that accepts a response from any gateway, but only with a valid proof. */
 export function createClient(options: ClientOptions): Client
 
 /**
@@ -14,7 +14,7 @@ export function verify(
   conditions?: Conditions,
 ): Promise<Certified>
 
-/** As {@link verify}, but also accepts the legacy format. Only for responses that were saved. */
+/** Like {@link verify}, but also accepts the legacy format. Only for responses that were saved. */
 export function verifySaved(
   policy: Policy,
   response: Received,
@@ -26,26 +26,26 @@ export interface ClientOptions {
   servers: Iterable<string | URL>
   /** The policy, as {@link parsePolicy} takes it. Get it from whoever operates the service. */
   policy: string | Uint8Array
-  /** How long one gateway is waited for in the first lap; doubled in each later one. 3000. */
+  /** The timeout per gateway in the first round; it doubles in each later one. Default: 3000. */
   timeoutMs?: number
-  /** How long one request is tried under one key. 30000. */
+  /** How long a request is retried with one idempotency key. Default: 30000. */
   deadlineMs?: number
-  /** The most that is read of an answer. 8 MiB, which no service exceeds. */
+  /** The size limit for a response body. Default: 8 MiB, which no service exceeds. */
   maxBodyBytes?: number
-  /** What {@link Client.checkpoint} said in an earlier run. */
+  /** The result of {@link Client.checkpoint} in an earlier run. */
   checkpoint?: string
-  /** Told each step of each call. */
+  /** Called for each step of each call. */
   onEvent?: (event: CallEvent) => void
-  /** What sends, in place of the global `fetch`. It must add no field that reaches the app. */
+  /** Replaces the global `fetch`. It must not add header fields that reach the app. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>
 }
 
 export interface Client {
-  /** As the global `fetch`, for a path, or a URL at any of the servers. */
+  /** Like the global `fetch`, for a path, or a URL at any of the servers. */
   fetch(this: void, input: string | URL | Request, init?: RequestInit): Promise<VerifiedResponse>
-  /** The gateways that have failed or lied so far. */
+  /** The gateways that have failed or sent an invalid response so far. */
   noticed(): Noticed[]
-  /** The largest checkpoint seen; every answer so far is in its log. */
+  /** The largest checkpoint seen; every response so far is in its log. */
   checkpoint(): string | undefined
 }
 
@@ -56,22 +56,22 @@ export interface VerifiedResponse extends Response {
 }
 
 export interface Answer extends Certified {
-  /** Who delivered it. */
+  /** The gateway that delivered the response. */
   gateway: string
   /** The request's idempotency key, without quotes. */
   key: string
-  /** Of the request's and the answer's content, in hexadecimal. Nothing rests on SHA-1. */
+  /** Hexadecimal digests of the request and response bodies. Verification never uses SHA-1. */
   digests(algorithm?: 'SHA-256' | 'SHA-1'): Promise<{ input: string; output: string }>
 }
 
 export interface Noticed {
   gateway: string
-  /** Attempts that gave no usable answer, lies included. */
+  /** Attempts that gave no usable response, including `lies`. */
   failures: number
   failedAtMs: number
-  /** Calls in which its answer did not verify, and another did. */
+  /** Calls in which its response failed verification and another gateway's passed. */
   lies: number
-  /** What was wrong with the last of these, with the `evidence`. */
+  /** The error of the last such call, with its `evidence`. */
   lastLie?: ByzantineError
 }
 
@@ -86,7 +86,7 @@ export interface Policy {
   readonly service: string
   /** How many replicas must sign. */
   readonly quorum: number
-  /** By their numbers; keys are in base64. */
+  /** Indexed by replica number; keys are in base64. */
   readonly replicas: readonly { readonly name: string; readonly publicKey: string }[]
 }
 
@@ -97,7 +97,7 @@ export interface Received {
   status: number
   headers: Fields
   body: Uint8Array
-  /** Fields may be hidden, as in a browser: certified ones that are absent are not missed. */
+  /** Fields may be hidden, as in a browser: absent certified fields are not an error. */
   partial?: boolean
 }
 
@@ -107,7 +107,7 @@ export interface OwnRequest {
   url: string
   headers?: Fields
   body?: Uint8Array
-  /** Without quotes; absent if the gateway was left to choose. */
+  /** Without quotes; absent if the gateway chose the key. */
   key?: string | null
   /** The signer's public key in base64, or `-`. */
   client?: string
@@ -116,9 +116,9 @@ export interface OwnRequest {
 }
 
 export interface Conditions {
-  /** Without it, a proof shows only that this is the answer to some request. */
+  /** Without it, a proof shows only that this is the response to some request. */
   request?: OwnRequest | null
-  /** The proof's text; counts in place of the `Byzantine-Proof` field. */
+  /** The proof's text; used instead of the `Byzantine-Proof` field. */
   proof?: string | null
   redirected?: boolean
   maxAgeMs?: number | null
@@ -132,7 +132,7 @@ export interface Certified {
   status: number
   fields: Fields
   body: Uint8Array
-  /** `app`, or why the replicas answered in its place (502, 422, 408). */
+  /** `app`, or why the replicas generated the response themselves (502, 422, 408). */
   kind: 'app' | 'verdict' | 'reused' | 'late'
   /** The request's place in the agreed order: its batch, and its `index` in that. */
   sequence: number
@@ -190,20 +190,20 @@ export type ClientCode =
 export class ByzantineError extends Error {
   private constructor()
   readonly code: VerificationCode | ClientCode
-  /** Of a failed call: the key under which to send it again. */
+  /** For a failed call: the idempotency key with which to retry it. */
   readonly key?: string
-  /** Of a failed call: the last error of each gateway. */
+  /** For a failed call: the last error of each gateway. */
   readonly attempts?: ByzantineError[]
   readonly gateway?: string
   /** The header field that was altered, lost or added. */
   readonly field?: string
-  /** The status of an answer without a proof: a gateway's word only. */
+  /** The status of a response without a proof. Not verified. */
   readonly status?: number
-  /** Of a failed call: the gateways agree in refusing the request with `status`. Not verified. */
+  /** For a failed call: the gateways agree in refusing the request with `status`. Not verified. */
   readonly refused?: boolean
-  /** The answer that did not verify, as it came; `proof` if that was behind a link. */
+  /** The response that failed verification, as received; `proof` if that was behind a link. */
   readonly evidence?: { response: Received; proof?: string }
-  /** Of `E_ROLLBACK`: the two checkpoints, and whether they contradict each other outright. */
+  /** For `E_ROLLBACK`: the two checkpoints, and whether they contradict each other outright. */
   readonly checkpoints?: [string, string]
   readonly proven?: boolean
 }

@@ -146,7 +146,7 @@ async function readUpTo(stream, limit) {
   for (let chunk; (chunk = (await reader?.read())?.value); length += chunk.length) {
     if (length + chunk.length > limit) {
       await reader?.cancel()
-      throw new ByzantineError('E_TOO_LARGE', `more than the ${limit} bytes allowed were sent`)
+      throw new ByzantineError('E_TOO_LARGE', `the response exceeds ${limit} bytes`)
     }
     chunks.push([chunk, length])
   }
@@ -165,8 +165,8 @@ const PKCS8_BEFORE_SEED = atob('MC4CAQAwBQYDK2VwBCIEIA==')
 /** @returns {SubtleCrypto} */
 function subtle() {
   const message =
-    'proofs cannot be checked without crypto.subtle, which browsers give to secure contexts ' +
-    'only. Load this page over HTTPS or from localhost, or go through `byz proxy`'
+    'proofs cannot be checked without crypto.subtle, which browsers provide in secure contexts ' +
+    'only. Load this page over HTTPS or from localhost, or use `byz proxy`'
   demand(globalThis.crypto?.subtle, 'E_NO_CRYPTO', message)
   return crypto.subtle
 }
@@ -220,7 +220,9 @@ async function importKey(format, bytes, usage) {
     return await subtle().importKey(format, toBytes(bytes), 'Ed25519', true, [usage])
   } catch (cause) {
     const remedy = 'Use Chrome 137, Firefox 129, Safari 17, Node 20 or later, or `byz proxy`'
-    throw new ByzantineError('E_NO_CRYPTO', `crypto.subtle lacks Ed25519. ${remedy}`, { cause })
+    throw new ByzantineError('E_NO_CRYPTO', `crypto.subtle does not support Ed25519. ${remedy}`, {
+      cause,
+    })
   }
 }
 
@@ -384,10 +386,10 @@ async function parsePolicy(text) {
   const { origin, witnesses } = parts
   const seed = await sha256(textOf(['byzantine-log/v1', origin]))
   const log = await verifierKey(origin, '\x01', await publicKeyOf(seed))
-  demandOfPolicy(log.text === parts.log, 'has another log key than that of its origin')
+  demandOfPolicy(log.text === parts.log, 'has a log key that does not match its origin')
   const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
   const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
-  demandOfPolicy(distinct.size === replicas.length, 'has one key for two replicas')
+  demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
   return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
 }
 
@@ -415,7 +417,10 @@ async function witness(origin, line, replica) {
   const sound = point.length === 32 && isStrong(point) && isOnCurve(point)
   demandOfPolicy(sound, `has a key for replica ${replica} that is malformed or of small order`)
   const key = await verifierKey(`${origin}/r${replica}`, '\x04', point)
-  demandOfPolicy(name === `r${replica}` && key.text === text, `misnames replica ${replica}`)
+  demandOfPolicy(
+    name === `r${replica}` && key.text === text,
+    `has a wrong name or key id for replica ${replica}`,
+  )
   return key
 }
 
@@ -427,8 +432,8 @@ async function witness(origin, line, replica) {
 function quorumOf({ threshold, group }, replicas) {
   const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
   const everybody = replicas.map((_, i) => `r${i}`).join(' ')
-  demandOfPolicy(group === everybody, 'has a group other than all its witnesses in order')
-  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'demands too many signatures')
+  demandOfPolicy(group === everybody, 'has a group that does not list all witnesses in order')
+  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'requires too many signatures')
   return quorum
 }
 
@@ -677,8 +682,12 @@ function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
   const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
   demand(!LEGACY_LEAF.test(text), 'E_LEAF', 'the legacy format is accepted from saved files only')
-  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
-  demand(leaf.service === policy.service, 'E_LEAF', `the leaf is one of ${leaf.service}`)
+  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
+  demand(
+    leaf.service === policy.service,
+    'E_LEAF',
+    `the leaf is for another service, ${leaf.service}`,
+  )
   return { ...leaf, text }
 }
 
@@ -735,11 +744,15 @@ function parseKey(value = '') {
 async function checkRequest(request, response, leaf, block, format) {
   const key = request.key ?? parseKey(valuesOf(response.headers, 'idempotency-key')[0])
   const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key ?? ''])
-  demand(key && (await sha256Base64(keyed)) === leaf.key, 'E_KEY', 'it answers another key')
+  demand(
+    key && (await sha256Base64(keyed)) === leaf.key,
+    'E_KEY',
+    'the proof is for a different idempotency key',
+  )
   const base = await signatureBase(request, key, format.baseFields(request.headers ?? [], block))
   const same = (await sha256Base64(base)) === leaf.request
   const parts = 'method, target, body, `content-type` or `authorization`'
-  demand(same, 'E_REQUEST', `it answers a request with another ${parts}`)
+  demand(same, 'E_REQUEST', `the proof is for a request with a different ${parts}`)
   return format.checkRequestFields(request, leaf, block)
 }
 
@@ -822,9 +835,9 @@ async function checkRequestFields({ headers = [], partial }, leaf, { digest, lis
   demand(!lost, 'E_REQUEST', `the field \`${lost}\` did not reach the app`, { field: lost })
   const added = listed.find((name) => !own.includes(name))
   if (added && partial) return listed
-  demand(!added, 'E_REQUEST', `the field \`${added}\` was added on the way`, { field: added })
+  demand(!added, 'E_REQUEST', `the field \`${added}\` was added in transit`, { field: added })
   const text = textOf(['byzantine-request-fields/v1', leaf.request, ...lines])
-  const altered = `one of these fields reached the app altered: ${listed.join(', ')}`
+  const altered = `one of these fields was altered in transit: ${listed.join(', ')}`
   demand((await sha256Base64(text)) === digest, 'E_REQUEST', altered)
   return []
 }
@@ -860,8 +873,12 @@ const LEGACY = {
   parseLeaf(policy, text) {
     const leaf = LEGACY_LEAF.exec(text)?.groups
     const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
-    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
-    demand(leaf.origin === policy.origin, 'E_LEAF', `the leaf is one of ${leaf.origin}`)
+    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
+    demand(
+      leaf.origin === policy.origin,
+      'E_LEAF',
+      `the leaf is for another origin, ${leaf.origin}`,
+    )
     return { ...leaf, text }
   },
   parseBlock(text) {
@@ -877,7 +894,9 @@ const LEGACY = {
     return [...names].map((field) => {
       const lines = valuesOf(headers, field)
       const both = covered.includes(field) && lines.length > 0 && /^[\t -~]*$/.test(lines.join())
-      demand(both, 'E_REQUEST', `it answers a request with another \`${field}\``, { field })
+      demand(both, 'E_REQUEST', `the proof is for a request with a different \`${field}\``, {
+        field,
+      })
       return [field, lines.join(', ')]
     })
   },
@@ -972,7 +991,7 @@ async function isConsistent([first, second], path) {
 async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
   const sides = sidesAbove(index, size - 1n)
   const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
-  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the tree that was signed`)
+  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the signed tree`)
   return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
 }
 
@@ -993,8 +1012,8 @@ async function checkContinuity(checkpoint, seen) {
  */
 function rollback([first, second], details) {
   const message =
-    `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
-    'forked or set back. Keep both checkpoints, and tell who operates the service'
+    `the checkpoints of size ${first.size} and ${second.size} were not proven consistent, so the log was ` +
+    'forked or rolled back. Keep both checkpoints, and tell whoever operates the service'
   /** @type {[string, string]} */
   const checkpoints = [first.text, second.text]
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
@@ -1101,7 +1120,11 @@ async function undo(coding, body, limit) {
  */
 function checkAge(leaf, { nowMs, maxAgeMs }) {
   const age = (nowMs ?? Date.now()) - Number(leaf.time)
-  demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)
+  demand(
+    age <= (maxAgeMs ?? Infinity),
+    'E_STALE',
+    `the response is ${age} ms old; the limit is ${maxAgeMs} ms`,
+  )
 }
 
 // ---- src/signatures.js ----
@@ -1118,7 +1141,7 @@ const belongsTo = (line, key) => line.name === key.name && line.id === key.id
  * @returns {Promise<number[]>}
  */
 async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
-  const foreign = `the proof is of ${checkpoint.origin}, the policy of ${policy.origin}`
+  const foreign = `the proof is for ${checkpoint.origin}, but the policy is for ${policy.origin}`
   demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
@@ -1131,9 +1154,13 @@ async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines]
   const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
   const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
   const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
-  demand(invalid < 0, 'E_SIGNATURE', `what stands for the signature of ${whose} is not valid`)
+  demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
   const enough = signers.length === policy.quorum && ascends([-1, ...signers])
-  demand(enough, 'E_QUORUM', `not exactly ${policy.quorum} known replicas signed, in order`)
+  demand(
+    enough,
+    'E_QUORUM',
+    `expected signatures of exactly ${policy.quorum} known replicas, in order`,
+  )
   return signers
 }
 
@@ -1211,7 +1238,7 @@ async function verifyIn(formatOf, policy, response, conditions) {
   const leaf = format.parseLeaf(policy, proof.leaf)
   const path = await checkInclusion(proof)
   const block = await checkBlock(leaf, proof.block, format)
-  demand(!redirected, 'E_REDIRECTED', 'the response came from another URL than the one asked')
+  demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
   const unchecked = request ? await checkRequest(request, response, leaf, block, format) : []
   checkStatus(leaf, response)
   await checkFields(leaf, block, response, format)
@@ -1285,7 +1312,7 @@ async function exchange(settings, url, init, limit) {
   const send = settings.fetch ?? fetch
   try {
     const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
-    const hidden = 'browsers hide the proof of a redirect. Ask for its target instead'
+    const hidden = 'browsers hide the proof of a redirect. Request its target instead'
     demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
     const headers = [...response.headers].flatMap(withProofLinkApart)
     const body = await readUpTo(response.body, limit)
@@ -1329,7 +1356,7 @@ async function ask(settings, gateway, { url, method, headers, body, credentials 
   if (!link) throw withoutProof(response)
   const path = link.slice(1, link.indexOf('>'))
   const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
-  demand(linked.status === 200, 'E_BUSY', `the link to the proof gives ${linked.status}`)
+  demand(linked.status === 200, 'E_BUSY', `the proof link returned ${linked.status}`)
   return { response, proof: fromUtf8(linked.body) }
 }
 
@@ -1347,7 +1374,7 @@ async function sizeRefusal(settings, gateway, length, signal) {
   const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
   const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
   if (!Number.isInteger(limit) || length <= limit) return undefined
-  const message = `the gateway closed the connection, and takes bodies of at most ${limit} bytes`
+  const message = `the gateway closed the connection, and accepts bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
 }
 
@@ -1361,10 +1388,10 @@ const REFUSALS = [400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505]
  */
 function withoutProof({ status, headers, body }) {
   const detail = tryTo(() => `${JSON.parse(fromUtf8(body.subarray(0, 4096))).detail ?? ''}`)
-  const says = detail ? `, and says "${detail.slice(0, 300).replace(/[^ -~]/g, '?')}"` : ''
+  const says = detail ? `: "${detail.slice(0, 300).replace(/[^ -~]/g, '?')}"` : ''
   const code = [408, 429, 500, 502, 503, 504].includes(status) ? 'E_BUSY' : 'E_NO_PROOF'
   const retryAfterMs = 1000 * Number(valuesOf(headers, 'retry-after')[0]) || 0
-  const message = `the gateway answers ${status} without a proof${says}`
+  const message = `the gateway returned ${status} without a proof${says}`
   return new ByzantineError(code, message, {
     status,
     retryAfterMs,
@@ -1387,7 +1414,7 @@ async function within(ms, outer, work) {
   outer?.throwIfAborted()
   const inner = new AbortController()
   const follow = () => inner.abort(outer?.reason)
-  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no answer within ${ms} ms`))
+  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no response within ${ms} ms`))
   const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
   outer?.addEventListener('abort', follow)
   try {
@@ -1613,7 +1640,7 @@ class Call {
     const notes = [
       ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
       ...attempts.map((attempt) => `  ${attempt.gateway}: ${attempt.message}`),
-      `The request may have run. To learn, send it again with Idempotency-Key: ${quoteKey(key)}`,
+      `The request may have run. To find out, send it again with Idempotency-Key: ${quoteKey(key)}`,
     ]
     return amended(error, { key, attempts }, notes)
   }
@@ -1633,8 +1660,8 @@ async function callWithOwnKey(client, request, signal) {
     const answer = await new Call(client, request).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
-      'another request ran under the key of this one, perhaps a copy that a gateway altered. ' +
-      "Look at the service's state before you send it again"
+      'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
+      "Check the service's state before you send it again"
     const again = safe && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
     lap.push(...lap.splice(0, 1))
@@ -1658,7 +1685,7 @@ const USUAL_FIELDS = { accept: '*/*', 'accept-language': '*', 'user-agent': 'byz
 function targetAt(servers, url) {
   const { origin, pathname, search } = new URL(url)
   if (servers.includes(origin)) return pathname + search
-  throw new TypeError(`${origin} is none of the client's servers, so nothing there can be verified`)
+  throw new TypeError(`${origin} is not one of the client's servers, so it cannot be verified`)
 }
 
 /**
@@ -1715,7 +1742,7 @@ async function verifiedFetch(client, original) {
       return responseOf(request, answer, { url, redirected: redirects > 0 })
     }
     if (original.redirect === 'error' || redirects === MAX_REDIRECTS) {
-      throw new TypeError(`${url} redirects once more than is allowed; try redirect: 'manual'`)
+      throw new TypeError(`${url} exceeds the allowed number of redirects; try redirect: 'manual'`)
     }
     request = await redirect(request, answer.status, nextTarget(client, new URL(location, url)))
   }
@@ -1948,7 +1975,7 @@ class Log {
       })
     } catch {
       const denied = deniers.size > faults || deniers.size === servers.length
-      demand(denied, 'E_BUSY', 'no gateway has shown yet that the log continues the one seen')
+      demand(denied, 'E_BUSY', 'no gateway has yet proven that the log extends the last checkpoint')
       throw rollback(trees)
     }
   }
@@ -1995,7 +2022,7 @@ function isBrowser() {
 function originOf(server) {
   const { origin = '', href } = tryTo(() => new URL(server)) ?? {}
   if (/^https?:/.test(origin) && href === `${origin}/`) return origin
-  throw new TypeError(`${server} is no gateway's address: write it as https://host[:port]`)
+  throw new TypeError(`${server} is not a gateway address: write it as https://host[:port]`)
 }
 
 /**
@@ -2026,7 +2053,8 @@ function createClient(options) {
     async fetch(input, init) {
       const resource = input instanceof Request ? input : new URL(input, settings.servers[0])
       const request = new Request(resource, init)
-      if (request.integrity) throw new TypeError('for `integrity`, compare certified.digests()')
+      if (request.integrity)
+        throw new TypeError('`integrity` is not supported; compare certified.digests() instead')
       const policy = await (parsing ??= parsePolicy(settings.policy))
       return verifiedFetch({ settings, gateways, log, policy }, request)
     },

@@ -86,7 +86,7 @@ export async function readUpTo(stream, limit) {
   for (let chunk; (chunk = (await reader?.read())?.value); length += chunk.length) {
     if (length + chunk.length > limit) {
       await reader?.cancel()
-      throw new ByzantineError('E_TOO_LARGE', `more than the ${limit} bytes allowed were sent`)
+      throw new ByzantineError('E_TOO_LARGE', `the response exceeds ${limit} bytes`)
     }
     chunks.push([chunk, length])
   }

@@ -10,8 +10,8 @@ const PKCS8_BEFORE_SEED = atob('MC4CAQAwBQYDK2VwBCIEIA==')
 /** @returns {SubtleCrypto} */
 function subtle() {
   const message =
-    'proofs cannot be checked without crypto.subtle, which browsers give to secure contexts ' +
-    'only. Load this page over HTTPS or from localhost, or go through `byz proxy`'
+    'proofs cannot be checked without crypto.subtle, which browsers provide in secure contexts ' +
+    'only. Load this page over HTTPS or from localhost, or use `byz proxy`'
   demand(globalThis.crypto?.subtle, 'E_NO_CRYPTO', message)
   return crypto.subtle
 }
@@ -65,7 +65,9 @@ export async function importKey(format, bytes, usage) {
     return await subtle().importKey(format, toBytes(bytes), 'Ed25519', true, [usage])
   } catch (cause) {
     const remedy = 'Use Chrome 137, Firefox 129, Safari 17, Node 20 or later, or `byz proxy`'
-    throw new ByzantineError('E_NO_CRYPTO', `crypto.subtle lacks Ed25519. ${remedy}`, { cause })
+    throw new ByzantineError('E_NO_CRYPTO', `crypto.subtle does not support Ed25519. ${remedy}`, {
+      cause,
+    })
   }
 }
 

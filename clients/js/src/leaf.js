@@ -52,8 +52,12 @@ export function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
   const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
   demand(!LEGACY_LEAF.test(text), 'E_LEAF', 'the legacy format is accepted from saved files only')
-  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
-  demand(leaf.service === policy.service, 'E_LEAF', `the leaf is one of ${leaf.service}`)
+  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
+  demand(
+    leaf.service === policy.service,
+    'E_LEAF',
+    `the leaf is for another service, ${leaf.service}`,
+  )
   return { ...leaf, text }
 }
 

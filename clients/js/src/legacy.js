@@ -24,8 +24,12 @@ export const LEGACY = {
   parseLeaf(policy, text) {
     const leaf = LEGACY_LEAF.exec(text)?.groups
     const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
-    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not that of a response')
-    demand(leaf.origin === policy.origin, 'E_LEAF', `the leaf is one of ${leaf.origin}`)
+    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
+    demand(
+      leaf.origin === policy.origin,
+      'E_LEAF',
+      `the leaf is for another origin, ${leaf.origin}`,
+    )
     return { ...leaf, text }
   },
   parseBlock(text) {
@@ -41,7 +45,9 @@ export const LEGACY = {
     return [...names].map((field) => {
       const lines = valuesOf(headers, field)
       const both = covered.includes(field) && lines.length > 0 && /^[\t -~]*$/.test(lines.join())
-      demand(both, 'E_REQUEST', `it answers a request with another \`${field}\``, { field })
+      demand(both, 'E_REQUEST', `the proof is for a request with a different \`${field}\``, {
+        field,
+      })
       return [field, lines.join(', ')]
     })
   },

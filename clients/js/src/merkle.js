@@ -87,7 +87,7 @@ export async function isConsistent([first, second], path) {
 export async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
   const sides = sidesAbove(index, size - 1n)
   const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
-  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the tree that was signed`)
+  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the signed tree`)
   return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
 }
 
@@ -108,8 +108,8 @@ export async function checkContinuity(checkpoint, seen) {
  */
 export function rollback([first, second], details) {
   const message =
-    `the logs of ${first.size} and of ${second.size} entries were not shown to be one: it was ` +
-    'forked or set back. Keep both checkpoints, and tell who operates the service'
+    `the checkpoints of size ${first.size} and ${second.size} were not proven consistent, so the log was ` +
+    'forked or rolled back. Keep both checkpoints, and tell whoever operates the service'
   /** @type {[string, string]} */
   const checkpoints = [first.text, second.text]
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })

@@ -41,10 +41,10 @@ export async function parsePolicy(text) {
   const { origin, witnesses } = parts
   const seed = await sha256(textOf(['byzantine-log/v1', origin]))
   const log = await verifierKey(origin, '\x01', await publicKeyOf(seed))
-  demandOfPolicy(log.text === parts.log, 'has another log key than that of its origin')
+  demandOfPolicy(log.text === parts.log, 'has a log key that does not match its origin')
   const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
   const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
-  demandOfPolicy(distinct.size === replicas.length, 'has one key for two replicas')
+  demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
   return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
 }
 
@@ -72,7 +72,10 @@ async function witness(origin, line, replica) {
   const sound = point.length === 32 && isStrong(point) && isOnCurve(point)
   demandOfPolicy(sound, `has a key for replica ${replica} that is malformed or of small order`)
   const key = await verifierKey(`${origin}/r${replica}`, '\x04', point)
-  demandOfPolicy(name === `r${replica}` && key.text === text, `misnames replica ${replica}`)
+  demandOfPolicy(
+    name === `r${replica}` && key.text === text,
+    `has a wrong name or key id for replica ${replica}`,
+  )
   return key
 }
 
@@ -84,7 +87,7 @@ async function witness(origin, line, replica) {
 function quorumOf({ threshold, group }, replicas) {
   const quorum = { any: 1, all: replicas.length }[threshold] ?? Number(threshold)
   const everybody = replicas.map((_, i) => `r${i}`).join(' ')
-  demandOfPolicy(group === everybody, 'has a group other than all its witnesses in order')
-  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'demands too many signatures')
+  demandOfPolicy(group === everybody, 'has a group that does not list all witnesses in order')
+  demandOfPolicy(quorum <= Math.min(15, replicas.length), 'requires too many signatures')
   return quorum
 }

@@ -52,11 +52,15 @@ export function parseKey(value = '') {
 export async function checkRequest(request, response, leaf, block, format) {
   const key = request.key ?? parseKey(valuesOf(response.headers, 'idempotency-key')[0])
   const keyed = textOf(['byzantine-key/v1', request.client ?? '-', key ?? ''])
-  demand(key && (await sha256Base64(keyed)) === leaf.key, 'E_KEY', 'it answers another key')
+  demand(
+    key && (await sha256Base64(keyed)) === leaf.key,
+    'E_KEY',
+    'the proof is for a different idempotency key',
+  )
   const base = await signatureBase(request, key, format.baseFields(request.headers ?? [], block))
   const same = (await sha256Base64(base)) === leaf.request
   const parts = 'method, target, body, `content-type` or `authorization`'
-  demand(same, 'E_REQUEST', `it answers a request with another ${parts}`)
+  demand(same, 'E_REQUEST', `the proof is for a request with a different ${parts}`)
   return format.checkRequestFields(request, leaf, block)
 }
 
@@ -143,9 +147,9 @@ export async function checkRequestFields(
   demand(!lost, 'E_REQUEST', `the field \`${lost}\` did not reach the app`, { field: lost })
   const added = listed.find((name) => !own.includes(name))
   if (added && partial) return listed
-  demand(!added, 'E_REQUEST', `the field \`${added}\` was added on the way`, { field: added })
+  demand(!added, 'E_REQUEST', `the field \`${added}\` was added in transit`, { field: added })
   const text = textOf(['byzantine-request-fields/v1', leaf.request, ...lines])
-  const altered = `one of these fields reached the app altered: ${listed.join(', ')}`
+  const altered = `one of these fields was altered in transit: ${listed.join(', ')}`
   demand((await sha256Base64(text)) === digest, 'E_REQUEST', altered)
   return []
 }

@@ -107,5 +107,9 @@ async function undo(coding, body, limit) {
  */
 export function checkAge(leaf, { nowMs, maxAgeMs }) {
   const age = (nowMs ?? Date.now()) - Number(leaf.time)
-  demand(age <= (maxAgeMs ?? Infinity), 'E_STALE', `it is ${age} ms old; ${maxAgeMs} are allowed`)
+  demand(
+    age <= (maxAgeMs ?? Infinity),
+    'E_STALE',
+    `the response is ${age} ms old; the limit is ${maxAgeMs} ms`,
+  )
 }

@@ -24,7 +24,7 @@ export async function checkSignatures(
   { checkpoint, signatures: [log, ...lines] },
   onSignature,
 ) {
-  const foreign = `the proof is of ${checkpoint.origin}, the policy of ${policy.origin}`
+  const foreign = `the proof is for ${checkpoint.origin}, but the policy is for ${policy.origin}`
   demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
@@ -37,9 +37,13 @@ export async function checkSignatures(
   const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
   const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
   const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
-  demand(invalid < 0, 'E_SIGNATURE', `what stands for the signature of ${whose} is not valid`)
+  demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
   const enough = signers.length === policy.quorum && ascends([-1, ...signers])
-  demand(enough, 'E_QUORUM', `not exactly ${policy.quorum} known replicas signed, in order`)
+  demand(
+    enough,
+    'E_QUORUM',
+    `expected signatures of exactly ${policy.quorum} known replicas, in order`,
+  )
   return signers
 }
 

@@ -77,7 +77,7 @@ async function verifyIn(formatOf, policy, response, conditions) {
   const leaf = format.parseLeaf(policy, proof.leaf)
   const path = await checkInclusion(proof)
   const block = await checkBlock(leaf, proof.block, format)
-  demand(!redirected, 'E_REDIRECTED', 'the response came from another URL than the one asked')
+  demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
   const unchecked = request ? await checkRequest(request, response, leaf, block, format) : []
   checkStatus(leaf, response)
   await checkFields(leaf, block, response, format)

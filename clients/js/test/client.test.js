@@ -83,7 +83,7 @@ describe('as fetch', () => {
     for (const own of ['http://echo.test', ...service.servers]) {
       assert.equal(await textOf(fetch(`/307?${own}/a`, POST)), 'POST /a abc')
     }
-    await assert.rejects(fetch('/302?//elsewhere.example'), /none of the client's servers/)
+    await assert.rejects(fetch('/302?//elsewhere.example'), /not one of the client's servers/)
   })
 
   scene('an abort ends the call with its reason, and blames nobody', async (service) => {

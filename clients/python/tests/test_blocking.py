@@ -18,7 +18,7 @@ def test_a_head_that_never_ends_is_hung_up_on():
         server = f"http://127.0.0.1:{listener.getsockname()[1]}"
         talker = threads.submit(continue_for_ever, listener)
         with httpx.Client(transport=byzantine.Transport([server], POLICY, deadline=1)) as client:
-            with pytest.raises(byzantine.NoAnswer, match="no answer in time"):
+            with pytest.raises(byzantine.NoAnswer, match="no response in time"):
                 client.get(server)
             talker.result(PATIENCE)
 

@@ -190,11 +190,11 @@ async def test_no_timeout_is_no_way_to_hang():
 @pytest.mark.parametrize(
     ("fault", "reason"),
     [
-        (says(413, text="too long\x1b"), r"413 without proof: 'too long\\x1b'"),
-        (says(410), "410 without proof"),
+        (says(413, text="too long\x1b"), r"413 without a proof: 'too long\\x1b'"),
+        (says(410), "410 without a proof"),
         (drops_the_tenant, "`x-tenant` was sent, but did not reach the app"),
         (delivers(gzip.compress(bytes(1 << 20)), "gzip"), "longer than certified"),
-        (delivers(b"no gzip", "gzip"), "not in gzip"),
+        (delivers(b"no gzip", "gzip"), "not valid gzip"),
     ],
 )
 async def test_when_all_refuse_the_call_ends_soon_and_blames_nobody(fault, reason):

@@ -216,7 +216,7 @@ class Call {
     const notes = [
       ...(error.refused ? [`The gateways refused the request. A refusal is not verified.`] : []),
       ...attempts.map((attempt) => `  ${attempt.gateway}: ${attempt.message}`),
-      `The request may have run. To learn, send it again with Idempotency-Key: ${quoteKey(key)}`,
+      `The request may have run. To find out, send it again with Idempotency-Key: ${quoteKey(key)}`,
     ]
     return amended(error, { key, attempts }, notes)
   }
@@ -236,8 +236,8 @@ export async function callWithOwnKey(client, request, signal) {
     const answer = await new Call(client, request).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
-      'another request ran under the key of this one, perhaps a copy that a gateway altered. ' +
-      "Look at the service's state before you send it again"
+      'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
+      "Check the service's state before you send it again"
     const again = safe && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
     lap.push(...lap.splice(0, 1))

@@ -22,7 +22,8 @@ export function createClient(options) {
     async fetch(input, init) {
       const resource = input instanceof Request ? input : new URL(input, settings.servers[0])
       const request = new Request(resource, init)
-      if (request.integrity) throw new TypeError('for `integrity`, compare certified.digests()')
+      if (request.integrity)
+        throw new TypeError('`integrity` is not supported; compare certified.digests() instead')
       const policy = await (parsing ??= parsePolicy(settings.policy))
       return verifiedFetch({ settings, gateways, log, policy }, request)
     },

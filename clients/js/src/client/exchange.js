@@ -42,7 +42,7 @@ export async function exchange(settings, url, init, limit) {
   const send = settings.fetch ?? fetch
   try {
     const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
-    const hidden = 'browsers hide the proof of a redirect. Ask for its target instead'
+    const hidden = 'browsers hide the proof of a redirect. Request its target instead'
     demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
     const headers = [...response.headers].flatMap(withProofLinkApart)
     const body = await readUpTo(response.body, limit)
@@ -86,7 +86,7 @@ export async function ask(settings, gateway, { url, method, headers, body, crede
   if (!link) throw withoutProof(response)
   const path = link.slice(1, link.indexOf('>'))
   const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
-  demand(linked.status === 200, 'E_BUSY', `the link to the proof gives ${linked.status}`)
+  demand(linked.status === 200, 'E_BUSY', `the proof link returned ${linked.status}`)
   return { response, proof: fromUtf8(linked.body) }
 }
 
@@ -104,7 +104,7 @@ async function sizeRefusal(settings, gateway, length, signal) {
   const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
   const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
   if (!Number.isInteger(limit) || length <= limit) return undefined
-  const message = `the gateway closed the connection, and takes bodies of at most ${limit} bytes`
+  const message = `the gateway closed the connection, and accepts bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
 }
 
@@ -118,10 +118,10 @@ const REFUSALS = [400, 403, 410, 411, 413, 414, 417, 421, 431, 501, 505]
  */
 function withoutProof({ status, headers, body }) {
   const detail = tryTo(() => `${JSON.parse(fromUtf8(body.subarray(0, 4096))).detail ?? ''}`)
-  const says = detail ? `, and says "${detail.slice(0, 300).replace(/[^ -~]/g, '?')}"` : ''
+  const says = detail ? `: "${detail.slice(0, 300).replace(/[^ -~]/g, '?')}"` : ''
   const code = [408, 429, 500, 502, 503, 504].includes(status) ? 'E_BUSY' : 'E_NO_PROOF'
   const retryAfterMs = 1000 * Number(valuesOf(headers, 'retry-after')[0]) || 0
-  const message = `the gateway answers ${status} without a proof${says}`
+  const message = `the gateway returned ${status} without a proof${says}`
   return new ByzantineError(code, message, {
     status,
     retryAfterMs,

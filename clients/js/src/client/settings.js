@@ -26,7 +26,7 @@ function isBrowser() {
 function originOf(server) {
   const { origin = '', href } = tryTo(() => new URL(server)) ?? {}
   if (/^https?:/.test(origin) && href === `${origin}/`) return origin
-  throw new TypeError(`${server} is no gateway's address: write it as https://host[:port]`)
+  throw new TypeError(`${server} is not a gateway address: write it as https://host[:port]`)
 }
 
 /**

@@ -14,7 +14,7 @@ export async function within(ms, outer, work) {
   outer?.throwIfAborted()
   const inner = new AbortController()
   const follow = () => inner.abort(outer?.reason)
-  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no answer within ${ms} ms`))
+  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no response within ${ms} ms`))
   const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
   outer?.addEventListener('abort', follow)
   try {

@@ -19,7 +19,7 @@ from ._tree import Checkpoint
 
 
 class Transport(httpx.BaseTransport):
-    """As `AsyncTransport`, with the same arguments. Threads may share it."""
+    """Like `AsyncTransport`, with the same arguments. Threads may share it."""
 
     def __init__(
         self,
@@ -36,7 +36,7 @@ class Transport(httpx.BaseTransport):
 
     @property
     def lies(self) -> list[Lie]:
-        """The latest lie of each server that told one."""
+        """The latest invalid response of each gateway that sent one."""
         return self._inner.lies
 
     @property
@@ -73,7 +73,7 @@ class Worker:
 
     def submit(self, request: httpx.Request) -> Future[httpx.Response]:
         if os.getpid() != self._process:
-            raise RuntimeError("this transport was used before a fork; make one in each process")
+            raise RuntimeError("this transport was used before a fork; create one in each process")
         call = self._transport.handle_async_request(request)
         return asyncio.run_coroutine_threadsafe(call, self._loop)
 

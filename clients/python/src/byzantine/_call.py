@@ -23,14 +23,14 @@ EXTENSION = "byzantine"
 
 @dataclass(frozen=True)
 class Receipt:
-    """A request, the gateway that answered it, and what a quorum certified."""
+    """A request, the gateway that responded, and the certified response."""
 
     server: str
     request: OwnRequest
     verified: Verified
 
     def digests(self, algorithm: str = "sha256") -> tuple[str, str]:
-        """Of the request's content and the response's, in hexadecimal; `sha1`, if need be."""
+        """Hexadecimal digests of the request and response bodies, by any `hashlib` algorithm."""
         asked, answered = self.request.body, self.verified.body
         return hashlib.new(algorithm, asked).hexdigest(), hashlib.new(
             algorithm, answered
@@ -70,8 +70,8 @@ class Call:
         verified = receipt.verified
         if verified.leaf.kind == "reused" and self._is_key_fresh:
             message = (
-                "a gateway or proxy had an altered request ordered under this call's key; "
-                "look at what it did to the service before you send the request again"
+                "a gateway or proxy submitted an altered request with this call's idempotency key; "
+                "check the service's state before you send the request again"
             )
             raise KeyTaken(message, self.key, {s: lie.error for s, lie in self.suspects.items()})
         return httpx.Response(
@@ -82,7 +82,7 @@ class Call:
         )
 
     def unanswered(self, why: str, failures: Mapping[str, Exception]) -> NoAnswer:
-        advice = f"send it again with Idempotency-Key: {self.key}, so that it runs once at most"
+        advice = f"send it again with Idempotency-Key: {self.key}, so that it runs at most once"
         return NoAnswer(f"{why}; the request may have run: {advice}", self.key, failures)
 
     def refused(self, refusal: Refusal, failures: Mapping[str, Exception]) -> RequestRefused:
@@ -106,7 +106,7 @@ def _outgoing(request: httpx.Request, headers: httpx.Headers, key: str) -> OwnRe
 
 def _own_error(response: ReceivedResponse) -> Exception:
     """What a gateway or proxy says on its own authority: no lie, and no answer either."""
-    said = f"{response.status} without proof: {response.body[:400].decode(errors='replace')!r}"
+    said = f"{response.status} without a proof: {response.body[:400].decode(errors='replace')!r}"
     if response.status in STATUSES:
         return Refusal(said, response.status)
     may_pass = response.status >= 500 or response.status in (408, 409, 425, 429)

@@ -19,7 +19,7 @@ class VerificationError(Exception):
 
 
 class CallError(httpx.TransportError):
-    """A call has no answer that can be trusted. The request may have run all the same."""
+    """A call got no verified response. The request may still have run."""
 
     def __init__(
         self, message: str, key: str = "", failures: Mapping[str, Exception] | None = None
@@ -33,7 +33,7 @@ class CallError(httpx.TransportError):
 
 
 class NoAnswer(CallError):
-    """No gateway gave a verified answer in time."""
+    """No gateway returned a verified response in time."""
 
 
 class RequestRefused(NoAnswer):
@@ -48,7 +48,7 @@ class KeyTaken(CallError):
 
 
 class Forked(CallError):
-    """A quorum signed a log that does not continue the one seen before (`E_ROLLBACK`)."""
+    """A quorum signed a log that does not extend the one seen before (`E_ROLLBACK`)."""
 
 
 @contextmanager

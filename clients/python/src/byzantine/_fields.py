@@ -52,7 +52,7 @@ def members(fields: Fields, name: str) -> list[str]:
 
 def parse_names(text: str) -> tuple[str, ...]:
     names = text.split()
-    require(names == sorted(set(names)), "the names of request fields do not ascend")
+    require(names == sorted(set(names)), "the names of request fields are not sorted and unique")
     return tuple(names)
 
 
@@ -60,7 +60,7 @@ def _field(line: str) -> tuple[str, str]:
     name, binary, value = match(f"({TOKEN})(;bs)?: ([ -~]*)", line, "a field line").groups()
     if binary:
         value = from_base64(value).decode("latin-1")
-        require(re.search("[^ -~]", value), f"`{name}` is in base64 without need")
+        require(re.search("[^ -~]", value), f"`{name}` is printable and must not be base64-encoded")
         match("[\t -~\x80-\xff]*", value, f"no control character in `{name}`")
-    require(value == value.strip(" \t"), f"`{name}` has outer white space")
+    require(value == value.strip(" \t"), f"`{name}` has leading or trailing whitespace")
     return name, value

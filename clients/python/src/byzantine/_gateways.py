@@ -30,7 +30,7 @@ class Lie:
 
 class Gateways:
     def __init__(self, servers: Iterable[str]) -> None:
-        require(not isinstance(servers, str), "`servers` is a list of URLs, not one URL")
+        require(not isinstance(servers, str), "`servers` must be a list of URLs, not a string")
         self._resting_until = dict.fromkeys(map(_server, servers), 0.0)
         require(self._resting_until, "`servers` is empty; name at least one gateway")
         self._ring = deque(self._resting_until)

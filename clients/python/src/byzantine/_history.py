@@ -27,7 +27,10 @@ class History:
     def __init__(
         self, policy: Policy, wire: httpx.AsyncBaseTransport, seen: Checkpoint | None
     ) -> None:
-        require(seen is None or seen.origin == policy.origin, "`seen` is not of the policy's log")
+        require(
+            seen is None or seen.origin == policy.origin,
+            "`seen` has a different origin than the policy",
+        )
         self.largest = seen
         self._wire = wire
         self._most_liars = len(policy.cosigners) - policy.quorum
@@ -55,7 +58,7 @@ class History:
         denials = sum(isinstance(failure, Behind | Refused) for failure in race.failures.values())
         if denials > self._most_liars:
             raise Forked(_fork(seen, new), call.key, race.failures)
-        raise call.unanswered("no gateway showed that the log continues", race.failures)
+        raise call.unanswered("no gateway proved that the log is consistent", race.failures)
 
     async def _path(self, server: str, seen: Checkpoint, new: Checkpoint) -> list[bytes]:
         first, second = sorted((seen.size, new.size))
@@ -64,17 +67,17 @@ class History:
         if response.status == 404:
             raise Behind(f"its log has fewer than {second} entries")
         if response.status != 200:
-            raise Unavailable(f"{response.status} for {target}")
+            raise Unavailable(f"{target} returned {response.status}")
         with suppress(ValueError):
             path = [digest(line) for line in lines(response.body.decode())]
             if seen.is_consistent_with(new, path):
                 return path
-        raise Refused(f"its path does not lead from {first} entries to {second}")
+        raise Refused(f"its consistency proof from {first} to {second} entries is invalid")
 
 
 def _fork(seen: Checkpoint, new: Checkpoint) -> str:
     return (
-        f"E_ROLLBACK: a quorum signed both {str(seen)!r} and {str(new)!r}, which are not shown to "
-        "be one log; the service was restored from a backup, or too many replicas lie: "
+        f"E_ROLLBACK: a quorum signed both {str(seen)!r} and {str(new)!r}, which were not proven "
+        "consistent; the service was restored from a backup, or too many replicas are faulty: "
         "tell its operator"
     )

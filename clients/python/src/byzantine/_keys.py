@@ -38,7 +38,7 @@ class VerifierKey:
         key = cls(name, COSIGNER, from_base64(text.split("+", 2)[-1])[1:])
         require(len(key.public) == 32 and str(key) == text, f"the key of {name} is malformed")
         require(_is_strong(key.public), f"the key of {name} is of small order, or not canonical")
-        require(_is_on_curve(key.public), f"the key of {name} is no point of the curve")
+        require(_is_on_curve(key.public), f"the key of {name} is not a point on the curve")
         return key
 
     @cached_property

@@ -34,7 +34,7 @@ byzantine-fields/v1
 
 @dataclass(frozen=True)
 class LegacyLeaf:
-    """As `Leaf`, but with an origin, and without a request id or an expiry of the key."""
+    """Like `Leaf`, but with an origin, and without a request id or an expiry of the key."""
 
     text: str = field(repr=False)
     origin: str
@@ -83,7 +83,7 @@ def check_legacy_request(
     for name in set(IN_FIRST_DIGEST) - set(covered):
         require(not values(request.headers, name), f"`{name}` was sent, but did not reach the app")
     fields = {name: _value(request.headers, name) for name in covered}
-    differs = "the app got another method, target, content or covered field"
+    differs = "the proof is for a request with a different method, target, body or covered field"
     require(base_digest(request, key, fields) == certified, differs)
     return tuple(sorted(forwarded_names(request.headers, ()) - set(covered)))
 
@@ -92,5 +92,5 @@ def _value(headers: Fields, name: str) -> str:
     lines = values(headers, name)
     require(lines, f"`{name}` reached the app, but was not sent")
     value = ", ".join(lines)
-    require(re.fullmatch("[\t -~]*", value), f"`{name}` has a value beyond visible ASCII")
+    require(re.fullmatch("[\t -~]*", value), f"`{name}` has a value that is not printable ASCII")
     return value

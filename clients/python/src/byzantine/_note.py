@@ -47,7 +47,7 @@ class Note:
     def check(self, policy: Policy) -> tuple[int, ...]:
         """The replicas that signed, if they are exactly a quorum."""
         if self.checkpoint.origin != policy.origin:
-            reason = f"the proof is of {self.checkpoint.origin}, the policy of {policy.origin}"
+            reason = f"the proof is for {self.checkpoint.origin}, the policy for {policy.origin}"
             raise VerificationError("E_ORIGIN", f"{reason}; check the address and the policy")
         log, *others = self.signatures
         with failing_as("E_SIGNATURE"):

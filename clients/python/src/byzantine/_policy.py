@@ -17,7 +17,7 @@ MAX_QUORUM = 15
 
 @dataclass(frozen=True)
 class Policy:
-    """Where all trust starts: take it from whoever operates the service, not from a gateway."""
+    """The trusted keys. Get them from whoever operates the service, not from a gateway."""
 
     log: VerifierKey
     cosigners: tuple[VerifierKey, ...]
@@ -36,7 +36,7 @@ class Policy:
             first, *witnesses, group, last = _statements(text)
             log = _log(first)
             keys = tuple(_witness(log.name, i, line) for i, line in enumerate(witnesses))
-            require(len({key.public for key in keys}) == len(keys), "two witnesses have one key")
+            require(len({key.public for key in keys}) == len(keys), "duplicate witness key")
             match("quorum q", last, "`quorum q`")
             return cls(log, keys, _threshold(group, len(keys)))
 
@@ -59,7 +59,7 @@ def _statements(text: str | bytes) -> list[str]:
 def _log(line: str) -> VerifierKey:
     text, origin = match(rf"log (({ORIGIN})\+[^ ]+)(?: [^ ]+)?", line, "`log <key>`").groups()
     key = VerifierKey.of_log(origin)
-    require(str(key) == text, "the log's key is not the one derived from its origin")
+    require(str(key) == text, "the log key does not match its origin")
     return key
 
 
@@ -72,5 +72,5 @@ def _threshold(line: str, replicas: int) -> int:
     names = " ".join(f"r{replica}" for replica in range(replicas))
     word = match(f"group q ([^ ]+) {names}", line, f"`group q <k> {names}`")[1]
     quorum = {"any": 1, "all": replicas}.get(word) or decimal(word)
-    require(1 <= quorum <= min(MAX_QUORUM, replicas), f"{quorum} of {replicas} is no quorum")
+    require(1 <= quorum <= min(MAX_QUORUM, replicas), f"invalid quorum: {quorum} of {replicas}")
     return quorum

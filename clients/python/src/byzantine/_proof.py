@@ -48,7 +48,7 @@ def from_header(headers: Fields) -> str:
     require(len(found) == 1, "Byzantine-Proof is repeated")
     require(len(found[0]) <= MAX_HEADER_BYTES, f"Byzantine-Proof exceeds {MAX_HEADER_BYTES} bytes")
     text = unquote(found[0][2:-1])
-    require(to_header(text) == found[0], "Byzantine-Proof is no canonical Display String")
+    require(to_header(text) == found[0], "Byzantine-Proof is not a canonical Display String")
     return text
 
 

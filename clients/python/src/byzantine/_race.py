@@ -57,7 +57,7 @@ class Race(Generic[T]):
         return self._result
 
     async def _persist(self, server: str, failed: anyio.Event) -> None:
-        self.failures[server] = Unavailable("no answer in time")
+        self.failures[server] = Unavailable("no response in time")
         refusals, pause = 0, FIRST_PAUSE
         while not await self._try(server):
             failed.set()

@@ -41,7 +41,7 @@ async def size_refusal(wire: httpx.AsyncBaseTransport, server: str, length: int)
         return None
     if not isinstance(limit, int) or length <= limit:
         return None
-    return Refusal(f"it closed the connection, and takes bodies of at most {limit} bytes", 413)
+    return Refusal(f"connection closed; the limit for request bodies is {limit} bytes", 413)
 
 
 def agreed(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> Refusal | None:

@@ -51,7 +51,7 @@ def check_key(request: OwnRequest, returned: Fields, certified: bytes) -> str:
     if key is None:
         key = parse_key(next(iter(values(returned, "idempotency-key")), ""))
     own = sha256(f"byzantine-key/v1\n{request.client}\n{key}\n")
-    require(own == certified, "this answers a request with another Idempotency-Key")
+    require(own == certified, "the proof is for a different Idempotency-Key")
     return key
 
 
@@ -59,16 +59,16 @@ def check_request(
     request: OwnRequest, key: str, first: bytes, block: FieldBlock
 ) -> tuple[str, ...]:
     """Step 11. Returns the names of the fields that could not be checked."""
-    differs = "the app got another method, target, content, `content-type` or `authorization`"
+    differs = "the app received a different method, target, body, `content-type` or `authorization`"
     require(first_digest(request, key) == first, differs)
     own, listed = forwarded_names(request.headers, block.dropped), set(block.request_names)
     same = second_digest(first, request.headers, own) == block.request_digest
     require(own <= listed, f"{_shown(own - listed)} was sent, but did not reach the app")
     if request.partial and own != listed:
         return block.request_names
-    remedy = "if a proxy of yours adds it, list it in the service's dropRequestHeaders"
+    remedy = "if your proxy adds it, list it in the service's dropRequestHeaders"
     require(own == listed, f"{_shown(listed - own)} reached the app, but was not sent; {remedy}")
-    require(same, f"one of {_shown(own)} reached the app with another value than was sent")
+    require(same, f"one of {_shown(own)} reached the app with an altered value")
     return ()
 
 

@@ -63,7 +63,7 @@ def _decode(coding: str, body: bytes, limit: int) -> bytes:
     try:
         plain = inflater.decompress(body, limit + 1)
     except zlib.error as error:
-        raise ValueError(f"the body is not in {coding}: {error}") from None
+        raise ValueError(f"the body is not valid {coding}: {error}") from None
     require(len(plain) <= limit, "the decoded body is longer than certified")
-    require(inflater.eof and not inflater.unused_data, f"the body is not one stream of {coding}")
+    require(inflater.eof and not inflater.unused_data, f"the body is not a single {coding} stream")
     return plain

@@ -21,7 +21,7 @@ def match(pattern: str, text: str, what: str) -> re.Match[str]:
 
 def lines(text: str) -> list[str]:
     *whole, rest = text.split("\n")
-    require(not rest, "the last line does not end")
+    require(not rest, "the final newline is missing")
     return whole
 
 

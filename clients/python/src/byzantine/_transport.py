@@ -29,14 +29,14 @@ LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
 
 
 class AsyncTransport(httpx.AsyncBaseTransport):
-    """Sends each request to gateway after gateway, under one key, until an answer verifies.
+    """Sends each request to one gateway after another, with one key, until a response verifies.
 
     Args:
-        servers: The gateways, each as `http(s)://host[:port]`. A URL of any stands for all.
-        policy: Whose signatures count.
-        deadline: Seconds for a whole call. The client's `timeout` is when the next is asked.
-        seen: The `checkpoint` of an earlier transport, which the log must continue.
-        wire: What carries the requests: the place for certificates, a proxy or HTTP/2.
+        servers: The gateways, each as `http(s)://host[:port]`. Requests may name any of them.
+        policy: The keys that proofs are checked against.
+        deadline: Seconds for a whole call. The client's `timeout` applies to each gateway.
+        seen: The `checkpoint` of an earlier transport, which the log must extend.
+        wire: The underlying transport, for certificates, a proxy or HTTP/2.
     """
 
     def __init__(
@@ -56,7 +56,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
 
     @property
     def lies(self) -> list[Lie]:
-        """The latest lie of each server that told one."""
+        """The latest invalid response of each gateway that sent one."""
         return list(self._gateways.lies.values())
 
     @property
@@ -67,7 +67,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         if not self._is_own(request.url):
             where = request.url.netloc.decode()
-            raise httpx.UnsupportedProtocol(f"{where!r} is none of `servers`; make one `base_url`")
+            raise httpx.UnsupportedProtocol(f"{where!r} is not in `servers`; use one as `base_url`")
         await request.aread()
         now = anyio.current_time()
         servers, deadline = self._gateways.next_order(now), now + self._deadline
@@ -113,7 +113,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         if receipt is None:
             if refusal := agreed(self._policy, len(servers), race.failures):
                 raise call.refused(refusal, race.failures)
-            raise call.unanswered("no gateway gave a verified answer", race.failures)
+            raise call.unanswered("no gateway sent a verified response", race.failures)
         # Blame waits for a verified answer: under a wrong policy the honest fail, too.
         self._gateways.lies.update(call.suspects)
         self._gateways.rest(race.failures, anyio.current_time())
@@ -132,5 +132,5 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _proof(self, server: str, path: str) -> str:
         response = await page(self._wire, server, path, MAX_PROOF_BYTES)
         if response.status != 200:
-            raise Unavailable(f"{response.status} for the proof that it linked to")
+            raise Unavailable(f"the proof link returned {response.status}")
         return response.body.decode(errors="replace")

@@ -66,14 +66,14 @@ def verify(
 ) -> Verified:
     """Checks a response, or raises the `VerificationError` of the first step that fails.
 
-    Without `request` it shows only that this is *an* answer of the service. `proof` counts in
-    place of the response's header. `seen` is an earlier checkpoint with a consistency path.
+    Without `request` it shows only that this is *a* response of the service. `proof` is used
+    instead of the response's header. `seen` is an earlier checkpoint with a consistency path.
     """
     text, parsed = _read_proof(response, proof)
     signers, checkpoint = parsed.note.check(policy), parsed.note.checkpoint
     with failing_as("E_LEAF"):
         leaf = Leaf.parse(parsed.leaf)
-        require(leaf.service == policy.service, f"the leaf is of another service, {leaf.service}")
+        require(leaf.service == policy.service, f"the leaf is for another service, {leaf.service}")
     _check_logged(parsed, leaf)
     with failing_as("E_FIELDS"):
         block = FieldBlock.parse(parsed.block)
@@ -98,7 +98,7 @@ def verify_saved(
     now_ms: int | None = None,
     seen: tuple[Checkpoint, Sequence[bytes]] | None = None,
 ) -> Verified | VerifiedLegacy:
-    """As `verify`, but also accepts the legacy format (§14). Only for responses that were saved."""
+    """Like `verify`, but also accepts the legacy format (§14). Only for saved responses."""
     text, parsed = _read_proof(response, proof)
     if not parsed.leaf.startswith(LEGACY_START):
         return verify(
@@ -107,7 +107,7 @@ def verify_saved(
     signers, checkpoint = parsed.note.check(policy), parsed.note.checkpoint
     with failing_as("E_LEAF"):
         leaf = LegacyLeaf.parse(parsed.leaf)
-        require(leaf.origin == policy.origin, f"the leaf is of another origin, {leaf.origin}")
+        require(leaf.origin == policy.origin, f"the leaf is for another origin, {leaf.origin}")
     _check_logged(parsed, leaf)
     with failing_as("E_FIELDS"):
         block = LegacyBlock.parse(parsed.block)
@@ -136,7 +136,7 @@ def _read_proof(response: ReceivedResponse, proof: str | None) -> tuple[str, Pro
 def _check_logged(proof: Proof, leaf: Leaf | LegacyLeaf) -> None:
     """Step 7, and the digest of step 8."""
     if not proof.note.checkpoint.includes(proof.leaf, proof.index, proof.path):
-        raise VerificationError("E_INCLUSION", "the leaf is not in the log that was signed")
+        raise VerificationError("E_INCLUSION", "the leaf is not in the signed log")
     with failing_as("E_FIELDS"):
         require(sha256(proof.block) == leaf.fields, "the field block is not the certified one")
 
@@ -175,11 +175,13 @@ def _check_answered(
 def _check_age(leaf: Leaf | LegacyLeaf, max_age_ms: int | None, now_ms: int | None) -> None:
     age = (time.time_ns() // 10**6 if now_ms is None else now_ms) - leaf.time_ms
     if max_age_ms is not None and age > max_age_ms:
-        raise VerificationError("E_STALE", f"the answer is {age} ms old; {max_age_ms} are allowed")
+        raise VerificationError(
+            "E_STALE", f"the response is {age} ms old; the limit is {max_age_ms} ms"
+        )
 
 
 def _check_continuity(
     checkpoint: Checkpoint, seen: tuple[Checkpoint, Sequence[bytes]] | None
 ) -> None:
     if seen is not None and not checkpoint.is_consistent_with(*seen):
-        raise VerificationError("E_ROLLBACK", "the log is not shown to continue the one seen")
+        raise VerificationError("E_ROLLBACK", "the log was not proven consistent with `seen`")
