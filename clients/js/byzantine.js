@@ -1502,6 +1502,9 @@ class Call {
       )
       // A verified response shows that those gateways are at fault, not the policy or the request.
       for (const [gateway, error] of this.#suspects) gateways.lied(gateway, error)
+      for (const [gateway, { code }] of this.#errors) {
+        if (code === 'E_REDIRECTED') gateways.failed(gateway)
+      }
       this.#tell('verified', answer.gateway)
       return answer
     } catch (error) {
@@ -1583,7 +1586,8 @@ class Call {
       const error = amended(cause, { gateway })
       this.#errors.set(gateway, error)
       if (error.evidence) this.#suspects.set(gateway, error)
-      gateways.failed(gateway)
+      // A redirect may be the app's own, so it counts only if another gateway does not redirect.
+      if (error.code !== 'E_REDIRECTED') gateways.failed(gateway)
       this.#tell('failed', gateway, { error })
     }
   }

@@ -9,21 +9,22 @@ const MAX_SAVED_BYTES = 64 * 2 ** 20
 const MAX_HEAD_BYTES = 256 * 1024
 const LOAD_TIMEOUT_MS = 10_000
 const REFRESH_MS = 2000
+const SAVE_AGAIN = 'Save it with: curl -si -o response URL'
 
 const KINDS = {
-  app: 'the app answered',
-  verdict: 'the replicas found no common answer of the app, and say',
-  reused: 'the key was used for another request, so the replicas say',
-  late: 'the request came too late, so the replicas say',
-  limit: 'a quota was exhausted, so the replicas say',
+  app: 'the app returned',
+  verdict: 'the app gave no response that the replicas could agree on, so they returned',
+  reused: 'the key was used for a different request, so the replicas returned',
+  late: 'the request arrived after its key expired, so the replicas returned',
+  limit: 'a quota was exhausted, so the replicas returned',
 }
 
 const OBSERVATIONS = {
-  equivocation: 'signed two statements that contradict each other',
-  'bad-signature': 'sent a signature that is not valid',
-  'wrong-answer': 'gave a wrong answer and was outvoted',
-  'invalid-message': 'sent a message that no correct replica sends',
-  silent: 'was silent',
+  equivocation: 'signed conflicting messages',
+  'bad-signature': 'sent an invalid signature',
+  'wrong-answer': 'returned a wrong response and was outvoted',
+  'invalid-message': 'sent an invalid message',
+  silent: 'did not respond',
   slow: 'was slow',
 }
 
@@ -51,7 +52,7 @@ function element(tag, className, ...children) {
 
 /** Leaves a list alone that says the same already, and with it what the reader has selected. */
 function writeList(id, items) {
-  const shown = items.length > 0 ? items : [element('li', '', 'Nothing so far.')]
+  const shown = items.length > 0 ? items : [element('li', '', 'None so far.')]
   if (shown.map((item) => item.textContent).join('') !== byId(id).textContent) write(id, ...shown)
 }
 
@@ -65,7 +66,7 @@ async function load(name) {
   const signal = AbortSignal.timeout(LOAD_TIMEOUT_MS)
   const response = await fetch(new URL(name, import.meta.url), { signal })
   if (response.ok) return response.text()
-  throw new Error(`This gateway answers ${response.status} for its ${name}. Try another one.`)
+  throw new Error(`This gateway returned ${response.status} for its ${name}. Try another one.`)
 }
 
 async function start() {
@@ -81,12 +82,12 @@ async function start() {
 }
 
 function showSummary({ service, replicas, quorum }, { faults }) {
-  document.title = `${service} · answers with proofs`
+  document.title = `${service} · verified responses`
   write('service', ...service.split(/(?=\.)/).flatMap((label) => [label, element('wbr', '')]))
   write(
     'summary',
-    `This service runs on ${replicas.length} replicas, of which ${faults} may crash or lie. `,
-    `An answer is shown here only after your browser has checked that ${quorum} of them signed it.`,
+    `This service runs on ${replicas.length} replicas, of which ${faults} may crash or be malicious. `,
+    `A response is shown only after your browser has checked that ${quorum} of them signed it.`,
   )
 }
 
@@ -127,9 +128,9 @@ function showSeen() {
 
 function seenItem({ gateway, lies, lastLie, failures }) {
   const name = nameOf(gateway)
-  if (lies === 0) return element('li', '', `${name} gave no usable answer, ${times(failures)}.`)
-  const charge = element('strong', 'bad', `${name} lied ${times(lies)}`)
-  return element('li', '', charge, `, or something on the way to it did. ${lastLie.message}.`)
+  if (lies === 0) return element('li', '', `${name} gave no usable response, ${times(failures)}.`)
+  const charge = element('strong', 'bad', `${name} sent an invalid response ${times(lies)}`)
+  return element('li', '', charge, `, or a proxy altered it. ${lastLie.message}.`)
 }
 
 /** Asks again and again: a wrong answer may be noticed after the right one has left. */
@@ -137,13 +138,13 @@ async function watchReports() {
   try {
     if (!document.hidden) showReports(JSON.parse(await load('service')))
   } catch {
-    writeList('reported', [element('li', '', 'Its gateway does not answer at present.')])
+    writeList('reported', [element('li', '', 'The gateway is not responding.')])
   }
   setTimeout(watchReports, REFRESH_MS)
 }
 
 function showReports({ replica, noticed }) {
-  write('reporter', `By replica ${replica}, on its word alone`)
+  write('reporter', `Reported by replica ${replica}, not verified`)
   writeList('reported', noticed.filter(({ kind }) => kind in OBSERVATIONS).map(reportItem))
 }
 
@@ -167,7 +168,7 @@ function readForm() {
 
 function parseField(line) {
   const [, name, value] = /^([^:]+):(.*)$/.exec(line) ?? []
-  if (!name) throw new Error(`“${line}” is no header field: write it as “name: value”.`)
+  if (!name) throw new Error(`“${line}” is not a header field: write it as “name: value”.`)
   return [name.trim(), value]
 }
 
@@ -175,12 +176,12 @@ async function send() {
   // Not `disabled`, which would take the keyboard's focus away.
   byId('send').ariaDisabled = 'true'
   clearAnswer()
-  write('verdict', 'Waiting for an answer with a valid proof…')
+  write('verdict', 'Waiting for a response with a valid proof…')
   sentAt = performance.now()
   try {
     showAnswer((await client.fetch(request.path.value, readForm())).certified)
   } catch (error) {
-    write('verdict', element('span', 'bad', `✗ No verified answer. ${error.message}`))
+    write('verdict', element('span', 'bad', `✗ No verified response. ${error.message}`))
   }
   showSeen()
   byId('send').ariaDisabled = 'false'
@@ -194,10 +195,11 @@ function clearAnswer() {
 function showEvent({ type, gateway, replica, valid, error }) {
   const name = nameOf(gateway)
   if (type === 'sent') addStep('', `Sent to ${name.toLowerCase()}.`)
-  if (type === 'answered') addStep('', `${name} answered, with a proof.`)
-  if (type === 'failed') addStep('bad', `✗ ${name} is passed over. ${error.message}`)
+  if (type === 'answered') addStep('', `${name} responded with a proof.`)
+  if (type === 'failed' && error.code === 'E_REDIRECTED') addStep('', `${name} sent a redirect.`)
+  else if (type === 'failed') addStep('bad', `✗ ${name} failed. ${error.message}`)
   if (type === 'signature' && valid) addStep('good', `✓ Replica ${replica} signed the root.`)
-  if (type === 'signature' && !valid) addStep('bad', `✗ Not the signature of replica ${replica}.`)
+  if (type === 'signature' && !valid) addStep('bad', `✗ Invalid signature of replica ${replica}.`)
 }
 
 function addStep(tone, text) {
@@ -211,8 +213,8 @@ function addStep(tone, text) {
 function showAnswer(certified) {
   const { kind, status, fields, body, unchecked, sequence, index, timeMs } = certified
   const time = new Date(timeMs).toLocaleTimeString('en-GB')
-  addStep('good', `✓ The proof shows: ordered as request ${sequence}.${index}, at ${time}.`)
-  addStep('good', '✓ Status, fields and body are the signed ones.')
+  addStep('good', `✓ The replicas ordered it as request ${sequence}.${index}, at ${time}.`)
+  addStep('good', '✓ Status, header fields and body match the proof.')
   write('verdict', element('span', 'good', `✓ Verified: ${KINDS[kind]} ${status}.`))
   write('body', bodyText(body))
   write('fields', fields.map(([name, value]) => `${name}: ${value}`).join('\n'))
@@ -228,14 +230,14 @@ function bodyText(body) {
   return new TextDecoder().decode(body.subarray(0, SHOWN_BYTES)) + rest
 }
 
-function drawProof({ position, path, checkpoint, signers, proof }) {
-  const [, size, root] = checkpoint.split('\n')
+function drawProof({ sequence, index, path, checkpoint, signers, proof }) {
+  const [, , root] = checkpoint.split('\n')
   const node = (className, ...content) => element('li', className, element('span', '', ...content))
   write(
     'tree',
-    node('', `This answer: entry ${position} of the log`),
+    node('', `Response to request ${sequence}.${index}`),
     ...path.map(({ hash, side }) => node(side, short(hash))),
-    node('', `Root of ${size} entries: `, short(root)),
+    node('', 'Root of the log: ', short(root)),
     node('good', `✓ Signed by replicas ${listed(signers)}`),
   )
   write('proof-text', proof)
@@ -243,14 +245,17 @@ function drawProof({ position, path, checkpoint, signers, proof }) {
 
 // ---- A saved response ----
 
+/** @type {(file: File) => Promise<Uint8Array>} */
+const bytesOf = async (file) => new Uint8Array(await file.arrayBuffer())
+
 /** @returns {Promise<void>} */
 async function verifyFiles() {
   clearAnswer()
   sentAt = performance.now()
   try {
     const [response, proof, policy] = ['response', 'proof', 'policy'].map(chosenFile)
-    const trusted = await parsePolicy((await policy?.text()) ?? settings.policy.value)
-    const received = parseSaved(new Uint8Array(await response.arrayBuffer()))
+    const trusted = await parsePolicy(policy ? await bytesOf(policy) : settings.policy.value)
+    const received = parseSaved(await bytesOf(response))
     const conditions = { proof: await proof?.text(), redirected: received.redirected }
     const certified = await verifySaved(trusted, received, conditions)
     showAnswer(certified)
@@ -268,7 +273,7 @@ async function verifyFiles() {
  */
 function chosenFile(name) {
   const [file] = document.forms.saved.elements[name].files
-  if (file?.size > MAX_SAVED_BYTES) throw new Error(`${file.name} has more than 64 MiB.`)
+  if (file?.size > MAX_SAVED_BYTES) throw new Error(`${file.name} is larger than 64 MiB.`)
   return file
 }
 
@@ -282,16 +287,34 @@ function parseSaved(bytes) {
   const start = bytes.subarray(0, MAX_HEAD_BYTES)
   const text = Array.from(start, (byte) => String.fromCharCode(byte)).join('')
   const head = /HTTP\/[\d.]+ (\d{3})( .*)?\r?\n((?:[^\s:]+:.*\r?\n)*)\r?\n/y
+  if (/^(\xff\xfe|\xfe\xff)/.test(text)) throw new Error(`The file is UTF-16. ${SAVE_AGAIN}`)
+  // Editors may add a byte order mark or blank lines.
+  head.lastIndex = /^(?:\xef\xbb\xbf)?[\r\n]*/.exec(text)[0].length
   for (let redirected = false; ;) {
     const [, code, reason = '', fields] = head.exec(text) ?? []
-    if (!code) throw new Error('The file is not an HTTP response. Save it with curl -si.')
+    if (!code) throw new Error(`The file is not an HTTP response. ${SAVE_AGAIN}`)
     const follows = text.startsWith('HTTP/', head.lastIndex)
     const redirects = follows && code.startsWith('3')
     redirected ||= redirects
     if (redirects || code.startsWith('1') || (follows && reason.endsWith('established'))) continue
     const headers = fields.split(/\r?\n/).slice(0, -1).map(parseField)
-    return { status: Number(code), headers, body: bytes.subarray(head.lastIndex), redirected }
+    const body = withoutAddedLineEnds(bytes.subarray(head.lastIndex), fields)
+    return { status: Number(code), headers, body, redirected }
   }
+}
+
+/**
+ * Drops the line ends that an editor appended after the declared length of the body.
+ * @param {Uint8Array} body
+ * @param {string} fields
+ * @returns {Uint8Array}
+ */
+function withoutAddedLineEnds(body, fields) {
+  // `curl --compressed` saves a decoded body with the length of the encoded one.
+  if (/^content-encoding:/im.test(fields)) return body
+  const length = Number(/^content-length: *(\d+)/im.exec(fields)?.[1] ?? body.length)
+  const onlyLineEnds = body.subarray(length).every((byte) => byte === 0x0a || byte === 0x0d)
+  return onlyLineEnds ? body.subarray(0, length) : body
 }
 
 /**

@@ -146,6 +146,17 @@ describe('one faulty gateway', () => {
     })
   }
 
+  scene('that alone redirects a browser is recorded as failing', async (service) => {
+    let culprit
+    const client = service.client({
+      fetch: (url, init) =>
+        url === (culprit ??= url) ? { type: 'opaqueredirect' } : fetch(url, init),
+    })
+    assert.ok((await client.fetch('/')).ok)
+    const failures = client.noticed().map(({ gateway, failures }) => [`${gateway}/`, failures])
+    assert.deepEqual(failures, [[culprit, 1]])
+  })
+
   scene('that alters a write is named, and the write is not repeated', async (service) => {
     const client = service.client()
     service.corruptNext((request) => service.honest(withFields(request, { 'x-tenant': 'eve' })))

@@ -46,7 +46,7 @@ async function bankUntil(t, page, charge, whenCharged) {
   await whenCharged?.(page)
   while (accounts < 4) await openAccount(page, `guest-${++accounts}`)
   assert.deepEqual(await send(page, '/total'), verified(200, { total: 100 * accounts }))
-  const slandered = items.filter({ hasText: /lied|wrong/, hasNotText: charge })
+  const slandered = items.filter({ hasText: /invalid|wrong/, hasNotText: charge })
   assert.deepEqual(await slandered.allTextContents(), [])
   t.diagnostic(`${accounts + 1} right answers. ${await charged.textContent()}`)
 }
@@ -57,17 +57,17 @@ async function openAccount(page, owner) {
 }
 
 function verified(status, json) {
-  return [`✓ Verified: the app answered ${status}.`, `${JSON.stringify(json)}\n`]
+  return [`✓ Verified: the app returned ${status}.`, `${JSON.stringify(json)}\n`]
 }
 
 test('a lying gateway is passed over and named, legibly', PATIENT, async (t) => {
   const { servers } = await startWallet(t, '--fault', '2=lying-gateway')
-  await bankUntil(t, await open(t, servers[0]), 'Gateway 2 lied', checkLooks)
+  await bankUntil(t, await open(t, servers[0]), 'Gateway 2 sent an invalid response', checkLooks)
 })
 
 test('a replica with wrong answers is outvoted and named', PATIENT, async (t) => {
   const { servers } = await startWallet(t, '--fault', '1=wrong-answer')
-  await bankUntil(t, await open(t, servers[0]), 'Replica 1 gave a wrong answer')
+  await bankUntil(t, await open(t, servers[0]), 'Replica 1 returned a wrong response')
 })
 
 test('a killed gateway is passed over and named', PATIENT, async (t) => {
@@ -75,7 +75,7 @@ test('a killed gateway is passed over and named', PATIENT, async (t) => {
   const page = await open(t, wallet.servers[0])
   await wallet.unsupervised(async () => {
     wallet.kill(3)
-    await bankUntil(t, page, 'Gateway 3 gave no usable answer')
+    await bankUntil(t, page, 'Gateway 3 gave no usable response')
   })
 })
 
@@ -106,8 +106,17 @@ test('markup is shown as text, and an altered answer not at all', PATIENT, async
   assert.match(await page.textContent('#unchecked'), /cookie and user-agent/)
   service.act = (request) => ({ ...honest(request), body: 'other' })
   const [verdict, body] = await send(page, '/')
-  assert.match(verdict, /No verified answer. E_BODY/)
+  assert.match(verdict, /No verified response. E_BODY/)
   assert.deepEqual([body, await page.isVisible('#proof')], ['', false])
+})
+
+test("the app's redirect is not held against a gateway", PATIENT, async (t) => {
+  const service = await puppetsWithPage(t)
+  const page = await open(t, service.servers[0])
+  service.app = () => ({ status: 302, fields: [['location', '/new']] })
+  assert.match((await send(page, '/old'))[0], /E_REDIRECTED/)
+  assert.equal(await page.textContent('#seen'), 'None so far.')
+  assert.equal(await page.locator('#steps .bad').count(), 0)
 })
 
 /** Chooses a vector's files, and returns the verdict, the body and the caveat that are shown. */
@@ -140,11 +149,21 @@ test('saved responses are verified, and legacy ones marked', PATIENT, async (t) 
   }
   const current = handMade.find(({ name }) => name === 'get.json')
   const [verdict] = await verifyFiles(page, current, 'HTTP/1.1 100 Continue\r\n\r\n')
-  assert.equal(verdict, '✓ Verified: the app answered 200.')
+  assert.equal(verdict, '✓ Verified: the app returned 200.')
   const altered = { ...legacy.at(-1), response: { ...legacy.at(-1).response, body: 'other' } }
   assert.match((await verifyFiles(page, altered))[0], /Not verified. E_BODY/)
   assert.match((await verifyFiles(page, current, 'HTTP/2 302\n\n'))[0], /E_REDIRECTED/)
   assert.match((await verifyFiles(page, current, 'text'))[0], /not an HTTP response/)
+  assert.match((await verifyFiles(page, current, '\xff\xfe'))[0], /UTF-16/)
+  const { headers, body } = current.response
+  const sized = [...headers, ['content-length', body.length]]
+  /** @param {string} added */
+  const edited = (added) => ({
+    response: { ...current.response, headers: sized, body: body + added },
+    policy: Buffer.from(`\ufeff${current.policy.replaceAll('\n', '\r\n')}`, 'utf16le'),
+  })
+  assert.equal((await verifyFiles(page, edited('\r\n'), '\xef\xbb\xbf\n'))[0], verdict)
+  assert.match((await verifyFiles(page, edited('x\n')))[0], /E_BODY/)
 })
 
 test('without crypto.subtle the page names the remedy', PATIENT, async (t) => {
