@@ -1,13 +1,13 @@
 // What the package promises: its size, its declarations and its README.
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { minify } from 'terser'
-import { PACKAGE } from './support/environment.js'
+import { PACKAGE, REPOSITORY } from './support/environment.js'
 import { startWallet } from './support/wallet.js'
 
 const read = (name) => readFileSync(`${PACKAGE}/${name}`, 'utf8')
@@ -30,6 +30,24 @@ test('exports and error codes are the declared ones', async () => {
   assert.deepEqual(Object.keys(await import('../byzantine.js')), declared.sort())
   const codes = (file) => new Set(read(file).match(/'E_\w+'/g))
   assert.deepEqual(codes('byzantine.js'), codes('byzantine.d.ts'))
+})
+
+test('the tarball has the license text and every file that its README links to', () => {
+  const [{ files }] = JSON.parse(
+    execFileSync('npm', ['pack', '--dry-run', '--json'], { cwd: PACKAGE }),
+  )
+  const packed = files.map(({ path }) => path).sort()
+  assert.deepEqual(packed, [
+    'LICENSE',
+    'README.md',
+    'byzantine.d.ts',
+    'byzantine.js',
+    'package.json',
+  ])
+  assert.equal(read('LICENSE'), readFileSync(`${REPOSITORY}/LICENSE`, 'utf8'))
+  for (const link of read('README.md').match(/(?<=\]\()(?!#|https:)[^)#]+/g)) {
+    assert.ok(packed.includes(link), `${link} is not in the package`)
+  }
 })
 
 function install(directory) {
