@@ -51,7 +51,7 @@ def test_the_official_mcp_client(fault, mcp):
     print(f"\n{fault}: the MCP client, {CALLS + 1} correct answers", end="")
 
 
-@pytest.mark.skipif(not FULL, reason="a measurement, made with BYZANTINE_FULL=1")
+@pytest.mark.measurement
 def test_overhead():
     """Asks with and without proxy in turn, so that both meet the same load on the machine."""
     with (
