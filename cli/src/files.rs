@@ -1,7 +1,7 @@
 //! Files that commands read, with limits and with errors that name them.
 
-use std::fs::File;
-use std::io::{self, Read as _};
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
 use byzantine_proof::Policy;
@@ -50,8 +50,21 @@ pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
 
 /// Writes a file whole or not at all.
 pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), CliError> {
-    byzantine_sidecar::durable::write(path, bytes).map_err(|source| CliError::Write {
+    replace(path, bytes).map_err(|source| CliError::Write {
         path: path.to_owned(),
         source,
     })
+}
+
+fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let temporary = path.with_added_extension("new");
+    let mut file = File::create(&temporary)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename(&temporary, path)?;
+    // Windows cannot open a directory as a file.
+    if cfg!(unix) {
+        File::open(path.with_file_name("."))?.sync_all()?;
+    }
+    Ok(())
 }

@@ -8,8 +8,6 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_sidecar::listeners::accept;
-use byzantine_sidecar::shutdown::Signals;
 use clap::Args;
 use http::Uri;
 use http_body_util::Full;
@@ -26,9 +24,14 @@ use crate::http_client::{is_readable, parse_url};
 use crate::output;
 use relay::Relay;
 
+mod admission;
 mod capacity;
+#[cfg(all(test, target_os = "linux"))]
+mod gateway_tests;
 mod outgoing;
+mod problem;
 mod relay;
+mod signals;
 mod unverified;
 
 /// The read buffer of a connection, and so the longest request head: twice what a gateway takes.
@@ -42,6 +45,9 @@ const MAX_FIELDS: usize = 1024;
 
 /// How long a connection may go without a whole request head.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+
+/// The pause after `accept` fails, for example because too many files are open.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Arguments of `byz proxy`.
 #[derive(Debug, Args)]
@@ -70,14 +76,15 @@ pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliEr
     let connections = capacity::connections(arguments.gateways.len());
     let (listener, address) = listen(arguments.listen)?;
     let relay = Arc::new(Relay::new(client, address.port()));
-    let (signals, open, mut tasks) = (Signals::new()?, GracefulShutdown::new(), JoinSet::new());
-    let mut stop = std::pin::pin!(signals.first());
+    let (open, mut tasks) = (GracefulShutdown::new(), JoinSet::new());
+    let stop = signals::stop_requested().map_err(|source| CliError::Runtime { source })?;
+    let mut stop = std::pin::pin!(stop);
     output::print(format_args!("listening on http://{address}"));
     loop {
         tokio::select! {
             () = &mut stop => break,
             Some(_) = tasks.join_next() => {}
-            (stream, _) = accept(&listener, "a connection"), if tasks.len() < connections => {
+            stream = accept(&listener), if tasks.len() < connections => {
                 tasks.spawn(serve(Arc::clone(&relay), stream, open.watcher()));
             }
         }
@@ -85,6 +92,15 @@ pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliEr
     drop(listener);
     let _ = tokio::time::timeout(IDLE_TIMEOUT, open.shutdown()).await;
     Ok(ExitCode::SUCCESS)
+}
+
+async fn accept(listener: &TcpListener) -> TcpStream {
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => return stream,
+            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+        }
+    }
 }
 
 fn gateway(text: &str) -> Result<Uri, CliError> {
@@ -125,7 +141,8 @@ fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     } else {
         TcpSocket::new_v6()
     }?;
-    socket.set_reuseaddr(true)?;
+    // On Windows, this option would let another program take over the port.
+    socket.set_reuseaddr(cfg!(unix))?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }

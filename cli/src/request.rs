@@ -1,7 +1,6 @@
 //! The request that a user describes on the command line.
 
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use clap::Args;
@@ -41,7 +40,10 @@ impl RequestOptions {
     }
 
     pub(crate) fn fields(&self) -> Result<HeaderMap, CliError> {
-        self.headers.iter().map(|it| field(it.as_bytes())).collect()
+        self.headers
+            .iter()
+            .map(|it| field(it.as_encoded_bytes()))
+            .collect()
     }
 }
 

@@ -4,8 +4,7 @@
 //! The file is not synced: a power failure may take it back to an earlier checkpoint.
 
 use std::fs::File;
-use std::io::{self, Read as _};
-use std::os::unix::fs::FileExt as _;
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once, PoisonError};
 
@@ -92,7 +91,8 @@ fn read(file: &File) -> io::Result<Option<Checkpoint>> {
     stored.transpose().map_err(io::Error::other)
 }
 
-fn write(file: &File, text: &str) -> io::Result<()> {
-    file.write_all_at(text.as_bytes(), 0)?;
+fn write(mut file: &File, text: &str) -> io::Result<()> {
+    file.rewind()?;
+    file.write_all(text.as_bytes())?;
     file.set_len(text.len() as u64)
 }

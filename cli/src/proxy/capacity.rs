@@ -1,7 +1,5 @@
 //! How much the proxy serves at a time. Whatever exceeds a limit waits; nothing is refused.
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
-
 /// The most connections of clients, busy or idle.
 const CONNECTIONS: usize = 8192;
 
@@ -13,9 +11,8 @@ const RESERVED: usize = 32;
 
 /// Raises the limit of open files, and returns how many connections of clients it has room for.
 pub(super) fn connections(gateways: usize) -> usize {
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
-    let files = setrlimit(Resource::RLIMIT_NOFILE, hard, hard).map_or(soft, |()| hard);
-    let files = usize::try_from(files).unwrap_or(usize::MAX);
-    let free = files.saturating_sub(RESERVED + gateways * REQUESTS);
+    let other = RESERVED + gateways * REQUESTS;
+    let files = rlimit::increase_nofile_limit((other + CONNECTIONS) as u64).unwrap_or(1024);
+    let free = usize::try_from(files).map_or(CONNECTIONS, |files| files.saturating_sub(other));
     free.clamp(REQUESTS, CONNECTIONS)
 }

@@ -2,10 +2,10 @@
 //! the client reached the proxy.
 
 use byzantine_proof::{FieldNames, forwarded};
-use byzantine_sidecar::problem::{Problem, ProblemKind};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 
+use super::problem::{INVALID_KEY, Problem};
 use crate::client::Key;
 use crate::request::borrowed;
 
@@ -31,7 +31,7 @@ pub(super) fn fields(head: &Parts, body: &[u8]) -> HeaderMap {
 /// The client's key as it was spelled, or a random one. A gateway's own key would name an expiry,
 /// and this machine's clock need not be the service's.
 pub(super) fn key(sent: &HeaderMap) -> Result<Key, Problem> {
-    let refused = |detail| Problem::new(ProblemKind::InvalidIdempotencyKey, detail);
+    let refused = |detail| Problem::new(&INVALID_KEY, detail);
     let mut values = sent.get_all("idempotency-key").iter();
     match (values.next(), values.next()) {
         (None, _) => Ok(Key::fresh()),

@@ -1,20 +1,16 @@
-//! One request through the proxy. What every gateway would refuse is refused here, by their code.
+//! One request through the proxy.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_proof::FieldNames;
-use byzantine_sidecar::canonical::{Hosts, RequestRules};
-use byzantine_sidecar::gateway::Pages;
-use byzantine_sidecar::gateway::reply::{self, Reply};
-use byzantine_sidecar::problem::{Problem, ProblemKind};
-use http::request::Parts;
-use http::{Request, header};
+use byzantine_proof::Verified;
+use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use tokio::sync::Semaphore;
 
-use super::{capacity, outgoing, unverified};
+use super::problem::{BODY_TOO_LARGE, MALFORMED_REQUEST, Problem, SLOW_REQUEST};
+use super::{admission, capacity, outgoing, unverified};
 use crate::client::{Client, Key};
 
 /// The most that any service takes.
@@ -25,62 +21,66 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Relay {
     client: Client,
-    pages: Pages,
-    rules: RequestRules,
+    port: u16,
     requests: Semaphore,
 }
 
 impl Relay {
     pub(super) fn new(client: Client, port: u16) -> Self {
-        // The newest behavior version refuses least.
-        let hosts = Hosts::local(&[]).expect("an empty list has no invalid host");
         Self {
             client,
-            pages: Pages::new(Vec::new(), vec![port]),
-            rules: RequestRules::new(FieldNames::default(), MAX_BODY_BYTES).version_2(hosts),
+            port,
             requests: Semaphore::new(capacity::REQUESTS),
         }
     }
 
-    pub(super) async fn answer(&self, request: Request<Incoming>) -> Reply {
+    pub(super) async fn answer(&self, request: Request<Incoming>) -> Response<Bytes> {
         let _turn = self.requests.acquire().await;
         let (request, mut key) = match self.accept(request).await {
             Ok(accepted) => accepted,
             Err(problem) => return unverified::problem(&problem),
         };
         let mut reply = match self.client.call(&request, &mut key).await {
-            Ok(answer) => reply::head(&answer.leaf, &answer.fields).map(|_| answer.body.into()),
+            Ok(answer) => certified(answer),
             Err(failure) => {
                 self.client.note(&failure);
                 unverified::failed(&failure, &key.value)
             }
         };
-        reply::name_key(reply.headers_mut(), &key.value);
+        if let Ok(value) = HeaderValue::from_str(&key.value.to_string()) {
+            let headers = reply.headers_mut();
+            headers.entry("idempotency-key").or_insert(value);
+        }
         reply
     }
 
     /// The request as the app is to see it, and the program's key or a random one.
     async fn accept(&self, request: Request<Incoming>) -> Result<(Request<Bytes>, Key), Problem> {
         let (head, body) = request.into_parts();
-        self.pages.check(&head)?;
+        admission::check_sender(&head, self.port)?;
         let body = read(body).await?;
         let key = outgoing::key(&head.headers)?;
-        let target = self.target(&head)?;
+        let target = admission::target(&head, &key)?;
         let fields = outgoing::fields(&head, &body);
         let request = Request::builder().method(head.method).uri(target);
         let mut request = request.body(body).expect("its parts were HTTP");
         *request.headers_mut() = fields;
         Ok((request, key))
     }
+}
 
-    /// The target in origin form, if the request can be ordered at all. The limits on fields and
-    /// body depend on the service, so its gateways apply them.
-    fn target(&self, head: &Parts) -> Result<String, Problem> {
-        let mut line = head.clone();
-        let upgrades = head.headers.get_all(header::UPGRADE).iter();
-        line.headers = upgrades.map(|it| (header::UPGRADE, it.clone())).collect();
-        Ok(self.rules.canonicalise(&line, Bytes::new())?.target)
+/// The certified status, headers and body, and nothing else.
+fn certified(verified: Verified) -> Response<Bytes> {
+    let mut response = Response::new(Bytes::from(verified.body));
+    let status = StatusCode::from_u16(verified.leaf.status);
+    *response.status_mut() = status.unwrap_or(StatusCode::BAD_GATEWAY);
+    for field in verified.fields {
+        let name = HeaderName::try_from(field.name);
+        if let (Ok(name), Ok(value)) = (name, HeaderValue::try_from(field.value)) {
+            response.headers_mut().append(name, value);
+        }
     }
+    response
 }
 
 async fn read(mut body: Incoming) -> Result<Bytes, Problem> {
@@ -91,10 +91,10 @@ async fn read(mut body: Incoming) -> Result<Bytes, Problem> {
             // Many clients read no response until they have sent everything.
             let rest = async { while let Some(Ok(_)) = body.frame().await {} };
             let _ = tokio::time::timeout(BODY_TIMEOUT, rest).await;
-            ProblemKind::BodyTooLarge
+            &BODY_TOO_LARGE
         }
-        Ok(Err(_)) => ProblemKind::MalformedRequest,
-        Err(_) => ProblemKind::SlowRequest,
+        Ok(Err(_)) => &MALFORMED_REQUEST,
+        Err(_) => &SLOW_REQUEST,
     };
     let detail = format!("A body must end within {MAX_BODY_BYTES} bytes and {BODY_TIMEOUT:?}.");
     Err(Problem::new(kind, detail))

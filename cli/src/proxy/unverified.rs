@@ -1,41 +1,50 @@
 //! The proxy's responses that no quorum certified. All are problem documents that the proxy writes
 //! itself, and all are marked: no field and no body of a gateway is passed on.
 
+use bytes::Bytes;
 use byzantine_proof::IdempotencyKey;
-use byzantine_sidecar::gateway::reply::{self, Reply};
-use byzantine_sidecar::problem::{Problem, ProblemKind};
-use http::HeaderValue;
+use http::{HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 
+use super::problem::{Problem, UNVERIFIED};
 use crate::client::{CallFailure, Refusal};
 
-/// No app can send this field, because `byzantine-*` fields are never certified.
-const MARK: &str = "byzantine-verified";
+/// No app can send the last one, because `byzantine-*` headers are never certified.
+const HEADERS: [(&str, &str); 4] = [
+    ("content-type", "application/problem+json"),
+    ("cache-control", "no-store"),
+    ("x-content-type-options", "nosniff"),
+    ("byzantine-verified", "false"),
+];
 
 /// A request that the proxy itself refuses.
-pub(super) fn problem(problem: &Problem) -> Reply {
-    let mut reply = reply::problem(problem);
-    reply
-        .headers_mut()
-        .insert(MARK, HeaderValue::from_static("false"));
-    reply
+pub(super) fn problem(problem: &Problem) -> Response<Bytes> {
+    response(problem.status(), &problem.document())
 }
 
 /// The refusal that the gateways agree on, or else a 502 that says how each one failed.
-pub(super) fn failed(failure: &CallFailure, key: &IdempotencyKey) -> Reply {
-    let mut reply = problem(&Problem {
-        kind: ProblemKind::Unverified,
+pub(super) fn failed(failure: &CallFailure, key: &IdempotencyKey) -> Response<Bytes> {
+    let unverified = Problem {
+        kind: &UNVERIFIED,
         detail: failure.to_string(),
-        retry_after: None,
-    });
-    let mut document: Value = serde_json::from_slice(reply.body()).unwrap_or_default();
-    if let Some(refusal) = &failure.refusal {
-        *reply.status_mut() = refusal.status;
-        document = refused(refusal);
-    }
+    };
+    let (status, mut document) = match &failure.refusal {
+        Some(refusal) => (refusal.status, refused(refusal)),
+        None => (unverified.status(), unverified.document()),
+    };
     document["verified"] = false.into();
     document["idempotencyKey"] = key.as_str().into();
-    reply.map(|_| document.to_string().into())
+    response(status, &document)
+}
+
+fn response(status: StatusCode, document: &Value) -> Response<Bytes> {
+    let mut response = Response::new(Bytes::from(document.to_string()));
+    *response.status_mut() = status;
+    for (name, value) in HEADERS {
+        let value = HeaderValue::from_static(value);
+        response.headers_mut().insert(name, value);
+    }
+    response
 }
 
 fn refused(refusal: &Refusal) -> Value {
