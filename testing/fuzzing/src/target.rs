@@ -8,6 +8,7 @@ mod policy;
 mod proof;
 mod request;
 mod response;
+mod saved;
 mod wire;
 
 /// Decodes, and panics when something does not hold that must.
@@ -15,7 +16,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 9] = [
+pub const DECODERS: [(&str, Check); 10] = [
     ("http", http::check),
     ("journal", journal::check),
     ("leaf", leaf::check),
@@ -24,5 +25,6 @@ pub const DECODERS: [(&str, Check); 9] = [
     ("proof", proof::check),
     ("request", request::check),
     ("response", response::check),
+    ("saved", saved::check),
     ("wire", wire::check),
 ];

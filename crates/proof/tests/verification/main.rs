@@ -15,6 +15,7 @@ mod legacy;
 mod mutations;
 mod policies;
 mod request_digests;
+mod saved_files;
 mod service;
 mod vector;
 mod vectors;

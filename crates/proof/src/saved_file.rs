@@ -1,0 +1,91 @@
+//! A file that holds a saved response, as editors and shells leave it.
+//!
+//! The text encoding and anything before the status line are normalized, since they are not part of
+//! the response. The body is never repaired; [`SavedFile::diagnose`] only says what happened to it.
+
+use std::borrow::Cow;
+
+use crate::diagnosis::{self, Diagnosis};
+use crate::encoding::decode_text;
+use crate::saved_response::{SavedResponse, SavedResponseError};
+use crate::verify_error::VerifyError;
+
+/// The contents of a file, ready to be parsed as a response.
+#[derive(Debug, Clone)]
+pub struct SavedFile<'a> {
+    bytes: Cow<'a, [u8]>,
+    utf16: bool,
+}
+
+impl<'a> SavedFile<'a> {
+    /// Decodes UTF-16 that has a byte order mark; other bytes are taken as they are.
+    pub fn new(bytes: &'a [u8]) -> Self {
+        let marked = matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
+        let text = marked.then(|| decode_text("response", bytes).ok());
+        let decoded = text.flatten().map(|text| text.into_owned().into_bytes());
+        Self {
+            utf16: decoded.is_some(),
+            bytes: decoded.map_or(Cow::Borrowed(bytes), Cow::Owned),
+        }
+    }
+
+    /// For a file of headers alone: supplies the empty line that is missing from copied headers.
+    #[must_use]
+    pub fn with_final_empty_line(mut self) -> Self {
+        if self.response() == Err(SavedResponseError::Unfinished) {
+            self.bytes = [self.bytes.trim_ascii_end(), b"\n\n"].concat().into();
+        }
+        self
+    }
+
+    /// Whether the file was converted from UTF-16.
+    pub fn is_utf16(&self) -> bool {
+        self.utf16
+    }
+
+    /// Parses the response, skipping a byte order mark and empty lines before it.
+    ///
+    /// # Errors
+    /// As [`SavedResponse::parse`].
+    pub fn response(&self) -> Result<SavedResponse<'_>, SavedResponseError> {
+        SavedResponse::parse(self.content())
+    }
+
+    /// What the file holds instead, if [`SavedFile::response`] fails and it is a known format.
+    pub fn diagnose_format(&self) -> Option<Diagnosis> {
+        self.response().err()?;
+        diagnosis::of_format(self.content())
+    }
+
+    /// How saving may have caused `error`. It explains a failure and never excuses one.
+    pub fn diagnose(&self, response: &SavedResponse<'_>, error: &VerifyError) -> Option<Diagnosis> {
+        diagnosis::of_failure(response, error, self.utf16)
+    }
+
+    fn content(&self) -> &[u8] {
+        let mark = "\u{feff}".as_bytes();
+        let mut bytes = self.bytes.strip_prefix(mark).unwrap_or(&self.bytes);
+        while let [b'\r' | b'\n', rest @ ..] = bytes {
+            bytes = rest;
+        }
+        bytes
+    }
+}
+
+impl SavedResponse<'_> {
+    /// The response as its `Content-Length` delimits it, if the file continues with line ends and
+    /// nothing else. Editors add them, and they are not part of the HTTP message.
+    pub fn without_added_line_ends(&self) -> Option<Self> {
+        let coding = |name| self.field(name).is_some();
+        if coding("transfer-encoding") || coding("content-encoding") {
+            return None;
+        }
+        let length = self.field("content-length")?.parse().ok()?;
+        let (body, added) = self.body.split_at_checked(length)?;
+        let line_ends = added.iter().all(|byte| matches!(byte, b'\r' | b'\n'));
+        (line_ends && !added.is_empty()).then(|| Self {
+            body,
+            ..self.clone()
+        })
+    }
+}
