@@ -1,9 +1,10 @@
 //! `byz call`: send, fail over, verify, print what was certified.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_proof::{IdempotencyKey, Policy, Verified};
+use byzantine_proof::{IdempotencyKey, Policy};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
@@ -11,101 +12,164 @@ use crate::client::{CallFailure, Client, ClientOptions, Key};
 use crate::error::CliError;
 use crate::explanation;
 use crate::http_client::{is_readable, parse_url};
-use crate::output::{self, OutputFormat};
-use crate::request::RequestOptions;
+use crate::output;
+use crate::request::{RequestOptions, body};
+use curl::CurlOptions;
+use report::ReportOptions;
+
+mod curl;
+mod report;
 
 /// Arguments of `byz call`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The request goes to the first URL. If that gateway is down, slow, or its answer does not verify, the
-same request goes to the next one under the same Idempotency-Key, so that it runs once at most.
-Only what a quorum certified is printed.
+The request goes to the first URL. If that gateway is down or slow, or its response does not
+verify, the request goes to the next one with the same Idempotency-Key, so it runs at most once.
+Only a certified response is printed.
+
+Options follow curl, with two differences. --output selects the format, and -o the file. A body
+that is valid JSON is sent as application/json, and any other single -d as application/octet-stream;
+use --data for a form.
 
 Examples:
   byz call http://127.0.0.1:15080/balances --policy policy
-  byz call POST http://127.0.0.1:15080/transfers http://127.0.0.1:15090 -d '{\"amount\":5}' \\
-      --policy policy --key order-17
-  BYZANTINE_POLICY=policy byz call http://127.0.0.1:15080/ --include
+  byz call -X POST http://127.0.0.1:15080/transfers http://127.0.0.1:15090 \\
+      --json '{\"amount\":5}' --policy policy --key order-17
+  byz call -i -o response http://127.0.0.1:15080/ --policy policy
 
-Exit codes: 0 a verified answer (whatever its status), 1 answers came and none verified,
-2 wrong use, 3 no gateway gave an answer.")]
+Exit codes: 0 a verified response (with any status), 1 no response verified, 2 usage error,
+3 no gateway responded, 22 an error status with --fail.")]
 pub(crate) struct CallArguments {
-    /// The method, then URLs: the first in full, others may be scheme, host and port only
+    /// An optional method, the URL, and fallback gateways (scheme, host and port are enough)
     #[arg(value_name = "[METHOD] URL", required = true)]
     words: Vec<String>,
+    /// The request method [default: GET, or POST with a body]
+    #[arg(short = 'X', long, value_name = "METHOD")]
+    request: Option<String>,
+    /// Send a HEAD request and print the headers
+    #[arg(short = 'I', long)]
+    head: bool,
+    /// Send the data as the query of a GET request
+    #[arg(short = 'G', long)]
+    get: bool,
     #[command(flatten)]
     options: RequestOptions,
     #[command(flatten)]
     client: ClientOptions,
-    /// Print the certified status and header fields, too
-    #[arg(short, long)]
-    include: bool,
-    /// Print the answer to a terminal as it is, though it may steer it
-    #[arg(long)]
-    raw: bool,
-    /// text or json
-    #[arg(long, value_enum, default_value_t)]
-    output: OutputFormat,
+    /// The time limit for the whole call, including retries
+    #[arg(short, long, value_name = "SECONDS", value_parser = seconds)]
+    max_time: Option<Duration>,
+    #[command(flatten)]
+    report: ReportOptions,
+    #[command(flatten)]
+    curl: CurlOptions,
 }
 
 pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliError> {
-    let (method, urls) = method_and_urls(&arguments.words, arguments.options.body.is_some())?;
+    arguments.curl.check()?;
+    let (named, urls) = method_and_urls(&arguments.words)?;
+    let method = arguments.method(named)?;
     let client = Client::new(&arguments.client, &urls)?;
-    let (request, mut key) = request(&arguments, method, &urls[0])?;
+    arguments.report.check()?;
+    let mut request = request(&arguments, &urls[0], &client)?;
+    *request.method_mut() = method;
+    let mut key = key(&arguments, request.headers())?;
     warn_of_readers(request.headers(), &urls);
-    let typed = arguments
-        .options
-        .fields()?
-        .contains_key(header::CONTENT_TYPE);
-    if !typed && let Some(note) = untyped_body(request.body()) {
-        client.note(note);
-    }
-    let verified = client.call(&request, &mut key).await;
-    let verified = verified.map_err(|failure| no_answer(&failure, &key.value, &client.policy))?;
-    match arguments.output {
-        OutputFormat::Json => {
-            let mut document = explanation::proved_json(&(&verified).into(), &client.policy);
-            document["idempotencyKey"] = key.value.as_str().into();
-            output::print_json(&document);
-        }
-        OutputFormat::Text => print(&arguments, &verified, &client.policy),
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-fn print(arguments: &CallArguments, verified: &Verified, policy: &Policy) {
-    let print = if arguments.raw {
-        output::print_bytes
-    } else {
-        output::print_certified
+    // As in curl, 0 means no limit.
+    let limit = arguments.max_time.filter(|limit| !limit.is_zero());
+    let limit = limit.unwrap_or(Duration::MAX);
+    let response = match tokio::time::timeout(limit, client.call(&request, &mut key)).await {
+        Ok(Ok(response)) => response,
+        Ok(Err(failure)) => return Err(no_answer(&failure, &key.value, &client.policy)),
+        Err(_) => return Err(timed_out(limit, &key.value)),
     };
-    if arguments.include {
-        output::print(format_args!("HTTP/1.1 {}", verified.leaf.status));
-        for field in &verified.fields {
-            print(&[field.name.as_bytes(), b": ", &field.value, b"\n"].concat());
+    let report = &arguments.report;
+    let code = report.write(&response, &key.value, &client.policy, arguments.head)?;
+    if report.is_text() && !arguments.client.quiet {
+        let facts = (&response.verified).into();
+        output::note(explanation::summary(&facts, &client.policy));
+    }
+    Ok(code)
+}
+
+impl CallArguments {
+    fn has_body(&self) -> bool {
+        self.options.body.is_given() && !self.get
+    }
+
+    /// `named` is the method before the URL.
+    fn method(&self, named: Option<Method>) -> Result<Method, CliError> {
+        let flag = self.request.as_deref().map(|text| {
+            Method::from_bytes(text.to_ascii_uppercase().as_bytes()).map_err(|_| CliError::Usage {
+                problem: format!("`{text}` is not a request method"),
+                next: "write a method after -X, such as -X POST",
+            })
+        });
+        let given = [named, flag.transpose()?, self.head.then_some(Method::HEAD)];
+        let mut given = given.into_iter().flatten();
+        let method = match given.next() {
+            Some(method) => method,
+            None if self.has_body() => Method::POST,
+            None => Method::GET,
+        };
+        match given.find(|other| *other != method) {
+            None => Ok(method),
+            Some(other) => Err(CliError::Usage {
+                problem: format!("two methods were given: {method} and {other}"),
+                next: "give one, either before the URL or with -X or -I",
+            }),
         }
-        output::print("");
-    }
-    print(&verified.body);
-    if output::is_watched() && !verified.body.ends_with(b"\n") {
-        output::note("");
-    }
-    if !arguments.client.quiet {
-        output::note(explanation::summary(&verified.into(), policy));
     }
 }
 
-/// The request and its key: that of `--key`, of `-H`, or a random one.
+/// Seconds as curl takes them, or a duration such as `500ms`.
+fn seconds(text: &str) -> Result<Duration, &'static str> {
+    let number = text.parse().ok();
+    let number = number.and_then(|it| Duration::try_from_secs_f64(it).ok());
+    let duration = number.or_else(|| humantime::parse_duration(text).ok());
+    duration.ok_or("expected a number of seconds, such as 2.5")
+}
+
 fn request(
     arguments: &CallArguments,
-    method: Method,
     url: &Uri,
-) -> Result<(Request<Bytes>, Key), CliError> {
-    let mut request = Request::new(Bytes::from(arguments.options.body()?));
-    *request.headers_mut() = headers(arguments, request.body())?;
-    *request.method_mut() = method;
+    client: &Client,
+) -> Result<Request<Bytes>, CliError> {
+    let (options, mut request) = (&arguments.options, Request::default());
+    let (data, mut headers) = (options.body.read()?, options.fields()?);
     *request.uri_mut() = url.clone();
-    let field = request.headers().get("idempotency-key");
+    if arguments.has_body() {
+        headers.entry(header::CONTENT_TYPE).or_insert_with(|| {
+            let kind = options.body.default_type(&data);
+            if let Some(note) = untyped_body(&data, kind) {
+                client.note(note);
+            }
+            HeaderValue::from_static(kind)
+        });
+        headers.insert(header::CONTENT_LENGTH, data.len().into());
+        *request.body_mut() = data.into();
+    } else if !data.is_empty() {
+        *request.uri_mut() = with_query(url, &data)?;
+    }
+    let accept = headers.entry(header::ACCEPT);
+    accept.or_insert(HeaderValue::from_static("*/*"));
+    *request.headers_mut() = headers;
+    Ok(request)
+}
+
+fn with_query(url: &Uri, data: &[u8]) -> Result<Uri, CliError> {
+    let separator = if url.query().is_some() { '&' } else { '?' };
+    let text = [format!("{url}{separator}").as_bytes(), data].concat();
+    let url = Uri::try_from(text).ok().filter(|_| !data.contains(&b'#'));
+    url.ok_or_else(|| CliError::Usage {
+        problem: "the data for -G cannot be part of a URL".to_owned(),
+        next: "use --data-urlencode, and keep the URL below 60 KiB",
+    })
+}
+
+/// The key from `--key` or `-H`, or a random one.
+fn key(arguments: &CallArguments, headers: &HeaderMap) -> Result<Key, CliError> {
+    let field = headers.get("idempotency-key");
     let field = field.map(|value| value.to_str().unwrap_or_default());
     let given = |text: &str| {
         Key::given(text).map_err(|_| CliError::Key {
@@ -113,8 +177,7 @@ fn request(
         })
     };
     let key = arguments.options.key.as_deref().or(field).map(given);
-    let key = key.transpose()?.unwrap_or_else(Key::fresh);
-    Ok((request, key))
+    Ok(key.transpose()?.unwrap_or_else(Key::fresh))
 }
 
 /// The proof protects the answer; nothing protects what a request carries over plain HTTP.
@@ -125,22 +188,22 @@ fn warn_of_readers(headers: &HeaderMap, urls: &[Uri]) {
     };
     for url in urls.iter().filter(|url| is_readable(url)) {
         output::warn(format_args!(
-            "{name} goes to {} as plain text, for everybody on the way to read: use https:// there",
+            "the {name} header is sent to {} unencrypted: use https://",
             url.host().unwrap_or_default()
         ));
     }
 }
 
-/// What to say about a body without a `Content-Type`: curl would send it as a form.
-fn untyped_body(body: &[u8]) -> Option<String> {
+/// A note for a body without a `Content-Type`, if the type `sent` may be a surprise.
+fn untyped_body(body: &[u8], sent: &str) -> Option<String> {
     let error = serde_json::from_slice::<serde::de::IgnoredAny>(body).err()?;
     let next = match body.trim_ascii_start().first()? {
         b'{' | b'[' => format!("correct the JSON: {error}"),
-        _ => "name its type; curl would add -H 'Content-Type: application/x-www-form-urlencoded'"
-            .to_owned(),
+        _ if sent == body::FORM => return None,
+        _ => format!("use --data to send it as {}, like curl -d", body::FORM),
     };
     Some(format!(
-        "the body is not JSON, so it is sent as application/octet-stream\n  next: {next}"
+        "the body is not JSON, so it is sent as {sent}\n  next: {next}"
     ))
 }
 
@@ -152,77 +215,60 @@ fn no_answer(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> Cl
     }
 }
 
-fn next_step(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> String {
-    if let Some(refusal) = &failure.refusal {
-        return format!(
-            "the gateways refused the request with {}, which is not verified; correct what they name",
-            refusal.status
-        );
+fn timed_out(limit: Duration, key: &IdempotencyKey) -> CliError {
+    let limit = humantime::format_duration(limit);
+    CliError::NoAnswer {
+        attempts: format!("  --max-time of {limit} exceeded\n  key: {}", key.as_str()),
+        next: repeat_with(key),
+        refused: false,
     }
+}
+
+fn repeat_with(key: &IdempotencyKey) -> String {
     let spelled = if IdempotencyKey::parse(key.as_str()).as_ref() == Ok(key) {
         key.as_str().to_owned()
     } else {
         key.to_string()
     };
     let word = shlex::try_quote(&spelled).unwrap_or_default();
-    let repeat = format!("the request may have run; repeat it with --key {word}");
+    format!("the request may have run; repeat it with --key {word}")
+}
+
+fn next_step(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> String {
+    if let Some(refusal) = &failure.refusal {
+        return format!(
+            "the gateways refused the request with {}, which is not verified; correct the problem \
+             that they report",
+            refusal.status
+        );
+    }
+    let repeat = repeat_with(key);
     match failure.foreign_origin() {
-        Some(origin) if origin.service() == policy.origin().service() => format!(
-            "{repeat}. The service was created anew, for example by --fresh: check --policy"
-        ),
+        Some(origin) if origin.service() == policy.origin().service() => {
+            format!("{repeat}. The service was recreated, for example by --fresh: check --policy")
+        }
         Some(_) => format!("{repeat}. The policy is for another service: check --policy"),
         None if failure.is_unverified() => format!(
             "{repeat} at another gateway, and tell the operator that a response did not verify"
         ),
-        None => {
-            "check the addresses and `byz status`; call again with the same --key, so that the \
-                 request runs once at most"
-                .to_owned()
-        }
+        None => format!("check the addresses and `byz status`; {repeat}"),
     }
-}
-
-fn headers(arguments: &CallArguments, body: &Bytes) -> Result<HeaderMap, CliError> {
-    let mut headers = arguments.options.fields()?;
-    if arguments.options.body.is_some() {
-        let json = serde_json::from_slice::<serde::de::IgnoredAny>(body).is_ok();
-        let kind = if json {
-            "application/json"
-        } else {
-            "application/octet-stream"
-        };
-        let fields = headers.entry(header::CONTENT_TYPE);
-        fields.or_insert(HeaderValue::from_static(kind));
-        headers.insert(header::CONTENT_LENGTH, body.len().into());
-    }
-    let fields = headers.entry(header::ACCEPT);
-    fields.or_insert(HeaderValue::from_static("*/*"));
-    Ok(headers)
 }
 
 /// The method, if the first word is one, and every URL in full.
-fn method_and_urls(words: &[String], posts: bool) -> Result<(Method, Vec<Uri>), CliError> {
+fn method_and_urls(words: &[String]) -> Result<(Option<Method>, Vec<Uri>), CliError> {
     let (method, urls) = match words.split_first() {
         Some((first, rest)) if !first.contains("://") => (Some(first), rest),
         _ => (None, words),
     };
-    let default = if posts { Method::POST } else { Method::GET };
-    let method = match method {
-        None => default,
-        Some(text) => {
-            let known = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphabetic());
-            let method = Method::from_bytes(text.to_ascii_uppercase().as_bytes());
-            let refused = |_| CliError::Method {
-                method: text.clone(),
-            };
-            if !known {
-                return Err(CliError::Method {
-                    method: text.clone(),
-                });
-            }
-            method.map_err(refused)?
-        }
-    };
+    let method = method.map(|text| {
+        let letters = text.bytes().all(|byte| byte.is_ascii_alphabetic());
+        let method = Method::from_bytes(text.to_ascii_uppercase().as_bytes()).ok();
+        method.filter(|_| letters).ok_or_else(|| CliError::Method {
+            method: text.clone(),
+        })
+    });
+    let method = method.transpose()?;
     let (first, others) = urls.split_first().ok_or(CliError::NoUrl)?;
     let first = parse_url(first)?;
     let mut all = vec![first.clone()];
@@ -251,21 +297,21 @@ mod tests {
     use super::*;
     use crate::client::fresh_key;
 
-    fn words(text: &str) -> Result<(Method, Vec<Uri>), CliError> {
+    fn words(text: &str) -> Result<(Option<Method>, Vec<Uri>), CliError> {
         let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
-        method_and_urls(&words, false)
+        method_and_urls(&words)
     }
 
     #[test]
     fn further_gateways_take_the_first_path() {
         let (method, urls) = words("post http://a:1/x?y=z http://b:2 http://c/x?y=z").unwrap();
-        assert_eq!(method, Method::POST);
+        assert_eq!(method, Some(Method::POST));
         let urls: Vec<String> = urls.iter().map(ToString::to_string).collect();
         assert_eq!(
             urls,
             ["http://a:1/x?y=z", "http://b:2/x?y=z", "http://c/x?y=z"]
         );
-        assert_eq!(words("http://a/x").unwrap().0, Method::GET);
+        assert_eq!(words("http://a/x").unwrap().0, None);
     }
 
     #[test]
@@ -296,6 +342,8 @@ mod tests {
 
     #[test]
     fn a_body_that_is_not_json_is_noted() {
+        assert_eq!(untyped_body(b"a=1", body::FORM), None);
+        let untyped_body = |bytes: &[u8]| untyped_body(bytes, body::BINARY);
         assert_eq!(untyped_body(br#"{"a":1}"#).or(untyped_body(b"")), None);
         let form = untyped_body(b"a=1").unwrap();
         assert!(

@@ -49,18 +49,32 @@ pub(crate) struct ClientOptions {
     /// The trusted policy, from `byz policy` or the data directory of `byz run`
     #[arg(long, env = "BYZANTINE_POLICY", value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// Where the largest checkpoint seen is kept [default: the policy's name and .checkpoint]
+    /// The file that stores the latest checkpoint, to detect forks [default: the policy's path with
+    /// .checkpoint appended]
     #[arg(long, env = "BYZANTINE_CHECKPOINT", value_name = "FILE")]
     checkpoint: Option<PathBuf>,
-    /// How long one gateway may take
+    /// The time limit for each attempt at a gateway
     #[arg(long, default_value = "15s", value_name = "DURATION")]
     timeout: humantime::Duration,
-    /// The oldest answer to accept, such as 30s
+    /// Reject a response older than this, such as 30s
     #[arg(long, value_name = "DURATION")]
     max_age: Option<humantime::Duration>,
-    /// Do not say on standard error what was verified and which gateways failed
-    #[arg(short, long)]
+    /// Do not report the verification or failed gateways on standard error
+    #[arg(
+        short,
+        long,
+        visible_short_alias = 's',
+        visible_alias = "silent",
+        overrides_with = "quiet"
+    )]
     pub(crate) quiet: bool,
+}
+
+/// A verified response with its proof.
+pub(crate) struct Certified {
+    pub(crate) verified: Verified,
+    /// The proof as a value of the `Byzantine-Proof` header.
+    pub(crate) proof: Vec<u8>,
 }
 
 /// The client of one service; calls may run at the same time.
@@ -106,7 +120,7 @@ impl Client {
         &self,
         request: &Request<Bytes>,
         key: &mut Key,
-    ) -> Result<Verified, CallFailure> {
+    ) -> Result<Certified, CallFailure> {
         let gateways = self.in_turn();
         let mut failures: Vec<(Uri, Failure)> = Vec::new();
         'rounds: for _ in 0..ROUNDS {

@@ -103,6 +103,8 @@ pub(crate) enum CliError {
         given: &'static str,
         missing: &'static str,
     },
+    #[error("{problem}\n  next: {next}")]
+    Usage { problem: String, next: &'static str },
     #[error(
         "nothing to run\n  next: give a manifest (`byz run -f byzantineservice.yaml`) or a \
          command (`byz run -- ./my-service --port {{port}}`)"
@@ -275,6 +277,7 @@ impl CliError {
             | Self::DifferentTargets { .. }
             | Self::Key { .. }
             | Self::Lacks { .. }
+            | Self::Usage { .. }
             | Self::NothingToRun
             | Self::NoLocalCommand { .. }
             | Self::OpenQuote { .. }

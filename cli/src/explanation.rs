@@ -20,7 +20,9 @@ pub(crate) fn proved(verified: &Facts<'_>, policy: &Policy) -> String {
         let _ = writeln!(text, "  {label:<9} {words}");
     }
     if verified.legacy_covered.is_some() {
-        text.push_str("  format    legacy: an old proof, which covers less of the request\n");
+        text.push_str(
+            "  format    legacy: an older proof format that covers less of the request\n",
+        );
     }
     text.push_str("it does not prove\n");
     for words in limits(verified) {
@@ -50,14 +52,14 @@ fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String);
     [
         (
             "what",
-            format!("{}, and this body of {bytes} bytes", verified.decided),
+            format!("{}; the body has {bytes} bytes", verified.decided),
         ),
         ("service", policy.origin().service().to_owned()),
         (
-            "by", // n, k: whoever wants to lie needs more than the service tolerates.
+            "by",
             format!(
-                "replicas {} of {replicas}; {} were needed, so a lie would need more liars among \
-                 them than the service tolerates",
+                "replicas {} of {replicas}; {} are required, more than the number of faulty \
+                 replicas that the service tolerates",
                 listed(verified.signers),
                 policy.quorum()
             ),
@@ -65,7 +67,7 @@ fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String);
         (
             "when",
             format!(
-                "{} by the clocks that the replicas agreed on, as request {} of sequence {}",
+                "{} by the replicas' agreed clock, as request {} of sequence {}",
                 rfc3339(verified.time_ms),
                 verified.index,
                 verified.sequence
@@ -87,28 +89,30 @@ fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String);
 fn bound(freshness: Freshness) -> &'static str {
     match freshness {
         Freshness::Unbound => {
-            "not compared; add --url, and -X, -d, -H, --key as they were sent, to compare it"
+            "not compared; to compare it, add --url and the -X, -d, -H and --key that were sent"
         }
-        Freshness::GatewayKey => "the one given here, under a key that the gateway made",
-        Freshness::OwnKey => "the one given here, under your key",
+        Freshness::GatewayKey => "matches the one given here, with the key from the response",
+        Freshness::OwnKey => "matches the one given here, with your key",
     }
 }
 
 fn limits(verified: &Facts<'_>) -> Vec<String> {
     let mut limits = match verified.freshness {
-        Freshness::Unbound => vec!["that this answers your request: it answers some request"],
+        Freshness::Unbound => {
+            vec!["that this is the response to your request: it could be to any request"]
+        }
         Freshness::GatewayKey => vec![
-            "that it is fresh: the gateway chose the key and may have used it before; send a key \
-             of your own to be sure",
+            "that it is fresh: the gateway may have reused an old key; send your own key and give \
+             it with --key to be sure",
         ],
         Freshness::OwnKey => Vec::new(),
     };
-    limits.push("that nothing changed since: later requests may have");
-    limits.push("that the app is right: the replicas agree on what it answered");
-    limits.push("header fields that are not certified, such as date and server");
+    limits.push("that it is still current: later requests may have changed the state");
+    limits.push("that the app is correct: only that the replicas agree on its response");
+    limits.push("response headers that are not certified, such as date and server");
     let names = verified.unchecked;
     let unchecked = names.iter().next().map(|_| {
-        format!("what the app got in these fields; give them all with -H to compare:{names}")
+        format!("the values of these request headers; give them all with -H to compare:{names}")
     });
     let limits = limits.into_iter().map(str::to_owned);
     let first = verified

@@ -90,7 +90,7 @@ impl HttpClient {
         let timed = tokio::time::timeout(limit, exchange).await;
         timed.unwrap_or_else(|_| {
             let limit = humantime::format_duration(limit);
-            Err(TransportError(format!("no answer within {limit}")))
+            Err(TransportError(format!("no response within {limit}")))
         })
     }
 
@@ -158,8 +158,8 @@ pub(crate) fn parse_url(text: &str) -> Result<Uri, CliError> {
     let uri: Uri = sent.parse().map_err(|_| refused("it is not a URL"))?;
     match uri.scheme_str() {
         Some("http" | "https") if uri.host().is_some_and(|host| !host.is_empty()) => Ok(uri),
-        Some("http" | "https") => Err(refused("it names no host")),
-        _ => Err(refused("it starts with neither http:// nor https://")),
+        Some("http" | "https") => Err(refused("it has no host")),
+        _ => Err(refused("it does not start with http:// or https://")),
     }
 }
 

@@ -52,9 +52,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Arguments of `byz proxy`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Each request goes to one gateway after the other, under one Idempotency-Key, until an answer
-verifies. If none does, the program gets the refusal that the gateways agree on, such as 413, or a
-502 that says why. Both have the field Byzantine-Verified: false.
+The proxy tries the gateways in turn, with the same Idempotency-Key, until a response verifies. If
+none does, it returns the error that the gateways agree on, such as 413, or a 502 with the reasons.
+Both have the header Byzantine-Verified: false.
 
 Example:
   byz proxy --policy policy http://127.0.0.1:15080 http://127.0.0.1:15090 &
@@ -63,7 +63,7 @@ pub(crate) struct ProxyArguments {
     /// The gateways: scheme, host and port
     #[arg(value_name = "GATEWAY", required = true)]
     gateways: Vec<String>,
-    /// The loopback address to listen on; port 0 takes a free one
+    /// The loopback address to listen on; port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:15000", value_name = "ADDRESS")]
     listen: SocketAddr,
     #[command(flatten)]
@@ -112,7 +112,7 @@ fn gateway(text: &str) -> Result<Uri, CliError> {
     }
     if is_readable(&url) {
         output::warn(format_args!(
-            "everybody on the way to {url} can read requests: use https://"
+            "requests to {url} are not encrypted: use https://"
         ));
     }
     Ok(url)
@@ -123,11 +123,11 @@ fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), CliError> {
         option: "--listen",
         given: address.to_string(),
         why,
-        next: "name a free port of 127.0.0.1 or [::1]".to_owned(),
+        next: "use a free port on 127.0.0.1 or [::1]".to_owned(),
     };
     if !address.ip().is_loopback() {
         return Err(refused(
-            "answers leave without proof, so a network could alter them".to_owned(),
+            "the proxy's responses have no proof, so it only listens on loopback".to_owned(),
         ));
     }
     let bound = bind(address);

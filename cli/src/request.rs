@@ -1,49 +1,77 @@
 //! The request that a user describes on the command line.
 
 use std::ffi::OsString;
-use std::path::Path;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::Args;
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::error::CliError;
-use crate::files;
+use body::BodyOptions;
+
+pub(crate) mod body;
 
 /// The options that describe a request, named as curl names them.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct RequestOptions {
-    /// The body; `@FILE` reads a file, `@-` standard input
-    #[arg(
-        short = 'd',
-        long = "data-binary",
-        visible_alias = "body",
-        value_name = "BODY"
-    )]
-    pub(crate) body: Option<String>,
-    /// A header field to send, such as 'Content-Type: application/json'; may be repeated
+    #[command(flatten)]
+    pub(crate) body: BodyOptions,
+    /// A request header, such as 'Content-Type: application/json'; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE")]
     pub(crate) headers: Vec<OsString>,
-    /// The Idempotency-Key; the same key names the same request, however often it is sent
+    /// Credentials for HTTP basic authentication
+    #[arg(short, long, value_name = "USER:PASSWORD")]
+    pub(crate) user: Option<String>,
+    /// The User-Agent header
+    #[arg(short = 'A', long, value_name = "NAME")]
+    pub(crate) user_agent: Option<String>,
+    /// A cookie to send; may be repeated
+    #[arg(short = 'b', long = "cookie", value_name = "NAME=VALUE")]
+    pub(crate) cookies: Vec<String>,
+    /// The Idempotency-Key; a request that is repeated with the same key runs only once
     #[arg(long, value_name = "KEY")]
     pub(crate) key: Option<String>,
 }
 
 impl RequestOptions {
-    pub(crate) fn body(&self) -> Result<Vec<u8>, CliError> {
-        match self.body.as_deref() {
-            None => Ok(Vec::new()),
-            Some(text) => match text.strip_prefix('@') {
-                Some(path) => files::read(Path::new(path)),
-                None => Ok(text.as_bytes().to_vec()),
-            },
+    /// The headers from `-H`, and those that other options stand for unless `-H` sets them.
+    pub(crate) fn fields(&self) -> Result<HeaderMap, CliError> {
+        let given = self.headers.iter().map(|it| field(it.as_encoded_bytes()));
+        let mut fields = given.collect::<Result<HeaderMap, _>>()?;
+        for line in self.implied_headers()? {
+            let (name, value) = field(line.as_bytes())?;
+            fields.entry(name).or_insert(value);
         }
+        Ok(fields)
     }
 
-    pub(crate) fn fields(&self) -> Result<HeaderMap, CliError> {
-        self.headers
-            .iter()
-            .map(|it| field(it.as_encoded_bytes()))
-            .collect()
+    fn implied_headers(&self) -> Result<Vec<String>, CliError> {
+        let mut lines = Vec::new();
+        if let Some(user) = &self.user {
+            if !user.contains(':') {
+                return Err(CliError::Usage {
+                    problem: "-u has no password, and byz does not prompt for one".to_owned(),
+                    next: "write -u USER:PASSWORD, or -u USER: for an empty password",
+                });
+            }
+            let credentials = BASE64_STANDARD.encode(user);
+            lines.push(format!("Authorization: Basic {credentials}"));
+        }
+        if self.cookies.iter().any(|cookie| !cookie.contains('=')) {
+            return Err(CliError::Usage {
+                problem: "-b does not read cookie files".to_owned(),
+                next: "write -b NAME=VALUE, or use curl through `byz proxy`",
+            });
+        }
+        if !self.cookies.is_empty() {
+            lines.push(format!("Cookie: {}", self.cookies.join("; ")));
+        }
+        let agent = self.user_agent.iter().filter(|name| !name.is_empty());
+        lines.extend(agent.map(|name| format!("User-Agent: {name}")));
+        if self.body.is_json() {
+            lines.extend(["Content-Type", "Accept"].map(|name| format!("{name}: {}", body::JSON)));
+        }
+        Ok(lines)
     }
 }
 

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::{
-    Conditions, IdempotencyKey, OwnRequest, ReceivedResponse, Verified, VerifyError, verify,
+    Conditions, IdempotencyKey, OwnRequest, PROOF_HEADER, ReceivedResponse, Verified, VerifyError,
+    encode_header, verify,
 };
 use http::{Request, Response};
 
 use super::refusal::{Refusal, is_refusal};
-use super::{Client, Failure, Gateway, Key};
+use super::{Certified, Client, Failure, Gateway, Key};
 use crate::http_client::{document, header};
 use crate::instant::max_age;
 use crate::request::borrowed;
@@ -23,24 +24,28 @@ impl Client {
         gateway: &Gateway,
         request: &Request<Bytes>,
         key: &Key,
-    ) -> Result<Verified, Failure> {
+    ) -> Result<Certified, Failure> {
         let outgoing = addressed(request.clone(), gateway, key);
         let incoming = self.http.send(&outgoing, *self.options.timeout).await;
         let incoming = incoming.map_err(Failure::unanswered)?;
+        let inline = incoming.headers().get(PROOF_HEADER);
+        let mut proof = inline.map(|it| it.as_bytes().to_vec()).unwrap_or_default();
         let mut result = self.verify(&outgoing, &key.value, &incoming, None);
         if let Err(VerifyError::NoProof { link: Some(link) }) = &result {
-            let proof = self.fetch(gateway, link).await?;
-            let proof = proof.ok_or_else(|| Failure::unanswered("its linked proof is gone"))?;
-            result = self.verify(&outgoing, &key.value, &incoming, Some(&proof));
+            let text = self.fetch(gateway, link).await?;
+            let text = text.ok_or_else(|| Failure::unanswered("the linked proof was not found"))?;
+            proof = encode_header(&text).into_bytes();
+            result = self.verify(&outgoing, &key.value, &incoming, Some(&text));
         }
-        let answer = result.map_err(|error| match error {
+        let verified = result.map_err(|error| match error {
             VerifyError::NoProof { link: None } if is_refusal(incoming.status()) => {
                 refused(&incoming)
             }
             VerifyError::NoProof { link: None } if is_own_error(&incoming) => own_error(&incoming),
             error => error.into(),
         })?;
-        self.follow(gateway, &answer).await.map(|()| answer)
+        self.follow(gateway, &verified).await?;
+        Ok(Certified { verified, proof })
     }
 
     fn verify(

@@ -52,7 +52,9 @@ impl Client {
         if 3 * denials >= self.policy.cosigners().len() || denials == self.gateways.len() {
             return Err(fork(seen, note));
         }
-        Err(Failure::unanswered(format!("too few answer at {target}")))
+        Err(Failure::unanswered(format!(
+            "too few gateways responded to {target}"
+        )))
     }
 }
 

@@ -1,13 +1,13 @@
 //! The key of a call, which a lying gateway can take by having an altered request ordered under it.
 
 use bytes::Bytes;
-use byzantine_proof::{IdempotencyKey, LeafKind, ProofError, Verified};
+use byzantine_proof::{IdempotencyKey, LeafKind, ProofError};
 use http::{HeaderValue, Method, Request};
 
-use super::{Client, Failure, Gateway};
+use super::{Certified, Client, Failure, Gateway};
 
-const TAKEN: &str = "E_KEY_TAKEN: somebody who saw the request had another one run under its key, \
-    perhaps an altered copy; look at what that changed before you send it under a new key";
+const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
+    altered copy of yours; check what it changed before you send yours with a new key";
 
 pub(crate) struct Key {
     pub(crate) value: IdempotencyKey,
@@ -45,9 +45,9 @@ impl Client {
         gateway: &Gateway,
         request: &Request<Bytes>,
         key: &mut Key,
-    ) -> Result<Verified, Failure> {
+    ) -> Result<Certified, Failure> {
         let fresh = key.fresh;
-        let taken = |answer: &Verified| fresh && answer.leaf.kind == LeafKind::Reused;
+        let taken = |answer: &Certified| fresh && answer.verified.leaf.kind == LeafKind::Reused;
         let mut answer = self.attempt(gateway, request, key).await?;
         if taken(&answer) && matches!(*request.method(), Method::GET | Method::HEAD) {
             *key = Key::fresh();

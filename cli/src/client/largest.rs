@@ -66,8 +66,8 @@ impl Largest {
         let path = self.path.as_ref()?;
         let warn = |error| {
             output::warn(format_args!(
-                "cannot keep {}: {error}, so the next run would not notice a fork\n  next: name a \
-                 file that can be written with --checkpoint",
+                "cannot write {}: {error}, so the next run would not detect a fork\n  next: give a \
+                 writable file with --checkpoint",
                 path.display()
             ));
         };

@@ -80,14 +80,14 @@ impl<'a> From<&'a VerifiedSaved> for Facts<'a> {
 
 fn decided(kind: LeafKind, status: u16) -> String {
     match kind {
-        LeafKind::App => format!("the app answered {status}"),
-        LeafKind::Verdict => format!(
-            "the replicas' apps gave different answers, and they agreed on saying so: {status}"
-        ),
+        LeafKind::App => format!("the app responded with {status}"),
+        LeafKind::Verdict => {
+            format!("the replicas agreed that their apps' responses differed: {status}")
+        }
         LeafKind::Reused => {
             format!("the key belongs to another request, so this one did not run: {status}")
         }
-        LeafKind::Late => format!("the request came too late, so it did not run: {status}"),
+        LeafKind::Late => format!("the request's key had expired, so it did not run: {status}"),
     }
 }
 

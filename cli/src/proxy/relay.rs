@@ -41,7 +41,7 @@ impl Relay {
             Err(problem) => return unverified::problem(&problem),
         };
         let mut reply = match self.client.call(&request, &mut key).await {
-            Ok(answer) => certified(answer),
+            Ok(answer) => certified(answer.verified),
             Err(failure) => {
                 self.client.note(&failure);
                 unverified::failed(&failure, &key.value)
@@ -96,6 +96,8 @@ async fn read(mut body: Incoming) -> Result<Bytes, Problem> {
         Ok(Err(_)) => &MALFORMED_REQUEST,
         Err(_) => &SLOW_REQUEST,
     };
-    let detail = format!("A body must end within {MAX_BODY_BYTES} bytes and {BODY_TIMEOUT:?}.");
+    let detail = format!(
+        "The body must be at most {MAX_BODY_BYTES} bytes and arrive within {BODY_TIMEOUT:?}."
+    );
     Err(Problem::new(kind, detail))
 }

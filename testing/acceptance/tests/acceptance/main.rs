@@ -19,6 +19,7 @@ mod projects;
 mod proxy;
 mod quirks;
 mod randomness;
+mod saving;
 mod sidecars;
 mod state;
 mod stopping;
