@@ -26,7 +26,8 @@ use relay::Relay;
 
 mod admission;
 mod capacity;
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
+#[cfg(target_os = "linux")]
 mod gateway_tests;
 mod outgoing;
 mod problem;

@@ -1,4 +1,4 @@
-//! `byz verify` on responses as editors, shells, curl, HTTPie and browsers save them.
+//! `byz verify` on responses as editors, shells, HTTP clients and browsers save them.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fmt::Write as _;

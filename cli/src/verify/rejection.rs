@@ -59,10 +59,8 @@ pub(super) fn unreadable(
     error: &SavedResponseError,
     diagnosis: Option<Diagnosis>,
 ) -> ExitCode {
-    let (cause, next) = diagnosis.map(advice).unwrap_or_else(|| {
-        let next = "save the headers and the body together: curl -si -o FILE URL";
-        (error.to_string(), next.to_owned())
-    });
+    let save = "save the headers and the body together: curl -si -o FILE URL";
+    let (cause, next) = diagnosis.map_or_else(|| (error.to_string(), save.to_owned()), advice);
     let name = error.name();
     match format {
         OutputFormat::Json => output::print_json(&json!({
