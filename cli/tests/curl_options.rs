@@ -137,7 +137,10 @@ fn a_response_without_a_proof_is_not_written() {
             let _ = stream.write_all(response);
         }
     });
-    assert!(!child.wait_with_output().unwrap().status.success());
+    let output = child.wait_with_output().unwrap();
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{message}");
+    assert!(message.contains("E_NO_PROOF"), "{message}");
     assert_eq!(
         fs::read(directory.path().join("lines")).unwrap(),
         b"a=1\r\nb\n"
