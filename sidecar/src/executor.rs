@@ -1,22 +1,29 @@
-//! Runs ordered requests on the app, strictly in order, and makes answers of its responses.
+//! Runs ordered requests on the app, strictly in order, and turns its responses into answers.
 //!
-//! The app is only ever sent a call after all calls before it. What this replica cannot know - a
-//! response lost in a crash, or too late - is `Lost`, never guessed: the others settle it, and an
-//! app whose state has become doubtful is brought up to date or rebuilt before it counts again.
+//! The app gets a call only after all calls before it. An answer that this replica cannot know,
+//! because the response was lost in a crash or came too late, is reported as lost and never
+//! guessed. The other replicas settle it, and an app whose state is in doubt is rebuilt first.
+//!
+//! `Caller` talks to the app, `Recovery` tracks and repairs its state with the help of `Replayer`,
+//! and `SnapshotSchedule` takes snapshots. Each owns its state and uses only those before it.
 
+mod app_state;
+mod caller;
 mod client;
 pub mod determinism;
 mod failure;
+mod health;
 mod instance;
-mod late;
 mod listening;
 mod outcome_log;
+mod probe;
 mod recovery;
 mod replay;
 mod replay_check;
 mod skipped_calls;
 mod snapshot_io;
-mod snapshotting;
+mod snapshot_restore;
+mod snapshot_schedule;
 mod stamp;
 mod stream;
 mod unread_body;
@@ -24,21 +31,14 @@ mod unread_body;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use bytes::Bytes;
 use byzantine_consensus::limits::INLINE_BYTES;
-use byzantine_consensus::{
-    Answer, Blob, Body, Execution, ExecutionItem, Judgement, Outcome, Sequence,
-};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome, Sequence};
 use byzantine_proof::{RequestBase, ResponseLeaf};
-use http_body_util::Full;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
-use crate::config::Behavior;
-use crate::config::{App, ReplayCheck, StateKind};
-use crate::executor::determinism::Inputs;
+use crate::config::{App, Behavior, ReplayCheck, StateKind};
 use crate::message::request::is_safe;
 use crate::message::response::{AppBody, AppResponse, Responder};
 use crate::runtime::interposer::Interposer;
@@ -47,26 +47,22 @@ use crate::storage::disk_space::RoomWatch;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, ExecutorPort, History};
 
+use caller::{CallResult, Caller, CallerParts};
 use client::AppClient;
+use determinism::Inputs;
 use failure::CallFailure;
+use health::Health;
 use instance::{Instance, Instances};
-use late::LateCall;
 use outcome_log::OutcomeLog;
-use recovery::{AppState, Readiness};
+use recovery::Recovery;
+use replay::{MAX_ATTEMPTS, Replayer};
 use replay_check::ReplayChecker;
-use skipped_calls::LeftOut;
-use stamp::Stamp;
+use skipped_calls::SkippedCalls;
+use snapshot_schedule::SnapshotSchedule;
+use stamp::ordinal;
 
-pub use late::LATE_TIMEOUT;
-pub use snapshotting::SNAPSHOT_CHECKPOINTS;
-
-/// The most reads on the app at once: as many answers of `http.maxBodyBytes` are in memory, 16 MiB
-/// by default.
-const MAX_CONCURRENT: usize = 16;
-
-/// How often a call that the app does not survive is sent. Once may be an accident; each time more
-/// costs every replica another start of its app, for one request.
-const MAX_ATTEMPTS: usize = 2;
+pub use caller::LATE_TIMEOUT;
+pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 
 /// What an executor is made of.
 pub struct ExecutorParts {
@@ -112,147 +108,104 @@ pub struct ExecutorParts {
 /// The executor of one replica.
 pub struct Executor {
     port: ExecutorPort,
-    history: Arc<dyn History>,
-    snapshots: Arc<Snapshots>,
+    app: Caller,
+    recovery: Recovery,
+    snapshots: SnapshotSchedule,
     blobs: Arc<BlobStore>,
-    room: Arc<RoomWatch>,
-    snapshot_interval: u64,
-    responder: Responder,
-    app: App,
-    inputs: Inputs,
-    client: Arc<AppClient>,
-    instances: Arc<Instances>,
-    health: watch::Sender<AppHealth>,
     interposer: Arc<dyn Interposer>,
-    observer: Box<dyn Fn(Duration) + Send + Sync>,
     outcome_log: PathBuf,
-    state: AppState,
-    /// The batch being executed, or else the last one that was.
-    executing: Sequence,
-    /// The last batch that called the app.
-    last_called: Sequence,
-    /// The last call of the batches that are behind it; the app is ready once it has that one.
-    due: u64,
-    /// Whether batches that the journal had at the start may still be on their way here.
-    starting: bool,
-    checker: ReplayChecker,
-    /// The last call, if the app dropped its connection and has responded to none since.
-    dropped: Option<u64>,
-    /// What `dropped` was when the previous instance ended: that call may have ended it.
-    suspect: Option<u64>,
-    /// Calls that the app did not survive or answer.
-    left_out: LeftOut,
-    /// The call that the app still works on after `app.timeout`.
-    late: Option<LateCall>,
-    late_timeout: Duration,
-    /// What diverged before this batch was another state of the app.
-    rebuilt_from: Sequence,
-    /// When an app that is up to date was last asked for its health.
-    health_checked: Instant,
-    /// A call whose replay ran out of time, and how often.
-    stumble: (u64, usize),
-    /// A durable app that has executed this call has a wrong state on its disk.
-    diverged_at: Option<u64>,
 }
 
 impl Executor {
     /// An executor that has not looked at the app yet.
     pub fn new(parts: ExecutorParts) -> Self {
-        let address = parts.app.address.clone();
         let behavior = parts.responder.rules().behavior();
-        let client = AppClient::new(
-            address,
-            parts.host,
-            parts.max_body_bytes,
-            behavior,
-            parts.app.timeout,
-        );
         let mode = match behavior {
             Behavior::V1 => ReplayCheck::Report,
             Behavior::V2 => ReplayCheck::Strict,
         };
         let marker = parts.left_out.with_file_name("replay-mismatch");
-        let checker = ReplayChecker::new(mode, parts.app.state.kind, marker);
-        let instances = Instances::of(&parts.app, parts.instance_record);
+        let replayer = Replayer::new(
+            parts.history,
+            (Arc::clone(&parts.blobs), Arc::clone(&parts.snapshots)),
+            ReplayChecker::new(mode, parts.app.state.kind, marker),
+            SkippedCalls::open(parts.left_out),
+        );
+        let client = AppClient::new(
+            parts.app.address.clone(),
+            parts.host,
+            parts.max_body_bytes,
+            behavior,
+            parts.app.timeout,
+        );
+        let app = Caller::new(CallerParts {
+            instances: Instances::of(&parts.app, parts.instance_record),
+            app: parts.app,
+            client,
+            inputs: parts.inputs,
+            responder: parts.responder,
+            blobs: Arc::clone(&parts.blobs),
+            observer: parts.observer,
+            late_timeout: parts.late_timeout,
+        });
+        let health = Health::new(parts.health);
         Self {
             port: parts.port,
-            history: parts.history,
-            snapshots: parts.snapshots,
+            app,
+            recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots)),
+            snapshots: SnapshotSchedule::new(
+                parts.snapshots,
+                parts.room,
+                parts.checkpoint_interval,
+            ),
             blobs: parts.blobs,
-            room: parts.room,
-            snapshot_interval: parts
-                .checkpoint_interval
-                .saturating_mul(SNAPSHOT_CHECKPOINTS),
-            responder: parts.responder,
-            app: parts.app,
-            inputs: parts.inputs,
-            client: Arc::new(client),
-            instances: Arc::new(instances),
-            health: parts.health,
             interposer: parts.interposer,
-            observer: parts.observer,
             outcome_log: parts.outcome_log,
-            state: AppState::Unknown,
-            executing: Sequence(0),
-            last_called: Sequence(0),
-            due: 0,
-            starting: true,
-            checker,
-            dropped: None,
-            suspect: None,
-            left_out: LeftOut::open(parts.left_out),
-            late: None,
-            late_timeout: parts.late_timeout,
-            rebuilt_from: Sequence(0),
-            health_checked: Instant::now(),
-            stumble: (0, 0),
-            diverged_at: None,
         }
     }
 
-    /// Names the last batch in the ledger, behind which the driver goes on: the app is brought up
-    /// to there at the start instead of with the first batch.
+    /// Names the last batch in the ledger. The app is brought up to there at startup, instead of
+    /// with the first new batch.
     #[must_use]
-    pub fn starting_after(self, last: Sequence) -> Self {
-        Self {
-            executing: last,
-            last_called: last,
-            ..self
-        }
+    pub fn starting_after(mut self, last: Sequence) -> Self {
+        self.recovery.set_executing(last);
+        self.snapshots.start_after(last);
+        self
     }
 
     /// Names the last call in the ledger, by which the progress of the first replay is measured.
     #[must_use]
-    pub fn with_last_call(self, due: u64) -> Self {
-        Self { due, ..self }
+    pub fn with_last_call(mut self, due: u64) -> Self {
+        self.recovery.set_due(due);
+        self
     }
 
     /// Overrides what a replayed write with another response leads to.
     #[must_use]
     pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
         if let Some(mode) = mode {
-            self.checker.set_mode(mode);
+            self.recovery.set_replay_check(mode);
         }
         self
     }
 
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
-        if let Err(error) = self.run_noting().await {
+        if let Err(error) = self.run_until_stopped().await {
             let path = self.outcome_log.display();
             tracing::error!(%error, %path, "outcomes cannot be noted: nothing is executed any \
                 more; make room on the disk or repair it, then restart this replica");
         }
     }
 
-    async fn run_noting(&mut self) -> io::Result<()> {
+    async fn run_until_stopped(&mut self) -> io::Result<()> {
         let mut log = OutcomeLog::open(&self.outcome_log)?;
-        self.bring_up_to_date().await;
-        let mut checks = tokio::time::interval(self.instances.check_interval());
+        self.recovery.bring_up_to_date(&mut self.app).await;
+        let mut checks = tokio::time::interval(self.app.instances().check_interval());
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             if self.port.executions.is_empty() {
-                self.catch_up().await;
+                self.recovery.catch_up(&mut self.app).await;
             }
             tokio::select! {
                 execution = self.port.executions.recv() => {
@@ -263,8 +216,8 @@ impl Executor {
                 }
                 Ok(()) = self.port.diverged.changed() => self.note_divergence().await,
                 _ = checks.tick() => {
-                    self.check_app().await;
-                    self.snapshot_at_rest().await;
+                    self.recovery.check_app(&mut self.app).await;
+                    self.snapshots.while_idle(&mut self.recovery, &mut self.app).await;
                 }
             }
         }
@@ -274,22 +227,31 @@ impl Executor {
     /// restart is not reported again: it is replayed if the app's state lacks it.
     async fn take(&mut self, execution: Execution, log: &mut OutcomeLog) -> io::Result<bool> {
         let sequence = execution.sequence;
-        self.snapshot_before(&execution).await;
-        self.executing = sequence;
-        let due = execution
-            .items
-            .iter()
-            .rev()
-            .find_map(ordinal)
-            .unwrap_or(self.due);
-        if execution.recorded.is_some() {
-            self.due = due;
-            return Ok(true);
+        self.snapshots
+            .before(&execution, &mut self.recovery, &mut self.app)
+            .await;
+        self.recovery.set_executing(sequence);
+        let last_call = execution.items.iter().rev().find_map(ordinal);
+        let mut outcomes = None;
+        if execution.recorded.is_none() {
+            self.recovery.end_startup();
+            outcomes = Some(self.execute(execution, log).await?);
         }
-        self.starting = false;
-        let outcomes = self.execute(execution, log).await?;
-        self.due = due;
-        Ok(self.port.outcomes.send(sequence, outcomes).await)
+        if let Some(ordinal) = last_call {
+            self.recovery.set_due(ordinal);
+        }
+        match outcomes {
+            Some(outcomes) => Ok(self.port.outcomes.send(sequence, outcomes).await),
+            None => Ok(true),
+        }
+    }
+
+    /// The driver reports that an answer of this replica was not the certified one.
+    async fn note_divergence(&mut self) {
+        let diverged = *self.port.diverged.borrow_and_update();
+        if let Some(sequence) = diverged {
+            self.recovery.diverged(&mut self.app, sequence).await;
+        }
     }
 
     /// One outcome per item, in order; each is noted before the next call is sent, and what a
@@ -306,7 +268,7 @@ impl Executor {
         let mut outcomes = self.resumed(&execution, noted);
         while let Some(item) = execution.items.get(outcomes.len()) {
             let rest = &execution.items[outcomes.len()..];
-            let together = self.concurrent(rest);
+            let together = self.app.concurrent(rest);
             let next = if together > 1 {
                 self.perform_together(&execution, &rest[..together]).await
             } else {
@@ -339,21 +301,6 @@ impl Executor {
         checked.collect()
     }
 
-    /// How many items at the front may run at once: reads, if the app says that they change
-    /// nothing. Durable apps note the ordinal of every call, so they get one at a time.
-    fn concurrent(&self, items: &[ExecutionItem]) -> usize {
-        let durable = self.app.state.kind == StateKind::Durable;
-        if !self.app.concurrent_reads || durable || self.inputs.are_provided() {
-            return 1;
-        }
-        let safe = |item: &&ExecutionItem| {
-            let request = &item.request;
-            let called = ordinal(item).is_some() && is_safe(&request.method);
-            called && self.responder.admit(item.place, request).is_ok()
-        };
-        items.iter().take(MAX_CONCURRENT).take_while(safe).count()
-    }
-
     /// Runs one item.
     async fn perform(&mut self, execution: &Execution, item: &ExecutionItem) -> Outcome {
         let place = item.place;
@@ -361,35 +308,36 @@ impl Executor {
             Judgement::Call(ordinal) => ordinal,
             Judgement::Reused(sequence, index) => {
                 return Some(
-                    self.responder
+                    self.app
+                        .responder()
                         .reused(place, &item.request, (sequence, index)),
                 );
             }
             Judgement::Late => {
-                return Some(self.responder.late(place, &item.request));
+                return Some(self.app.responder().late(place, &item.request));
             }
         };
-        let base = match self.responder.admit(place, &item.request) {
+        let base = match self.app.responder().admit(place, &item.request) {
             Ok(base) => base,
             Err(answer) => {
-                self.skip(ordinal);
+                self.recovery.skip(ordinal);
                 return Some(*answer);
             }
         };
         let mut attempts = 0;
         while attempts < MAX_ATTEMPTS {
-            let Readiness::Send(instance) = self.bring_to(ordinal).await else {
+            let Some(instance) = self.recovery.bring_to(&mut self.app, ordinal).await else {
                 return None;
             };
-            let Some(request) = self.begun(execution, item, ordinal) else {
+            let Some(request) = self.app.begin(execution, item, ordinal) else {
                 break;
             };
-            let result = self.call(request, &instance, ordinal).await;
+            let result = self.app.call(request, &instance, ordinal).await;
             // Only an app with its state in memory may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.
-            let repeatable = self.app.state.kind != StateKind::Memory && attempts == 0;
+            let repeatable = self.app.kind() != StateKind::Memory && attempts == 0;
             if repeatable && matches!(result, Err(CallFailure::Dropped)) {
-                self.state = AppState::Unknown;
+                self.recovery.forget_state();
                 attempts += 1;
                 continue;
             }
@@ -398,11 +346,10 @@ impl Executor {
                 .await
             {
                 Some(outcome) => return outcome,
-                None => attempts += usize::from(self.is_in_doubt()),
+                None => attempts += usize::from(self.recovery.is_in_doubt()),
             }
         }
-        self.leave_out(ordinal);
-        self.skip(ordinal);
+        self.recovery.abandon(ordinal);
         None
     }
 
@@ -412,12 +359,12 @@ impl Executor {
         (item, base): (&ExecutionItem, &RequestBase),
         instance: Instance,
         ordinal: u64,
-        result: Result<AppResponse, CallFailure>,
+        result: CallResult,
     ) -> Option<Outcome> {
         let result = result.map(|response| self.interposed(response));
-        match self.answer((item, base), ordinal, result) {
+        match self.app.answer((item, base), ordinal, result) {
             Ok(answer) => {
-                self.applied(instance, ordinal);
+                self.recovery.set_applied(instance, ordinal);
                 Some(Some(answer))
             }
             Err(failure) => {
@@ -425,31 +372,13 @@ impl Executor {
                 if matches!(failure, CallFailure::Late) {
                     return Some(None);
                 }
-                self.doubt(instance, ordinal, is_safe(&item.request.method), &failure)
+                let safe = is_safe(&item.request.method);
+                self.recovery
+                    .call_failed(&self.app, (instance, ordinal), safe, &failure)
                     .await;
                 matches!(failure, CallFailure::TimedOut).then_some(None)
             }
         }
-    }
-
-    /// The answer to a call that the app is done with.
-    fn answer(
-        &mut self,
-        (item, base): (&ExecutionItem, &RequestBase),
-        ordinal: u64,
-        result: Result<AppResponse, CallFailure>,
-    ) -> Result<Answer, CallFailure> {
-        let (place, request, responder) = (item.place, &item.request, &self.responder);
-        let dropped = matches!(result, Err(CallFailure::Dropped));
-        let answer = match result {
-            Ok(response) => responder.answer_admitted(place, request, base, response),
-            Err(CallFailure::Unreadable(_)) => responder.unreadable(place, request),
-            Err(CallFailure::Dropped) => responder.dropped(place, request),
-            Err(CallFailure::EventStream) => responder.event_stream(place, request),
-            Err(failure) => return Err(failure),
-        };
-        self.dropped = dropped.then_some(ordinal);
-        Ok(answer)
     }
 
     /// Runs consecutive safe items at once; those that fail are then run one by one.
@@ -459,16 +388,16 @@ impl Executor {
         items: &[ExecutionItem],
     ) -> Vec<Outcome> {
         let first = items.iter().find_map(ordinal).unwrap_or_default();
-        let Readiness::Send(instance) = self.bring_to(first).await else {
+        let Some(instance) = self.recovery.bring_to(&mut self.app, first).await else {
             return vec![None; items.len()];
         };
-        let results = self.call_together(execution, items, &instance).await;
+        let results = self.app.call_together(execution, items, &instance).await;
         let mut outcomes = Vec::with_capacity(items.len());
         for (item, result) in items.iter().zip(results) {
             let number = ordinal(item).unwrap_or_default();
-            let base = self.responder.admit(item.place, &item.request);
+            let base = self.app.responder().admit(item.place, &item.request);
             let concluded = match (result, base) {
-                (Some(result), Ok(base)) if !matches!(self.state, AppState::Unknown) => {
+                (Some(result), Ok(base)) if !self.recovery.is_unknown() => {
                     self.conclude((item, &base), instance.clone(), number, result)
                         .await
                 }
@@ -480,66 +409,6 @@ impl Executor {
             });
         }
         outcomes
-    }
-
-    /// The results, `None` where there is none for whatever reason.
-    async fn call_together(
-        &self,
-        execution: &Execution,
-        items: &[ExecutionItem],
-        instance: &Instance,
-    ) -> Vec<Option<Result<AppResponse, CallFailure>>> {
-        let started = Instant::now();
-        let mut calls = JoinSet::new();
-        for (position, item) in items.iter().enumerate() {
-            let request = ordinal(item).and_then(|number| self.stamped(execution, item, number));
-            let Some(request) = request else { continue };
-            let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
-            let (instance, limit) = (instance.clone(), self.app.timeout);
-            let call = async move { client.call(request, (&instances, &instance), limit).await };
-            calls.spawn(async move { (position, call.await) });
-        }
-        let mut results: Vec<_> = items.iter().map(|_| None).collect();
-        while let Some(done) = calls.join_next().await {
-            if let Ok((position, result)) = done {
-                results[position] = Some(result);
-            }
-        }
-        (self.observer)(started.elapsed());
-        results
-    }
-
-    /// The next call, whose time and randomness an unmodified app sees from now on.
-    fn begun(
-        &mut self,
-        execution: &Execution,
-        item: &ExecutionItem,
-        ordinal: u64,
-    ) -> Option<http::Request<Full<Bytes>>> {
-        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs);
-        self.stamped(execution, item, ordinal)
-    }
-
-    fn stamped(
-        &self,
-        execution: &Execution,
-        item: &ExecutionItem,
-        ordinal: u64,
-    ) -> Option<http::Request<Full<Bytes>>> {
-        let (request, site) = (&item.request, (self.responder.rules(), self.client.host()));
-        let body = match &request.body {
-            Body::Inline(bytes) => bytes.clone(),
-            Body::Blob(blob) => self.blob(blob)?,
-        };
-        Stamp::new(execution.batch, item.place, ordinal).request(&self.inputs, site, request, body)
-    }
-
-    /// A long body, which was here when its request was agreed to.
-    fn blob(&self, blob: &Blob) -> Option<Bytes> {
-        let read = self.blobs.read(blob);
-        let lost =
-            |error| tracing::error!(%error, "the body of a request is lost; look at the disk");
-        read.map_err(lost).ok()
     }
 
     /// Puts a long content where it takes no memory; the answer names it.
@@ -562,13 +431,5 @@ impl Executor {
             self.interposer.application_response(status, headers, body);
         }
         response
-    }
-}
-
-/// The call's number, if the item is one.
-fn ordinal(item: &ExecutionItem) -> Option<u64> {
-    match item.judgement {
-        Judgement::Call(ordinal) => Some(ordinal),
-        Judgement::Reused(..) | Judgement::Late => None,
     }
 }

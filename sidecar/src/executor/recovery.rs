@@ -1,197 +1,223 @@
-//! Bringing the app to where the next call finds it: every earlier call executed, exactly once.
+//! Brings the app to the state that the next call expects: every earlier call executed once.
 //!
-//! `None` needs nothing. `Memory` is rebuilt in a fresh process, from the newest snapshot if it
-//! makes them, by replaying the calls since; a process whose state is in doubt is never used again.
-//! `Durable` says what it applied and goes on there, after a snapshot where it has lost its data.
+//! `None` needs nothing. `Memory` is rebuilt in a fresh process, from the newest snapshot if there
+//! is one, by replaying the later calls; a process whose state is in doubt is never used again.
+//! `Durable` reports what it applied and continues there, after a snapshot if it has lost its data.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
-use serde::Deserialize;
 
-use super::failure::CallFailure;
+use super::app_state::AppState;
+use super::caller::Caller;
+use super::failure::{CallFailure, Setback};
+use super::health::Health;
 use super::instance::Instance;
-use super::{Executor, ordinal};
-use crate::config::Behavior;
-use crate::config::StateKind;
+use super::probe::LONGEST_PAUSE;
+use super::replay::{Replay, Replayer};
+use super::snapshot_restore::restore;
+use crate::config::{ReplayCheck, StateKind};
+use crate::error::LedgerError;
+use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
 
-/// How long to wait before a silent app is asked again, first and at most.
-const FIRST_PAUSE: Duration = Duration::from_millis(25);
-pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-
-/// How often an idle app that is up to date is asked for its health.
+/// How often an idle app that is up to date gets a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A durable app that is further ahead has the data of another service.
 const MAX_AHEAD: u64 = 64 * 1024;
 
-/// What is known of the app's state.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum AppState {
-    /// Nothing.
-    Unknown,
-    /// This instance has executed the calls up to `applied`.
-    Current {
-        /// Which start of the app.
-        instance: Instance,
-        /// The last call executed.
-        applied: u64,
-    },
-    /// This instance may or may not have executed a call. If it is dead, the next one is fresh.
-    Doubtful {
-        /// Which start of the app.
-        instance: Instance,
-    },
-    /// The state of this instance is wrong or unknowable: only another one can be used.
-    Invalid {
-        /// Which start of the app.
-        instance: Instance,
-    },
+/// Tracks which calls the app has executed, and repairs its state.
+pub(super) struct Recovery {
+    state: AppState,
+    health: Health,
+    replayer: Replayer,
+    snapshots: Arc<Snapshots>,
+    /// The batch being executed, or else the last one that was.
+    executing: Sequence,
+    /// The last call of the finished batches; the app is ready once it has executed that one.
+    due: u64,
+    /// Whether batches that the journal had at startup may still arrive.
+    starting: bool,
+    /// A divergence before this batch concerned an earlier instance of the app.
+    rebuilt_from: Sequence,
+    health_checked: Instant,
+    /// A durable app that has executed this call has a wrong state on its disk.
+    diverged_at: Option<u64>,
 }
 
-/// Whether a call may be sent.
-pub(super) enum Readiness {
-    /// Yes, to this instance.
-    Send(Instance),
-    /// No: this replica cannot know the answer.
-    Lost,
-}
-
-/// What a durable app serves at `appliedPath`.
-#[derive(Deserialize)]
-struct Applied {
-    ordinal: u64,
-}
-
-impl Executor {
-    /// A call was executed.
-    pub(super) fn applied(&mut self, instance: Instance, ordinal: u64) {
-        self.state = AppState::Current {
-            instance,
-            applied: ordinal,
-        };
-    }
-
-    /// A call number that is not sent counts as executed.
-    pub(super) fn skip(&mut self, ordinal: u64) {
-        if let AppState::Current { applied, .. } = &mut self.state
-            && *applied + 1 == ordinal
-        {
-            *applied = ordinal;
+impl Recovery {
+    pub(super) fn new(health: Health, replayer: Replayer, snapshots: Arc<Snapshots>) -> Self {
+        Self {
+            state: AppState::Unknown,
+            health,
+            replayer,
+            snapshots,
+            executing: Sequence(0),
+            due: 0,
+            starting: true,
+            rebuilt_from: Sequence(0),
+            health_checked: Instant::now(),
+            diverged_at: None,
         }
     }
 
+    pub(super) const fn set_replay_check(&mut self, mode: ReplayCheck) {
+        self.replayer.set_mode(mode);
+    }
+
+    /// Replays may now reach up to this batch.
+    pub(super) const fn set_executing(&mut self, sequence: Sequence) {
+        self.executing = sequence;
+    }
+
+    /// The app is ready only once it has executed this call.
+    pub(super) const fn set_due(&mut self, ordinal: u64) {
+        self.due = ordinal;
+    }
+
+    /// A new batch has arrived, so those of the journal are all here.
+    pub(super) const fn end_startup(&mut self) {
+        self.starting = false;
+    }
+
+    /// The last call that the app is known to have executed.
+    pub(super) const fn applied(&self) -> Option<u64> {
+        self.state.applied()
+    }
+
+    pub(super) fn set_applied(&mut self, instance: Instance, ordinal: u64) {
+        self.state.set_applied(instance, ordinal);
+    }
+
+    /// Counts the next call as executed although it is not sent.
+    pub(super) const fn skip(&mut self, ordinal: u64) {
+        self.state.skip(ordinal);
+    }
+
+    /// The same, and replays skip it too.
+    pub(super) fn abandon(&mut self, ordinal: u64) {
+        self.replayer.skip_from_now_on(ordinal);
+        self.state.skip(ordinal);
+    }
+
+    /// The app's state must be determined again before the next call.
+    pub(super) fn forget_state(&mut self) {
+        self.state = AppState::Unknown;
+    }
+
+    pub(super) const fn is_unknown(&self) -> bool {
+        matches!(self.state, AppState::Unknown)
+    }
+
     /// Whether the last call may or may not have been executed.
-    pub(super) fn is_in_doubt(&self) -> bool {
+    pub(super) const fn is_in_doubt(&self) -> bool {
         matches!(self.state, AppState::Doubtful { .. } | AppState::Unknown)
     }
 
-    /// A call failed: what that says about the app. Waits for one that is down.
-    pub(super) async fn doubt(
+    /// Records what a failed call means for the app's state. Waits for an app that is down.
+    pub(super) async fn call_failed(
         &mut self,
-        instance: Instance,
-        ordinal: u64,
+        app: &Caller,
+        (instance, ordinal): (Instance, u64),
         safe: bool,
         failure: &CallFailure,
     ) {
         if !failure.may_have_run() {
-            self.note_down(failure);
-            self.wait_until_up().await;
-            return;
+            return self.wait_after(app, failure).await;
         }
-        self.note_stumble(ordinal, failure);
+        self.replayer.note_failure(ordinal, failure);
         let timed_out = matches!(failure, CallFailure::Late | CallFailure::TimedOut);
-        match self.app.state.kind {
+        match app.kind() {
             StateKind::None | StateKind::Memory if safe && timed_out => {
-                self.applied(instance, ordinal);
+                self.state.set_applied(instance, ordinal);
             }
             StateKind::Memory if !safe => self.state = AppState::Doubtful { instance },
             _ => self.state = AppState::Unknown,
         }
     }
 
-    /// Without an instance file an app that is down will be another one.
-    pub(super) fn note_down(&self, failure: &CallFailure) {
-        if matches!(failure, CallFailure::Unreachable { .. }) {
-            self.instances.note_down();
+    async fn wait_after(&self, app: &Caller, failure: &CallFailure) {
+        app.prober().note_down(failure);
+        app.prober().wait_until_up(&self.health).await;
+    }
+
+    /// Waits for the late call, if there is one, and records its effect on the app's state.
+    async fn settle_late_call(&mut self, app: &mut Caller) {
+        let Some(late) = self.replayer.finish_late_call(app).await else {
+            return;
+        };
+        let ordinal = late.ordinal;
+        match late.result {
+            Err(failure) if !failure.is_final() => {
+                tracing::warn!(
+                    target: "byzantine_sidecar::executor::late",
+                    ordinal,
+                    %failure,
+                    "the app is not done with a late call"
+                );
+                let harmless = matches!(failure, CallFailure::Late);
+                self.call_failed(app, (late.instance, ordinal), harmless, &failure)
+                    .await;
+            }
+            _ => self.state.skip(ordinal),
         }
     }
 
-    /// Makes sure that the app has executed every call before `ordinal` and not this one.
-    pub(super) async fn bring_to(&mut self, ordinal: u64) -> Readiness {
-        self.settle_late_call().await;
+    /// Returns the instance that has executed every call before `ordinal` and not this one, or
+    /// `None` if this replica cannot know the call's answer.
+    pub(super) async fn bring_to(&mut self, app: &mut Caller, ordinal: u64) -> Option<Instance> {
+        self.settle_late_call(app).await;
         loop {
-            let present = self.instances.recent();
+            let present = app.instances().recent();
             match &self.state {
                 AppState::Current { instance, applied } if Some(instance) == present.as_ref() => {
                     let (instance, applied) = (instance.clone(), *applied);
-                    if let Some(readiness) = self.step_to(instance, applied, ordinal).await {
-                        return readiness;
+                    let sent_again = app.kind() == StateKind::Durable && applied == ordinal;
+                    if app.kind() == StateKind::None || applied + 1 == ordinal || sent_again {
+                        self.health.healthy();
+                        return Some(instance);
                     }
+                    if applied >= ordinal {
+                        // An earlier sidecar process executed it, and the answer was lost with it.
+                        self.refuse_if_foreign(instance, applied, ordinal);
+                        return None;
+                    }
+                    self.replay(app, &instance, applied + 1, ordinal).await;
                 }
                 AppState::Invalid { instance }
-                    if self.instances.current().is_none_or(|now| now == *instance) =>
+                    if app.instances().current().is_none_or(|now| now == *instance) =>
                 {
-                    return Readiness::Lost;
+                    return None;
                 }
-                _ => self.reconcile(ordinal).await,
+                _ => self.reconcile(app, ordinal).await,
             }
         }
     }
 
-    /// From a known state to just before `ordinal`; `None` when there is more to do.
-    async fn step_to(
-        &mut self,
-        instance: Instance,
-        applied: u64,
-        ordinal: u64,
-    ) -> Option<Readiness> {
-        let kind = self.app.state.kind;
-        let sent_again = kind == StateKind::Durable && applied == ordinal;
-        if kind == StateKind::None || applied + 1 == ordinal || sent_again {
-            self.announce(true, false, "");
-            return Some(Readiness::Send(instance));
-        }
-        if applied < ordinal {
-            self.replay(&instance, applied + 1, ordinal).await;
-            return None;
-        }
-        // It was executed in an earlier instance of this sidecar, and the answer went with that.
-        if applied - ordinal > MAX_AHEAD && !self.is_state_of_others(applied) {
-            self.refuse_foreign(instance, applied, ordinal);
-        }
-        Some(Readiness::Lost)
-    }
-
-    /// Whether the app was given the state of replicas that are ahead of this one.
-    fn is_state_of_others(&self, applied: u64) -> bool {
-        let newest = self.snapshots.newest_first().into_iter().next();
-        newest.is_some_and(|newest| applied.saturating_sub(newest.manifest.ordinal) <= MAX_AHEAD)
-    }
-
-    /// At the start: everything that was ever executed.
-    pub(super) async fn bring_up_to_date(&mut self) {
-        self.reconcile(u64::MAX).await;
+    /// At startup: everything that was ever executed.
+    pub(super) async fn bring_up_to_date(&mut self, app: &mut Caller) {
+        self.reconcile(app, u64::MAX).await;
     }
 
     /// While no batch waits: replays what the app lacks, so that it is ready before the next one.
-    pub(super) async fn catch_up(&mut self) {
+    pub(super) async fn catch_up(&mut self, app: &mut Caller) {
         let mut changed = std::mem::take(&mut self.starting);
-        if let Some((instance, applied)) = self.lag()
-            && self.instances.current().as_ref() == Some(&instance)
+        if let Some((instance, applied)) = self.lag(app)
+            && app.instances().current().as_ref() == Some(&instance)
         {
-            self.replay(&instance, applied + 1, u64::MAX).await;
+            self.replay(app, &instance, applied + 1, u64::MAX).await;
             changed = true;
         }
         if changed {
-            self.announce_if_up_to_date();
+            self.announce_if_up_to_date(app);
         }
     }
 
     /// The instance and its last call, if it lacks calls of earlier batches.
-    fn lag(&self) -> Option<(Instance, u64)> {
-        let stateful = self.app.state.kind != StateKind::None && self.late.is_none();
+    fn lag(&self, app: &Caller) -> Option<(Instance, u64)> {
+        let stateful = app.kind() != StateKind::None && !app.has_late_call();
         match &self.state {
             AppState::Current { instance, applied } if stateful && *applied < self.due => {
                 Some((instance.clone(), *applied))
@@ -200,37 +226,37 @@ impl Executor {
         }
     }
 
-    fn announce_if_up_to_date(&self) {
-        let current = matches!(self.state, AppState::Current { .. });
-        if current && !self.starting && self.lag().is_none() {
-            self.announce(true, false, "");
+    fn announce_if_up_to_date(&self, app: &Caller) {
+        if self.applied().is_some() && !self.starting && self.lag(app).is_none() {
+            self.health.healthy();
         }
     }
 
-    /// From whatever is known to `Current`, with the calls before `end` executed, or `Invalid`.
-    async fn reconcile(&mut self, end: u64) {
-        self.welcome_new_instance();
-        let instance = self.wait_until_up().await;
-        self.suspect = self.dropped.take().or(self.suspect);
-        match self.app.state.kind {
-            StateKind::None => self.applied(instance, 0),
-            StateKind::Memory => self.reconcile_memory(instance, end).await,
-            StateKind::Durable => self.reconcile_durable(instance, end).await,
+    /// From any state to `Current`, with the calls before `end` executed, or to `Invalid`.
+    async fn reconcile(&mut self, app: &mut Caller, end: u64) {
+        self.withdraw_restart_request();
+        let instance = app.prober().wait_until_up(&self.health).await;
+        self.replayer.suspect(app.take_dropped());
+        match app.kind() {
+            StateKind::None => self.state.set_applied(instance, 0),
+            StateKind::Memory => self.reconcile_memory(app, instance, end).await,
+            StateKind::Durable => self.reconcile_durable(app, instance, end).await,
         }
-        self.announce_if_up_to_date();
+        self.announce_if_up_to_date(app);
     }
 
-    async fn reconcile_memory(&mut self, instance: Instance, end: u64) {
+    async fn reconcile_memory(&mut self, app: &mut Caller, instance: Instance, end: u64) {
         let used = match &self.state {
             AppState::Doubtful { instance: old } | AppState::Invalid { instance: old } => {
                 *old == instance
             }
             AppState::Current { instance: old, .. } if *old == instance => return,
             AppState::Current { .. } => false,
-            AppState::Unknown => self.instances.may_have_been_used(&instance),
+            AppState::Unknown => app.instances().may_have_been_used(&instance),
         };
         if used {
-            self.invalidate(
+            self.request_restart(
+                app,
                 instance,
                 "This start of the app may have executed calls whose answers are unknown here. \
                  Restart the app: it is rebuilt by replay.",
@@ -238,23 +264,23 @@ impl Executor {
             return;
         }
         tracing::info!("a new start of the app: it is rebuilt");
-        self.instances.mark_used(&instance);
+        app.instances().mark_used(&instance);
         self.rebuilt_from = self.executing;
-        self.checker.start_over();
-        self.applied(instance.clone(), 0);
-        self.rebuild(&instance, end).await;
+        self.replayer.start_over(&mut self.health);
+        self.state.set_applied(instance.clone(), 0);
+        self.rebuild(app, &instance, end).await;
     }
 
-    async fn reconcile_durable(&mut self, instance: Instance, end: u64) {
-        let applied = match self.ask_applied().await {
+    async fn reconcile_durable(&mut self, app: &mut Caller, instance: Instance, end: u64) {
+        let applied = match app.prober().ask_applied().await {
             Ok(applied) => applied,
             Err(detail) => {
-                self.announce(false, false, &detail);
+                self.health.unhealthy(&detail);
                 tokio::time::sleep(LONGEST_PAUSE).await;
                 return;
             }
         };
-        if let Some(detail) = self.checker.stored_mismatch(applied) {
+        if let Some(detail) = self.replayer.stored_mismatch(applied) {
             return self.halt(instance, detail);
         }
         match self.diverged_at {
@@ -265,7 +291,7 @@ impl Executor {
                 );
                 tracing::error!(detail, "the app cannot be used with these data");
                 self.state = AppState::Invalid { instance };
-                self.publish(AppHealth {
+                self.health.publish(AppHealth {
                     diverged: Some(Diverged::Data),
                     detail,
                     ..AppHealth::default()
@@ -273,117 +299,115 @@ impl Executor {
             }
             _ => {
                 self.diverged_at = None;
-                self.applied(instance.clone(), applied);
-                self.rebuild(&instance, end).await;
+                self.state.set_applied(instance.clone(), applied);
+                self.rebuild(app, &instance, end).await;
             }
         }
     }
 
-    /// From a snapshot, if one is ahead of the app, and by replaying what came after.
-    async fn rebuild(&mut self, instance: &Instance, end: u64) {
-        if let AppState::Current { applied, .. } = self.state {
-            self.restore(instance, applied).await;
-        }
-        if let AppState::Current { applied, .. } = self.state {
-            self.replay(instance, applied + 1, end).await;
+    /// Restores a snapshot, if one is ahead of the app, and replays what came after.
+    async fn rebuild(&mut self, app: &mut Caller, instance: &Instance, end: u64) {
+        restore(
+            &self.snapshots,
+            (app, instance),
+            &mut self.state,
+            &self.health,
+        )
+        .await;
+        if let Some(applied) = self.applied() {
+            self.replay(app, instance, applied + 1, end).await;
         }
     }
 
-    pub(super) async fn ask_applied(&self) -> Result<u64, String> {
-        let path = self.app.state.applied_path.as_deref().unwrap_or_default();
-        let refused = |what: String| {
-            format!(
-                "GET {path} (app.state.appliedPath) should answer {{\"ordinal\": N}}, but {what}."
-            )
+    /// Replays the calls `first..end`, and handles a failure.
+    async fn replay(&mut self, app: &mut Caller, instance: &Instance, first: u64, end: u64) {
+        let replay = Replay {
+            app,
+            instance,
+            state: &mut self.state,
+            health: &mut self.health,
+            calls: first..end,
+            last_batch: self.executing,
+            due: self.due,
         };
-        let (status, body) = self
-            .client
-            .probe(path)
-            .await
-            .map_err(|failure| refused(failure.to_string()))?;
-        if !status.is_success() {
-            return Err(refused(format!("its status is {status}")));
-        }
-        let applied: Result<Applied, _> = serde_json::from_slice(&body);
-        applied
-            .map(|applied| applied.ordinal)
-            .map_err(|error| refused(error.to_string()))
-    }
-
-    /// Waits for the app to answer its health path; tells which instance does.
-    pub(super) async fn wait_until_up(&mut self) -> Instance {
-        let mut pause = FIRST_PAUSE;
-        loop {
-            let before = self.instances.current();
-            let up = if self.sends_probes() {
-                self.check_health().await
-            } else {
-                self.without_probe(self.client.accepts().await)
-            };
-            let detail = match (up, before) {
-                (Ok(()), Some(instance))
-                    if self.instances.current().as_ref() == Some(&instance) =>
+        match self.replayer.run(replay).await {
+            Ok(()) => {
+                if let (AppState::Current { applied, .. }, true) = (&mut self.state, end < u64::MAX)
                 {
-                    let path = self.app.health_path.as_deref().unwrap_or("/");
-                    if self.sends_probes() {
-                        self.client.try_leftovers(&instance, path).await;
-                    }
-                    return instance;
+                    // Numbers without a call to send count as executed.
+                    *applied = (*applied).max(end - 1);
                 }
-                (Ok(()), Some(_)) => "The app was just started anew.".to_owned(),
-                (Ok(()), None) => self.instances.unknown().to_owned(),
-                (Err(detail), _) => detail,
-            };
-            self.announce(false, false, &detail);
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            }
+            Err(Setback::History(LedgerError::Pruned { first, .. })) => {
+                self.await_snapshot(app, instance, Sequence(first)).await;
+            }
+            Err(Setback::Mismatch(detail)) => self.halt(instance.clone(), detail),
+            Err(setback) => self.replay_failed(app, instance.clone(), &setback).await,
         }
     }
 
-    /// Whether the app is sent requests outside the order. Each replica would send them at times of
-    /// its own, and they use up the random numbers that an unmodified app has drawn in advance.
-    pub(super) fn sends_probes(&self) -> bool {
-        let released = self.responder.rules().behavior() == Behavior::V1;
-        released || self.app.health_path.is_some() || !self.inputs.are_provided()
-    }
-
-    fn without_probe(&self, checked: Result<(), CallFailure>) -> Result<(), String> {
-        checked.map_err(|failure| {
-            self.note_down(&failure);
-            format!("The app does not listen: {failure}. Is the app running?")
-        })
-    }
-
-    pub(super) async fn check_health(&self) -> Result<(), String> {
-        if !self.sends_probes() {
-            return self.without_probe(self.client.listens().await);
-        }
-        let (path, wanted) = match &self.app.health_path {
-            Some(path) => (path.as_str(), 200..300),
-            None => ("/", 100..500),
+    /// The calls before `first` were pruned. Waits for a snapshot from another replica, or for
+    /// another instance of the app.
+    async fn await_snapshot(&mut self, app: &Caller, instance: &Instance, first: Sequence) {
+        let mut changes = self.snapshots.changes();
+        let detail = if app.snapshot_path().is_some() {
+            "It is rebuilt from a snapshot, which comes from the other replicas."
+        } else {
+            "Earlier calls are not kept any more, and without app.state.snapshotPath there is \
+             nothing else to rebuild it from. Give this replica a copy of the others' app data."
         };
-        match self.client.probe(path).await {
-            Ok((status, _)) if wanted.contains(&status.as_u16()) => Ok(()),
-            Ok((status, _)) => Err(format!(
-                "GET {path} (app.healthPath) answers {status}, which does not say that it is well."
-            )),
-            Err(failure) => {
-                self.note_down(&failure);
-                Err(format!(
-                    "GET {path} (app.healthPath) failed: {failure}. Is the app running?"
-                ))
+        while let Some(applied) = self.applied() {
+            changes.mark_unchanged();
+            restore(
+                &self.snapshots,
+                (app, instance),
+                &mut self.state,
+                &self.health,
+            )
+            .await;
+            if self.applied().is_some_and(|now| now > applied) {
+                self.snapshots.satisfied();
+                return;
+            }
+            if app.instances().current().as_ref() != Some(instance) {
+                self.state = AppState::Unknown;
+                return;
+            }
+            self.health.rebuilding(detail);
+            self.snapshots.want(Sequence(first.0.saturating_sub(1)));
+            // A timeout only leads to another round.
+            let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
+        }
+    }
+
+    async fn replay_failed(&mut self, app: &Caller, instance: Instance, setback: &Setback) {
+        tracing::warn!(
+            target: "byzantine_sidecar::executor::replay",
+            %setback,
+            "bringing the app up to date failed"
+        );
+        let detail = format!("Replaying earlier calls failed: {setback}.");
+        self.health.unhealthy(&detail);
+        match setback {
+            Setback::Call(failure) if !failure.may_have_run() => {
+                self.wait_after(app, failure).await;
+            }
+            _ if app.kind() == StateKind::Memory => self.state = AppState::Doubtful { instance },
+            _ => {
+                self.state = AppState::Unknown;
+                tokio::time::sleep(LONGEST_PAUSE).await;
             }
         }
     }
 
-    /// An idle app: is it well, was it started anew, can it be used again?
-    pub(super) async fn check_app(&mut self) {
-        self.client.close_idle();
-        if self.works_on_late_call().await {
+    /// Checks an idle app: whether it is healthy, has restarted, or can be used again.
+    pub(super) async fn check_app(&mut self, app: &mut Caller) {
+        app.client().close_idle();
+        if app.is_busy().await {
             return;
         }
-        self.settle_late_call().await;
-        let present = self.instances.current();
+        self.settle_late_call(app).await;
+        let present = app.instances().current();
         match &self.state {
             AppState::Invalid { instance }
                 if present.as_ref().is_none_or(|now| now == instance) => {}
@@ -391,46 +415,33 @@ impl Executor {
                 if self.health_checked.elapsed() < HEALTH_INTERVAL {
                     return;
                 }
-                match self.check_health().await {
-                    Ok(()) => self.announce_if_up_to_date(),
-                    Err(detail) => self.announce(false, false, &detail),
+                match app.prober().check_health().await {
+                    Ok(()) => self.announce_if_up_to_date(app),
+                    Err(detail) => self.health.unhealthy(&detail),
                 }
                 self.health_checked = Instant::now();
             }
             _ => {
-                self.welcome_new_instance();
-                match self.check_health().await {
-                    Ok(()) => self.reconcile(u64::MAX).await,
-                    Err(detail) => self.announce(false, false, &detail),
+                self.withdraw_restart_request();
+                match app.prober().check_health().await {
+                    Ok(()) => self.reconcile(app, u64::MAX).await,
+                    Err(detail) => self.health.unhealthy(&detail),
                 }
             }
         }
     }
 
-    /// The restart that was asked for has happened: nobody shall restart the app once more.
-    fn welcome_new_instance(&self) {
-        if matches!(self.state, AppState::Invalid { .. }) {
-            self.announce(
-                false,
-                false,
-                "The app was started anew and does not answer yet.",
-            );
-        }
-    }
-
-    /// The driver says that an answer from here was not the settled one.
-    pub(super) async fn note_divergence(&mut self) {
-        let Some(sequence) = *self.port.diverged.borrow_and_update() else {
-            return;
-        };
-        // What was left out here may have been executed by the others.
-        self.left_out.clear();
-        match (self.app.state.kind, &self.state) {
+    /// This replica's answer in batch `sequence` was not the certified one.
+    pub(super) async fn diverged(&mut self, app: &mut Caller, sequence: Sequence) {
+        // The other replicas may have executed a call that was skipped here.
+        self.replayer.forget_skipped();
+        match (app.kind(), &self.state) {
             (StateKind::Memory, AppState::Current { instance, .. })
                 if sequence >= self.rebuilt_from =>
             {
                 self.snapshots.give_up();
-                self.invalidate(
+                self.request_restart(
+                    app,
                     instance.clone(),
                     "An answer of this app was not the one that the other replicas agreed on. \
                      Restart the app: it is rebuilt by replay.",
@@ -438,7 +449,7 @@ impl Executor {
             }
             (StateKind::Durable, _) => {
                 self.snapshots.give_up();
-                let ordinal = self.first_ordinal(sequence).await;
+                let ordinal = self.replayer.first_ordinal(sequence).await;
                 let first = self.diverged_at.map_or(ordinal, |first| first.min(ordinal));
                 self.diverged_at = Some(first);
                 self.state = AppState::Unknown;
@@ -447,65 +458,50 @@ impl Executor {
         }
     }
 
-    /// The first call of a batch.
-    async fn first_ordinal(&self, sequence: Sequence) -> u64 {
-        let batches = self.read_history(sequence, 1).await.unwrap_or_default();
-        let items = batches.first().map(|batch| batch.items.iter());
-        items
-            .and_then(|mut items| items.find_map(ordinal))
-            .unwrap_or(1)
-    }
-
-    fn invalidate(&mut self, instance: Instance, detail: &str) {
+    fn request_restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
         tracing::warn!(detail, "the app cannot be used until it is started anew");
-        self.late = None;
+        app.cancel_late_call();
         self.state = AppState::Invalid { instance };
-        let detail = detail.to_owned();
-        self.publish(AppHealth {
+        self.health.publish(AppHealth {
             diverged: Some(Diverged::Memory),
-            detail,
+            detail: detail.to_owned(),
             ..AppHealth::default()
         });
     }
 
+    /// The requested restart has happened, and must not be repeated.
+    fn withdraw_restart_request(&self) {
+        if matches!(self.state, AppState::Invalid { .. }) {
+            self.health
+                .unhealthy("The app was started anew and does not answer yet.");
+        }
+    }
+
     /// The replay did not reproduce the certified history. Restarting the same app would not help,
-    /// so none is asked for; another instance is replayed to again.
-    pub(super) fn halt(&mut self, instance: Instance, detail: String) {
+    /// so no restart is requested; another instance gets another replay.
+    fn halt(&mut self, instance: Instance, detail: String) {
         tracing::error!(detail, "replay mismatch: this replica stays unready");
         self.state = AppState::Invalid { instance };
-        self.publish(AppHealth {
+        self.health.publish(AppHealth {
             replay_mismatch: true,
             detail,
             ..AppHealth::default()
         });
     }
 
-    fn refuse_foreign(&mut self, instance: Instance, applied: u64, ordinal: u64) {
+    /// Stops using an app that is far ahead, unless a snapshot from other replicas explains that.
+    fn refuse_if_foreign(&mut self, instance: Instance, applied: u64, ordinal: u64) {
+        let near = |call: u64| applied.saturating_sub(call) <= MAX_AHEAD;
+        let newest = || self.snapshots.newest_first().into_iter().next();
+        if near(ordinal) || newest().is_some_and(|newest| near(newest.manifest.ordinal)) {
+            return;
+        }
         let detail = format!(
             "The app says it applied call {applied}, but call {ordinal} is next: \
             its data belong to another service. Give this replica its own app data."
         );
         tracing::error!(detail, "the app's data are foreign");
         self.state = AppState::Invalid { instance };
-        self.announce(false, false, &detail);
-    }
-
-    pub(super) fn announce(&self, healthy: bool, rebuilding: bool, detail: &str) {
-        let detail = detail.to_owned();
-        self.publish(AppHealth {
-            healthy,
-            rebuilding,
-            detail,
-            ..AppHealth::default()
-        });
-    }
-
-    pub(super) fn publish(&self, mut health: AppHealth) {
-        health.replay_differences = self.checker.reported();
-        self.health.send_if_modified(|last| {
-            let changed = *last != health;
-            *last = health;
-            changed
-        });
+        self.health.unhealthy(&detail);
     }
 }

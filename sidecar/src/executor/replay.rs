@@ -1,4 +1,4 @@
-//! Sends an app the calls that its state lacks, and has its responses checked.
+//! Sends an app the calls that its state lacks, and checks its responses.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -6,16 +6,25 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 
+use super::app_state::AppState;
+use super::caller::{CallResult, Caller, LateResult};
 use super::failure::{CallFailure, Setback};
+use super::health::Health;
 use super::instance::Instance;
-use super::recovery::{AppState, LONGEST_PAUSE};
-use super::replay_check::{Expected, difference};
-use super::{Executor, MAX_ATTEMPTS, ordinal};
-use crate::config::StateKind;
+use super::replay_check::{Expected, ReplayChecker, difference};
+use super::skipped_calls::SkippedCalls;
+use super::stamp::ordinal;
+use crate::config::ReplayCheck;
 use crate::runtime::tasks::beside;
-use crate::storage::ledger::LedgerError;
+use crate::storage::blobs::BlobStore;
+use crate::storage::ledger::History;
+use crate::storage::snapshots::Snapshots;
 use crate::submission::AppHealth;
 use crate::telemetry::status::ReplayProgress;
+
+/// How often a call that the app does not survive is sent. Once may be an accident; each further
+/// attempt costs every replica a restart of its app.
+pub(super) const MAX_ATTEMPTS: usize = 2;
 
 /// Batches read from the ledger at a time. One has 1 MiB of requests, or a single longer one: 8 MiB
 /// of memory with the default `http.maxBodyBytes`, 72 MiB with the largest.
@@ -30,97 +39,79 @@ const SLOW_EXIT: Duration = Duration::from_secs(3);
 /// How often the progress of a replay is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-impl Executor {
-    /// Sends the calls from `first` up to, without, `end`, and notes how far that went.
-    pub(super) async fn replay(&mut self, instance: &Instance, first: u64, end: u64) {
-        if let Err(setback) = self.try_replay(instance, first, end).await {
-            if let Setback::History(LedgerError::Pruned { first, .. }) = setback {
-                return self.await_snapshot(instance, Sequence(first)).await;
-            }
-            if let Setback::Mismatch(detail) = setback {
-                return self.halt(instance.clone(), detail);
-            }
-            tracing::warn!(%setback, "bringing the app up to date failed");
-            self.fall_back(instance.clone(), &setback).await;
-        } else if let (AppState::Current { applied, .. }, true) = (&mut self.state, end < u64::MAX)
-        {
-            // Numbers without a call to send count as executed.
-            *applied = (*applied).max(end - 1);
+/// Replays calls, and remembers those that the app does not survive.
+pub(super) struct Replayer {
+    history: Arc<dyn History>,
+    blobs: Arc<BlobStore>,
+    snapshots: Arc<Snapshots>,
+    checker: ReplayChecker,
+    skipped: SkippedCalls,
+    /// The last call that failed, and how many times in a row.
+    failures: (u64, usize),
+    /// The call whose connection the previous instance dropped last. It may have ended it.
+    suspect: Option<u64>,
+}
+
+/// One replay: the app, and how far to bring it.
+pub(super) struct Replay<'a> {
+    pub(super) app: &'a mut Caller,
+    pub(super) instance: &'a Instance,
+    pub(super) state: &'a mut AppState,
+    pub(super) health: &'a mut Health,
+    pub(super) calls: Range<u64>,
+    /// Later batches have been handed over, but it is not their turn yet.
+    pub(super) last_batch: Sequence,
+    /// The last call that is known, by which progress is measured.
+    pub(super) due: u64,
+}
+
+impl Replayer {
+    pub(super) fn new(
+        history: Arc<dyn History>,
+        (blobs, snapshots): (Arc<BlobStore>, Arc<Snapshots>),
+        checker: ReplayChecker,
+        skipped: SkippedCalls,
+    ) -> Self {
+        Self {
+            history,
+            blobs,
+            snapshots,
+            checker,
+            skipped,
+            failures: (0, 0),
+            suspect: None,
         }
     }
 
-    /// The calls before `first` are not kept any more: the others have snapshots. Waits for one, or
-    /// for another start of the app.
-    async fn await_snapshot(&mut self, instance: &Instance, first: Sequence) {
-        let mut changes = self.snapshots.changes();
-        let detail = if self.app.state.snapshot_path.is_some() {
-            "It is rebuilt from a snapshot, which comes from the other replicas."
-        } else {
-            "Earlier calls are not kept any more, and without app.state.snapshotPath there is \
-             nothing else to rebuild it from. Give this replica a copy of the others' app data."
-        };
-        while let AppState::Current { applied, .. } = self.state {
-            changes.mark_unchanged();
-            self.restore(instance, applied).await;
-            let now = &self.state;
-            if matches!(now, AppState::Current { applied: now, .. } if *now > applied) {
-                self.snapshots.satisfied();
-                return;
-            }
-            if self.instances.current().as_ref() != Some(instance) {
-                self.state = AppState::Unknown;
-                return;
-            }
-            self.announce(false, true, detail);
-            self.snapshots.want(Sequence(first.0.saturating_sub(1)));
-            // In vain is no harm: it is looked at again.
-            let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
-        }
+    pub(super) const fn set_mode(&mut self, mode: ReplayCheck) {
+        self.checker.set_mode(mode);
     }
 
-    async fn fall_back(&mut self, instance: Instance, setback: &Setback) {
-        self.announce(
-            false,
-            false,
-            &format!("Replaying earlier calls failed: {setback}."),
-        );
-        match setback {
-            Setback::Call(failure) if !failure.may_have_run() => {
-                self.note_down(failure);
-                self.wait_until_up().await;
-            }
-            _ if self.app.state.kind == StateKind::Memory => {
-                self.state = AppState::Doubtful { instance };
-            }
-            _ => {
-                self.state = AppState::Unknown;
-                tokio::time::sleep(LONGEST_PAUSE).await;
-            }
-        }
+    /// Forgets the differences of earlier replays: a new instance starts from the beginning.
+    pub(super) fn start_over(&mut self, health: &mut Health) {
+        self.checker.start_over();
+        health.set_differences(self.checker.reported());
     }
 
-    async fn try_replay(
-        &mut self,
-        instance: &Instance,
-        first: u64,
-        end: u64,
-    ) -> Result<(), Setback> {
-        if first >= end {
+    /// The mismatch of an earlier replay, if a durable app has stored that call.
+    pub(super) fn stored_mismatch(&self, applied: u64) -> Option<String> {
+        self.checker.stored_mismatch(applied)
+    }
+
+    /// Sends the calls, and records in the state how far that went.
+    pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), Setback> {
+        if replay.calls.is_empty() {
             return Ok(());
         }
-        let mut progress = Progress {
-            calls: first..end,
-            logged: Instant::now(),
-        };
-        let mut sequence = self.batch_of(first).await?;
-        while sequence <= self.executing {
+        let mut logged = Instant::now();
+        let mut sequence = self.batch_of(replay.calls.start).await?;
+        while sequence <= replay.last_batch {
             let mut batches = self.read_history(sequence, REPLAYED_BATCHES).await?;
-            // What was handed over and not begun yet has its turn later.
-            batches.retain(|batch| batch.sequence <= self.executing);
+            batches.retain(|batch| batch.sequence <= replay.last_batch);
             let Some(last) = batches.last() else { break };
             sequence = last.sequence.next();
             for batch in &batches {
-                self.replay_batch(instance, batch, &mut progress).await?;
+                self.replay_batch(&mut replay, batch, &mut logged).await?;
             }
         }
         Ok(())
@@ -128,90 +119,113 @@ impl Executor {
 
     async fn replay_batch(
         &mut self,
-        instance: &Instance,
+        replay: &mut Replay<'_>,
         batch: &Execution,
-        progress: &mut Progress,
+        logged: &mut Instant,
     ) -> Result<(), Setback> {
         for (position, item) in batch.items.iter().enumerate() {
-            let Some(ordinal) = ordinal(item).filter(|it| progress.calls.contains(it)) else {
+            let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
                 continue;
             };
             let expected = Expected::of(batch, position);
             if expected.is_some() && self.checker.is_strict_about(item) {
-                self.insist_on(item, ordinal)?;
+                self.insist_on(replay.health, item, ordinal)?;
             }
-            if !self.left_out.contains(ordinal) {
-                self.publish(progress.at(ordinal, self.due));
-                self.replay_call(instance, (batch, item, ordinal), expected)
+            if !self.skipped.contains(ordinal) {
+                replay.report_progress(ordinal, logged);
+                self.replay_call(replay, (batch, item, ordinal), expected)
                     .await?;
             }
-            self.applied(instance.clone(), ordinal);
+            replay.state.set_applied(replay.instance.clone(), ordinal);
         }
         Ok(())
     }
 
-    /// A write with a certified response cannot be left out: the state would lack it.
-    fn insist_on(&mut self, item: &ExecutionItem, ordinal: u64) -> Result<(), Setback> {
-        self.left_out.remove(ordinal);
-        if self.stumble.0 != ordinal || self.stumble.1 < MAX_REPLAY_ATTEMPTS {
+    /// A write with a certified response cannot be skipped: the state would lack it.
+    fn insist_on(
+        &mut self,
+        health: &mut Health,
+        item: &ExecutionItem,
+        ordinal: u64,
+    ) -> Result<(), Setback> {
+        self.skipped.remove(ordinal);
+        if self.failures.0 != ordinal || self.failures.1 < MAX_REPLAY_ATTEMPTS {
             return Ok(());
         }
-        self.stumble = (0, 0);
+        self.failures = (0, 0);
         let how = "got no response: the app closed the connection, exited or hung each time";
-        self.checker
-            .differed(item, ordinal, how)
-            .map_err(Setback::Mismatch)
+        self.differed(health, (item, ordinal), how)
+    }
+
+    fn differed(
+        &mut self,
+        health: &mut Health,
+        (item, ordinal): (&ExecutionItem, u64),
+        how: &str,
+    ) -> Result<(), Setback> {
+        let verdict = self.checker.differed(item, ordinal, how);
+        health.set_differences(self.checker.reported());
+        verdict.map_err(Setback::Mismatch)
     }
 
     async fn replay_call(
         &mut self,
-        instance: &Instance,
+        replay: &mut Replay<'_>,
         (batch, item, ordinal): (&Execution, &ExecutionItem, u64),
         expected: Option<Expected<'_>>,
     ) -> Result<(), Setback> {
-        let Ok(base) = self.responder.admit(item.place, &item.request) else {
+        let Ok(base) = replay.app.responder().admit(item.place, &item.request) else {
             return Ok(());
         };
-        let Some(request) = self.begun(batch, item, ordinal) else {
+        let Some(request) = replay.app.begin(batch, item, ordinal) else {
             return Ok(());
         };
         self.snapshots.note_replayed();
-        let result = match self.call(request, instance, ordinal).await {
-            Err(CallFailure::Late) => {
-                let (place, limit) = (item.place, humantime::format_duration(self.late_timeout));
-                let detail = format!(
-                    "The replay waits for request {}.{}, which exceeds app.timeout. It is left out \
-                     if it takes longer than {limit}.",
-                    place.sequence, place.index
-                );
-                self.announce(false, true, &detail);
-                self.late_call_done().await
-            }
+        let result = match replay.app.call(request, replay.instance, ordinal).await {
+            Err(CallFailure::Late) => self.wait_for(replay, item).await,
             result => result,
         };
         // It may be an accident, such as a connection that was closing, so it is tried again.
         let required = expected.is_some() && self.checker.is_strict_about(item);
         if required && matches!(result, Err(CallFailure::Dropped)) {
-            self.note_stumble(ordinal, &CallFailure::Dropped);
+            self.note_failure(ordinal, &CallFailure::Dropped);
             return Err(CallFailure::Dropped.into());
         }
-        match self.answer((item, &base), ordinal, result) {
+        match replay.app.answer((item, &base), ordinal, result) {
             Ok(answer) => {
                 if let Some(expected) = expected.filter(|it| !it.is_met_by(&answer)) {
                     let how = difference(&answer, &self.with_content(expected.answer));
-                    self.checker
-                        .differed(item, ordinal, &how)
-                        .map_err(Setback::Mismatch)?;
+                    self.differed(replay.health, (item, ordinal), &how)?;
                 }
-                self.watch_for_exit(instance, ordinal).await?;
+                self.watch_for_exit(replay, ordinal).await
             }
-            Err(CallFailure::Late) => {}
+            Err(CallFailure::Late) => Ok(()),
             Err(failure) => {
-                self.note_stumble(ordinal, &failure);
-                return Err(failure.into());
+                self.note_failure(ordinal, &failure);
+                Err(failure.into())
             }
         }
-        Ok(())
+    }
+
+    /// Waits for a replayed call that exceeds `app.timeout`.
+    async fn wait_for(&mut self, replay: &mut Replay<'_>, item: &ExecutionItem) -> CallResult {
+        let limit = humantime::format_duration(replay.app.late_timeout());
+        replay.health.rebuilding(&format!(
+            "The replay waits for request {}.{}, which exceeds app.timeout. It is left out \
+             if it takes longer than {limit}.",
+            item.place.sequence, item.place.index
+        ));
+        let late = self.finish_late_call(replay.app).await;
+        late.map_or(Err(CallFailure::Late), |late| late.result)
+    }
+
+    /// Waits for the late call, if there is one. Later replays skip it if it is abandoned.
+    pub(super) async fn finish_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
+        let late = app.finish_late_call().await?;
+        if late.abandoned {
+            self.skip_from_now_on(late.ordinal);
+        }
+        Some(late)
     }
 
     /// An answer with its long content, as far as that can be read: it only makes a message exact.
@@ -223,52 +237,64 @@ impl Executor {
         }
     }
 
+    /// Records the call whose connection an instance dropped last before it was replaced.
+    pub(super) fn suspect(&mut self, dropped: Option<u64>) {
+        self.suspect = dropped.or(self.suspect);
+    }
+
     /// An app may drop a connection and take a while to exit. If the previous instance ended after
-    /// this call, and this one does too, the call is left out: the next one would be blamed for it.
-    async fn watch_for_exit(&mut self, instance: &Instance, ordinal: u64) -> Result<(), Setback> {
-        if self.dropped != Some(ordinal) || self.suspect.take_if(|it| *it == ordinal).is_none() {
+    /// this call, and this one does too, the call is skipped: the next one would be blamed for it.
+    async fn watch_for_exit(&mut self, replay: &Replay<'_>, ordinal: u64) -> Result<(), Setback> {
+        let (app, instance) = (&*replay.app, replay.instance);
+        if !app.has_dropped(ordinal) || self.suspect.take_if(|it| *it == ordinal).is_none() {
             return Ok(());
         }
-        if self
-            .client
-            .survives(&self.instances, instance, SLOW_EXIT)
-            .await
-        {
+        let survives = app.client().survives(app.instances(), instance, SLOW_EXIT);
+        if survives.await {
             return Ok(());
         }
-        self.leave_out(ordinal);
+        self.skip_from_now_on(ordinal);
         Err(CallFailure::Dropped.into())
     }
 
-    /// A call that the app does not survive is left out, or each rebuilding would end there.
-    pub(super) fn note_stumble(&mut self, ordinal: u64, failure: &CallFailure) {
+    /// A call that the app does not survive is skipped, or every rebuild would end there.
+    pub(super) fn note_failure(&mut self, ordinal: u64, failure: &CallFailure) {
         if !matches!(
             failure,
             CallFailure::Broken(_) | CallFailure::Dropped | CallFailure::TimedOut
         ) {
             return;
         }
-        let again = self.stumble.0 == ordinal;
-        self.stumble = (ordinal, if again { self.stumble.1 + 1 } else { 1 });
-        if self.stumble.1 >= MAX_ATTEMPTS {
-            self.leave_out(ordinal);
+        let again = self.failures.0 == ordinal;
+        self.failures = (ordinal, if again { self.failures.1 + 1 } else { 1 });
+        if self.failures.1 >= MAX_ATTEMPTS {
+            self.skip_from_now_on(ordinal);
         }
     }
 
-    /// This app will not be sent a call again.
-    pub(super) fn leave_out(&mut self, ordinal: u64) {
+    /// This app will not be sent the call again.
+    pub(super) fn skip_from_now_on(&mut self, ordinal: u64) {
         tracing::warn!(
             ordinal,
             "the app did not survive or answer a call: replays leave it out"
         );
-        self.left_out.add(ordinal);
+        self.skipped.add(ordinal);
     }
 
-    pub(super) async fn read_history(
-        &self,
-        from: Sequence,
-        limit: usize,
-    ) -> Result<Vec<Execution>, Setback> {
+    pub(super) fn forget_skipped(&mut self) {
+        self.skipped.clear();
+    }
+
+    /// The first call of a batch.
+    pub(super) async fn first_ordinal(&self, sequence: Sequence) -> u64 {
+        let batches = self.read_history(sequence, 1).await.unwrap_or_default();
+        let items = batches.first().map(|batch| batch.items.iter());
+        items
+            .and_then(|mut items| items.find_map(ordinal))
+            .unwrap_or(1)
+    }
+
+    async fn read_history(&self, from: Sequence, limit: usize) -> Result<Vec<Execution>, Setback> {
         let history = Arc::clone(&self.history);
         Ok(beside(move || history.calls_from(from, limit)).await?)
     }
@@ -279,26 +305,20 @@ impl Executor {
     }
 }
 
-/// The calls of one replay, and when its progress was last logged.
-struct Progress {
-    calls: Range<u64>,
-    logged: Instant,
-}
-
-impl Progress {
-    /// The app's health while call `ordinal` is replayed; `due` is the last call that is known.
-    fn at(&mut self, ordinal: u64, due: u64) -> AppHealth {
-        let end = self.calls.end.min(due.max(ordinal) + 1);
+impl Replay<'_> {
+    /// Publishes that call `ordinal` is being replayed, and logs it from time to time.
+    fn report_progress(&self, ordinal: u64, logged: &mut Instant) {
+        let end = self.calls.end.min(self.due.max(ordinal) + 1);
         let (done, total) = (ordinal - self.calls.start, end - self.calls.start);
-        if self.logged.elapsed() >= LOG_INTERVAL {
-            self.logged = Instant::now();
+        if logged.elapsed() >= LOG_INTERVAL {
+            *logged = Instant::now();
             tracing::info!(done, total, "replaying calls");
         }
-        AppHealth {
+        self.health.publish(AppHealth {
             rebuilding: true,
             replay: Some(ReplayProgress { done, total }),
             detail: format!("Replayed {done} of {total} calls."),
             ..AppHealth::default()
-        }
+        });
     }
 }

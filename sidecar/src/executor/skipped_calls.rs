@@ -11,16 +11,16 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::left_out";
 
 /// The most calls that are left out; above that the oldest is tried again. Each has cost
 /// `app.timeout` at least, so that nobody gets here within a day. 20 bytes each on disk: 80 kB.
-const MAX_LEFT_OUT: usize = 4096;
+const MAX_SKIPPED: usize = 4096;
 
 /// Their numbers.
 #[derive(Debug)]
-pub(super) struct LeftOut {
+pub(super) struct SkippedCalls {
     file: PathBuf,
     ordinals: BTreeSet<u64>,
 }
 
-impl LeftOut {
+impl SkippedCalls {
     /// What a former process left. A line that cannot be read costs one more try of that call.
     pub(super) fn open(file: PathBuf) -> Self {
         let text = std::fs::read_to_string(&file).unwrap_or_default();
@@ -34,7 +34,7 @@ impl LeftOut {
 
     pub(super) fn add(&mut self, ordinal: u64) {
         if self.ordinals.insert(ordinal) {
-            if self.ordinals.len() > MAX_LEFT_OUT {
+            if self.ordinals.len() > MAX_SKIPPED {
                 self.ordinals.pop_first();
             }
             self.write();
@@ -77,20 +77,20 @@ mod tests {
     fn the_next_process_knows_them() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("left-out");
-        let mut calls = LeftOut::open(file.clone());
+        let mut calls = SkippedCalls::open(file.clone());
         calls.add(7);
         calls.add(12);
-        let mut calls = LeftOut::open(file.clone());
+        let mut calls = SkippedCalls::open(file.clone());
         assert!(calls.contains(7) && calls.contains(12) && !calls.contains(8));
         calls.clear();
-        assert!(!LeftOut::open(file).contains(7));
+        assert!(!SkippedCalls::open(file).contains(7));
     }
 
     #[test]
     fn the_oldest_is_tried_again_when_there_are_too_many() {
         let directory = tempfile::tempdir().unwrap();
-        let mut calls = LeftOut::open(directory.path().join("left-out"));
-        let all = 1..=MAX_LEFT_OUT as u64;
+        let mut calls = SkippedCalls::open(directory.path().join("left-out"));
+        let all = 1..=MAX_SKIPPED as u64;
         calls.ordinals = all.collect();
         calls.add(5000);
         assert!(!calls.contains(1) && calls.contains(2) && calls.contains(5000));

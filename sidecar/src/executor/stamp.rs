@@ -1,7 +1,7 @@
 //! The HTTP request that the app receives for an ordered one.
 
 use bytes::Bytes;
-use byzantine_consensus::{Place, Request, UnixMillis};
+use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, UnixMillis};
 use byzantine_proof::Digest;
 use http::{HeaderName, HeaderValue, header};
 use http_body_util::Full;
@@ -76,6 +76,14 @@ impl Stamp {
 /// Whether a request states its length even when it has no content (RFC 9110 §8.6).
 fn expects_content(method: &str) -> bool {
     matches!(method, "POST" | "PUT" | "PATCH")
+}
+
+/// The call's number, if the item is a call.
+pub(super) const fn ordinal(item: &ExecutionItem) -> Option<u64> {
+    match item.judgement {
+        Judgement::Call(ordinal) => Some(ordinal),
+        Judgement::Reused(..) | Judgement::Late => None,
+    }
 }
 
 #[cfg(test)]

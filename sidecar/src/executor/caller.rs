@@ -1,0 +1,319 @@
+//! Sends ordered calls to the app, with the agreed time and randomness, and builds their answers.
+//!
+//! A call that exceeds `app.timeout` becomes the late call. Only its answer is lost: the app keeps
+//! working on it and gets the next call afterwards, so that its state is always known.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use byzantine_consensus::{Answer, Body, Execution, ExecutionItem};
+use byzantine_proof::RequestBase;
+use http_body_util::Full;
+use tokio::task::{JoinHandle, JoinSet};
+
+use super::client::AppClient;
+use super::determinism::Inputs;
+use super::failure::CallFailure;
+use super::instance::{Instance, Instances};
+use super::probe::Prober;
+use super::stamp::{Stamp, ordinal};
+use crate::config::{App, Behavior, StateKind};
+use crate::message::request::is_safe;
+use crate::message::response::{AppResponse, Responder};
+use crate::storage::blobs::BlobStore;
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor";
+
+/// How long an app may take for one call before its state counts as unknown, and so how long one
+/// call can keep all others waiting. It is long because rebuilding an app costs more.
+pub const LATE_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// The most reads that are sent to the app at once. As many responses of `http.maxBodyBytes` are
+/// then in memory, 16 MiB by default.
+const MAX_CONCURRENT: usize = 16;
+
+/// The pause before an app that is busy with a late call is probed again.
+const PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) type CallResult = Result<AppResponse, CallFailure>;
+
+/// What a [`Caller`] is made of.
+pub(super) struct CallerParts {
+    pub(super) app: App,
+    pub(super) client: AppClient,
+    pub(super) instances: Instances,
+    pub(super) inputs: Inputs,
+    pub(super) responder: Responder,
+    pub(super) blobs: Arc<BlobStore>,
+    pub(super) observer: Box<dyn Fn(Duration) + Send + Sync>,
+    pub(super) late_timeout: Duration,
+}
+
+/// Calls the app. It does not know which calls the app has executed.
+pub(super) struct Caller {
+    app: App,
+    client: Arc<AppClient>,
+    instances: Arc<Instances>,
+    prober: Prober,
+    inputs: Inputs,
+    responder: Responder,
+    blobs: Arc<BlobStore>,
+    observer: Box<dyn Fn(Duration) + Send + Sync>,
+    late_timeout: Duration,
+    late: Option<LateCall>,
+    /// The last call, if the app dropped its connection and has responded to none since.
+    dropped: Option<u64>,
+}
+
+/// The call that the app still works on after `app.timeout`.
+struct LateCall {
+    instance: Instance,
+    ordinal: u64,
+    /// Whether the app's state is the same with and without it.
+    harmless: bool,
+    result: JoinHandle<CallResult>,
+}
+
+impl Drop for LateCall {
+    fn drop(&mut self) {
+        self.result.abort();
+    }
+}
+
+/// How the late call ended.
+pub(super) struct LateResult {
+    pub(super) instance: Instance,
+    pub(super) ordinal: u64,
+    pub(super) result: CallResult,
+    /// Whether replays must skip the call, because it would block them too.
+    pub(super) abandoned: bool,
+}
+
+impl Caller {
+    pub(super) fn new(parts: CallerParts) -> Self {
+        let (client, instances) = (Arc::new(parts.client), Arc::new(parts.instances));
+        // Each replica sends HTTP probes at its own times, and they use up the random numbers that
+        // an unmodified app has drawn in advance.
+        let uses_http = parts.responder.rules().behavior() == Behavior::V1
+            || parts.app.health_path.is_some()
+            || !parts.inputs.are_provided();
+        let shared = (Arc::clone(&client), Arc::clone(&instances));
+        Self {
+            prober: Prober::new(shared, &parts.app, uses_http),
+            app: parts.app,
+            client,
+            instances,
+            inputs: parts.inputs,
+            responder: parts.responder,
+            blobs: parts.blobs,
+            observer: parts.observer,
+            late_timeout: parts.late_timeout,
+            late: None,
+            dropped: None,
+        }
+    }
+
+    pub(super) const fn kind(&self) -> StateKind {
+        self.app.state.kind
+    }
+
+    pub(super) fn snapshot_path(&self) -> Option<&str> {
+        self.app.state.snapshot_path.as_deref()
+    }
+
+    pub(super) fn client(&self) -> &AppClient {
+        &self.client
+    }
+
+    pub(super) fn instances(&self) -> &Instances {
+        &self.instances
+    }
+
+    pub(super) const fn prober(&self) -> &Prober {
+        &self.prober
+    }
+
+    pub(super) const fn responder(&self) -> &Responder {
+        &self.responder
+    }
+
+    pub(super) const fn late_timeout(&self) -> Duration {
+        self.late_timeout
+    }
+
+    /// Returns the request of the next call, and sets the app's time and randomness for it.
+    pub(super) fn begin(
+        &mut self,
+        execution: &Execution,
+        item: &ExecutionItem,
+        ordinal: u64,
+    ) -> Option<http::Request<Full<Bytes>>> {
+        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs);
+        self.request(execution, item, ordinal)
+    }
+
+    fn request(
+        &self,
+        execution: &Execution,
+        item: &ExecutionItem,
+        ordinal: u64,
+    ) -> Option<http::Request<Full<Bytes>>> {
+        let (request, site) = (&item.request, (self.responder.rules(), self.client.host()));
+        let lost = |error| tracing::error!(target: LOG_TARGET, %error, "the body of a request is lost; look at the disk");
+        let body = match &request.body {
+            Body::Inline(bytes) => bytes.clone(),
+            Body::Blob(blob) => self.blobs.read(blob).map_err(lost).ok()?,
+        };
+        Stamp::new(execution.batch, item.place, ordinal).request(&self.inputs, site, request, body)
+    }
+
+    /// Sends a call. One that exceeds `app.timeout` continues as the late call.
+    pub(super) async fn call(
+        &mut self,
+        request: http::Request<Full<Bytes>>,
+        instance: &Instance,
+        ordinal: u64,
+    ) -> CallResult {
+        let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
+        let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
+        let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
+        let exchange = async move {
+            client
+                .call(request, (&instances, &sent_to), late_timeout)
+                .await
+        };
+        let (mut exchange, started) = (Box::pin(exchange), Instant::now());
+        let result = tokio::time::timeout(self.app.timeout, &mut exchange).await;
+        (self.observer)(started.elapsed());
+        result.unwrap_or_else(|_| {
+            self.late = Some(LateCall {
+                instance: instance.clone(),
+                ordinal,
+                harmless,
+                result: tokio::spawn(exchange),
+            });
+            Err(CallFailure::Late)
+        })
+    }
+
+    /// How many items at the front may run at once: reads, if the app declares that they change
+    /// nothing. Durable apps store the ordinal of every call, so they get one at a time.
+    pub(super) fn concurrent(&self, items: &[ExecutionItem]) -> usize {
+        let durable = self.kind() == StateKind::Durable;
+        if !self.app.concurrent_reads || durable || self.inputs.are_provided() {
+            return 1;
+        }
+        let safe = |item: &&ExecutionItem| {
+            let request = &item.request;
+            let called = ordinal(item).is_some() && is_safe(&request.method);
+            called && self.responder.admit(item.place, request).is_ok()
+        };
+        items.iter().take(MAX_CONCURRENT).take_while(safe).count()
+    }
+
+    /// Sends reads at once. A result is `None` if its call could not be made.
+    pub(super) async fn call_together(
+        &self,
+        execution: &Execution,
+        items: &[ExecutionItem],
+        instance: &Instance,
+    ) -> Vec<Option<CallResult>> {
+        let started = Instant::now();
+        let mut calls = JoinSet::new();
+        for (position, item) in items.iter().enumerate() {
+            let request = ordinal(item).and_then(|number| self.request(execution, item, number));
+            let Some(request) = request else { continue };
+            let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
+            let (instance, limit) = (instance.clone(), self.app.timeout);
+            let call = async move { client.call(request, (&instances, &instance), limit).await };
+            calls.spawn(async move { (position, call.await) });
+        }
+        let mut results: Vec<_> = items.iter().map(|_| None).collect();
+        while let Some(done) = calls.join_next().await {
+            if let Ok((position, result)) = done {
+                results[position] = Some(result);
+            }
+        }
+        (self.observer)(started.elapsed());
+        results
+    }
+
+    /// The answer to a call that the app has finished.
+    pub(super) fn answer(
+        &mut self,
+        (item, base): (&ExecutionItem, &RequestBase),
+        ordinal: u64,
+        result: CallResult,
+    ) -> Result<Answer, CallFailure> {
+        let (place, request, responder) = (item.place, &item.request, &self.responder);
+        let dropped = matches!(result, Err(CallFailure::Dropped));
+        let answer = match result {
+            Ok(response) => responder.answer_admitted(place, request, base, response),
+            Err(CallFailure::Unreadable(_)) => responder.unreadable(place, request),
+            Err(CallFailure::Dropped) => responder.dropped(place, request),
+            Err(CallFailure::EventStream) => responder.event_stream(place, request),
+            Err(failure) => return Err(failure),
+        };
+        self.dropped = dropped.then_some(ordinal);
+        Ok(answer)
+    }
+
+    /// Whether the app dropped the connection of this call, and has responded to none since.
+    pub(super) fn has_dropped(&self, ordinal: u64) -> bool {
+        self.dropped == Some(ordinal)
+    }
+
+    pub(super) const fn take_dropped(&mut self) -> Option<u64> {
+        self.dropped.take()
+    }
+
+    pub(super) const fn has_late_call(&self) -> bool {
+        self.late.is_some()
+    }
+
+    pub(super) fn cancel_late_call(&mut self) {
+        self.late = None;
+    }
+
+    /// Whether the app still works on a late call that must be waited for.
+    pub(super) async fn is_busy(&self) -> bool {
+        match &self.late {
+            Some(late) if !late.result.is_finished() => {
+                !late.harmless || self.prober.check_health().await.is_err()
+            }
+            _ => false,
+        }
+    }
+
+    /// Waits for the late call, if there is one. One that changes nothing is dropped as soon as the
+    /// app passes a health check: it may be an endless stream.
+    pub(super) async fn finish_late_call(&mut self) -> Option<LateResult> {
+        let mut late = self.late.take()?;
+        let result = tokio::select! {
+            result = &mut late.result => result.unwrap_or(Err(CallFailure::TimedOut)),
+            () = self.until_healthy(), if late.harmless => Err(CallFailure::Late),
+        };
+        let abandoned = match result {
+            // Without HTTP probes it is dropped at once and may still finish. Its effect on the
+            // app's random numbers or state must then occur in a replay too.
+            Err(CallFailure::Late) => self.prober.uses_http(),
+            Err(CallFailure::TimedOut) => true,
+            _ => false,
+        };
+        Some(LateResult {
+            instance: late.instance.clone(),
+            ordinal: late.ordinal,
+            result,
+            abandoned,
+        })
+    }
+
+    /// An app that serves one request at a time passes only after the late call.
+    async fn until_healthy(&self) {
+        while self.prober.check_health().await.is_err() {
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+}

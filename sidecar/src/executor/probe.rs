@@ -1,0 +1,140 @@
+//! Requests outside the agreed order: whether the app is up, and what a durable app has applied.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::client::AppClient;
+use super::failure::CallFailure;
+use super::health::Health;
+use super::instance::{Instance, Instances};
+use crate::config::App;
+
+/// The first pause before an app that is down is probed again.
+const FIRST_PAUSE: Duration = Duration::from_millis(25);
+
+/// The longest such pause.
+pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// What a durable app serves at `appliedPath`.
+#[derive(Deserialize)]
+struct Applied {
+    ordinal: u64,
+}
+
+/// Probes the app.
+pub(super) struct Prober {
+    client: Arc<AppClient>,
+    instances: Arc<Instances>,
+    health_path: Option<String>,
+    applied_path: String,
+    uses_http: bool,
+}
+
+impl Prober {
+    pub(super) fn new(
+        (client, instances): (Arc<AppClient>, Arc<Instances>),
+        app: &App,
+        uses_http: bool,
+    ) -> Self {
+        Self {
+            client,
+            instances,
+            health_path: app.health_path.clone(),
+            applied_path: app.state.applied_path.clone().unwrap_or_default(),
+            uses_http,
+        }
+    }
+
+    /// Whether health checks are HTTP requests; otherwise only the port is checked.
+    pub(super) const fn uses_http(&self) -> bool {
+        self.uses_http
+    }
+
+    /// Waits until the app is up, and returns the instance that is.
+    pub(super) async fn wait_until_up(&self, health: &Health) -> Instance {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let before = self.instances.current();
+            let up = if self.uses_http {
+                self.check_health().await
+            } else {
+                self.port_health(self.client.accepts().await)
+            };
+            let detail = match (up, before) {
+                (Ok(()), Some(instance))
+                    if self.instances.current().as_ref() == Some(&instance) =>
+                {
+                    let path = self.health_path.as_deref().unwrap_or("/");
+                    if self.uses_http {
+                        self.client.try_leftovers(&instance, path).await;
+                    }
+                    return instance;
+                }
+                (Ok(()), Some(_)) => "The app was just started anew.".to_owned(),
+                (Ok(()), None) => self.instances.unknown().to_owned(),
+                (Err(detail), _) => detail,
+            };
+            health.unhealthy(&detail);
+            tokio::time::sleep(pause).await;
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    /// One health check. The error is a message for the operator.
+    pub(super) async fn check_health(&self) -> Result<(), String> {
+        if !self.uses_http {
+            return self.port_health(self.client.listens().await);
+        }
+        let (path, wanted) = match &self.health_path {
+            Some(path) => (path.as_str(), 200..300),
+            None => ("/", 100..500),
+        };
+        match self.client.probe(path).await {
+            Ok((status, _)) if wanted.contains(&status.as_u16()) => Ok(()),
+            Ok((status, _)) => Err(format!(
+                "GET {path} (app.healthPath) answers {status}, which does not say that it is well."
+            )),
+            Err(failure) => {
+                self.note_down(&failure);
+                Err(format!(
+                    "GET {path} (app.healthPath) failed: {failure}. Is the app running?"
+                ))
+            }
+        }
+    }
+
+    fn port_health(&self, checked: Result<(), CallFailure>) -> Result<(), String> {
+        checked.map_err(|failure| {
+            self.note_down(&failure);
+            format!("The app does not listen: {failure}. Is the app running?")
+        })
+    }
+
+    /// Without an instance file, an app that is down comes back as another instance.
+    pub(super) fn note_down(&self, failure: &CallFailure) {
+        if matches!(failure, CallFailure::Unreachable { .. }) {
+            self.instances.note_down();
+        }
+    }
+
+    /// The last call that a durable app has stored.
+    pub(super) async fn ask_applied(&self) -> Result<u64, String> {
+        let path = &self.applied_path;
+        let refused = |what: String| {
+            format!(
+                "GET {path} (app.state.appliedPath) should answer {{\"ordinal\": N}}, but {what}."
+            )
+        };
+        let probed = self.client.probe(path).await;
+        let (status, body) = probed.map_err(|failure| refused(failure.to_string()))?;
+        if !status.is_success() {
+            return Err(refused(format!("its status is {status}")));
+        }
+        let applied: Result<Applied, _> = serde_json::from_slice(&body);
+        applied
+            .map(|applied| applied.ordinal)
+            .map_err(|error| refused(error.to_string()))
+    }
+}

@@ -1,0 +1,152 @@
+//! Decides when a snapshot of the app's state is due, and takes it.
+//!
+//! Replicas can compare snapshots only if they are of the same state, so they are taken at fixed
+//! multiples of an interval, between two calls. Writing to disk continues beside the next calls.
+
+use std::sync::Arc;
+
+use byzantine_consensus::{Execution, Sequence};
+
+use super::caller::Caller;
+use super::instance::Instance;
+use super::recovery::Recovery;
+use super::snapshot_io::BulkFailure;
+use super::stamp::ordinal;
+use crate::storage::disk_space::RoomWatch;
+use crate::storage::snapshots::{SnapshotWriter, Snapshots};
+
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
+
+/// The checkpoint intervals between two snapshots. A snapshot costs much more than a journal
+/// compaction, and replaying a few intervals is cheap.
+pub const SNAPSHOT_CHECKPOINTS: u64 = 16;
+
+/// When snapshots are taken.
+pub(super) struct SnapshotSchedule {
+    snapshots: Arc<Snapshots>,
+    disk: Arc<RoomWatch>,
+    interval: u64,
+    /// The last batch that called the app.
+    last_called: Sequence,
+}
+
+impl SnapshotSchedule {
+    pub(super) const fn new(
+        snapshots: Arc<Snapshots>,
+        disk: Arc<RoomWatch>,
+        checkpoint_interval: u64,
+    ) -> Self {
+        Self {
+            snapshots,
+            disk,
+            interval: checkpoint_interval.saturating_mul(SNAPSHOT_CHECKPOINTS),
+            last_called: Sequence(0),
+        }
+    }
+
+    pub(super) const fn start_after(&mut self, last: Sequence) {
+        self.last_called = last;
+    }
+
+    /// Takes a snapshot if one is due before this batch.
+    pub(super) async fn before(
+        &mut self,
+        execution: &Execution,
+        recovery: &mut Recovery,
+        app: &mut Caller,
+    ) {
+        let Some(first) = execution.items.iter().find_map(ordinal) else {
+            return;
+        };
+        let last = std::mem::replace(&mut self.last_called, execution.sequence);
+        if app.snapshot_path().is_none() || execution.recorded.is_some() {
+            return;
+        }
+        if let Some(sequence) = due(last, execution.sequence, self.interval) {
+            self.take(sequence, first, recovery, app).await;
+        }
+    }
+
+    /// Takes a snapshot while the disk is nearly full, so that all earlier bodies can be pruned.
+    /// Nothing new is ordered then, so all replicas stop at the same state.
+    pub(super) async fn while_idle(&self, recovery: &mut Recovery, app: &mut Caller) {
+        let Some(applied) = recovery.applied() else {
+            return;
+        };
+        let last = self.last_called;
+        let covered = self.snapshots.newest().is_some_and(|newest| newest >= last);
+        if !self.disk.is_enough() && app.snapshot_path().is_some() && !covered {
+            self.take(last, applied + 1, recovery, app).await;
+        }
+    }
+
+    async fn take(&self, sequence: Sequence, next: u64, recovery: &mut Recovery, app: &mut Caller) {
+        let Some(instance) = recovery.bring_to(app, next).await else {
+            return;
+        };
+        let Some(applied) = recovery.applied().filter(|applied| applied + 1 == next) else {
+            return;
+        };
+        match self.download(app, &instance, (sequence, applied)).await {
+            Ok(writer) => self.store(writer),
+            Err(failure) => {
+                let path = app.snapshot_path().unwrap_or_default();
+                tracing::warn!(target: LOG_TARGET, %failure, path, "the app gave no snapshot of its state");
+                let why = format!("GET {path} (app.state.snapshotPath) gave none: {failure}.");
+                self.snapshots.note_trouble(&why);
+            }
+        }
+    }
+
+    async fn download(
+        &self,
+        app: &Caller,
+        instance: &Instance,
+        (sequence, ordinal): (Sequence, u64),
+    ) -> Result<SnapshotWriter, BulkFailure> {
+        let mut writer = self.snapshots.begin(sequence, ordinal)?;
+        let path = app.snapshot_path().unwrap_or_default();
+        app.client()
+            .download(path, &mut writer, (app.instances(), instance))
+            .await?;
+        Ok(writer)
+    }
+
+    /// Syncs the snapshot in the background.
+    fn store(&self, writer: SnapshotWriter) {
+        let snapshots = Arc::clone(&self.snapshots);
+        tokio::task::spawn_blocking(move || match writer.finish() {
+            Ok(manifest) => {
+                let (sequence, bytes) = (manifest.sequence.0, manifest.bytes);
+                tracing::info!(target: LOG_TARGET, sequence, bytes, "took a snapshot of the app's state");
+            }
+            Err(error) => {
+                tracing::warn!(target: LOG_TARGET, %error, "a snapshot of the app's state cannot be kept");
+                snapshots.note_trouble(&error.to_string());
+            }
+        });
+    }
+}
+
+/// The sequence of the snapshot that is due between the calls of two batches.
+fn due(last: Sequence, next: Sequence, interval: u64) -> Option<Sequence> {
+    let multiple = last.0.checked_next_multiple_of(interval)?;
+    (last.0 > 0 && multiple < next.0).then_some(Sequence(multiple))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_is_due_when_a_multiple_lies_between_two_calls() {
+        let due = |last, next| due(Sequence(last), Sequence(next), 128).map(|it| it.0);
+        assert_eq!(due(127, 128), None);
+        assert_eq!(due(128, 129), Some(128));
+        assert_eq!(due(100, 200), Some(128));
+        assert_eq!(due(100, 1000), Some(128));
+        assert_eq!(due(129, 130), None);
+        assert_eq!(due(0, 500), None, "nothing was called yet");
+    }
+}
