@@ -47,7 +47,7 @@ impl Admin {
         match self.telemetry.metrics().to_text() {
             Ok(text) => page(StatusCode::OK, "text/plain; version=0.0.4", text),
             Err(error) => {
-                let text = format!("the metrics cannot be written: {error}\n");
+                let text = format!("cannot encode the metrics: {error}\n");
                 plain(StatusCode::INTERNAL_SERVER_ERROR, text)
             }
         }
@@ -56,7 +56,8 @@ impl Admin {
     fn alive(&self) -> Page {
         let taken = self.snapshot.borrow().taken;
         if taken.is_some_and(|taken| taken.elapsed() > HANGS) {
-            let text = "the driver hangs, perhaps in its disk; restart this sidecar\n";
+            let text = "the driver is not responding, possibly because of its disk; restart \
+                        this sidecar\n";
             plain(StatusCode::SERVICE_UNAVAILABLE, text)
         } else {
             plain(StatusCode::OK, "alive\n")
@@ -97,8 +98,8 @@ impl Admin {
         let text = match tokio::time::timeout(DRAIN_TIMEOUT, drained).await {
             Ok(_) => "drained\n",
             Err(_) => {
-                "clients still wait; their requests are accepted and will be answered to \
-                       a retry with the same key\n"
+                "clients are still waiting; their requests were accepted, and a retry with \
+                 the same key gets the response\n"
             }
         };
         plain(StatusCode::OK, text)

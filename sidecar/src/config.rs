@@ -333,7 +333,7 @@ impl Config {
     /// [`ConfigError::Field`] names the first field that cannot work.
     pub fn check(&self) -> Result<(), ConfigError> {
         if self.replica == UNNUMBERED {
-            let rule = "name this replica's number here or with --replica";
+            let rule = "set this replica's number here or with --replica";
             return Err(refused("replica", &"nothing", rule));
         }
         if let Some(enrolment) = &self.enrolment {
@@ -356,7 +356,8 @@ impl Config {
     fn check_app(&self) -> Result<(), ConfigError> {
         let state = &self.app.state;
         if state.kind == StateKind::Durable && state.applied_path.is_none() {
-            let rule = "Durable needs app.state.appliedPath, where the app tells its last ordinal";
+            let rule = "Durable needs app.state.appliedPath, where the app reports its last \
+                        ordinal";
             return Err(refused("app.state.type", &"Durable", rule));
         }
         let paths = [
@@ -366,7 +367,7 @@ impl Config {
         ];
         for (field, path) in paths {
             if let Some(path) = path.filter(|path| !path.starts_with('/')) {
-                return Err(refused(field, path, "a path starts with /"));
+                return Err(refused(field, path, "a path must start with /"));
             }
         }
         let open = state.snapshot_path.as_ref();
@@ -425,7 +426,7 @@ mod duration_text {
     ) -> Result<Duration, D::Error> {
         let text = String::deserialize(deserializer)?;
         let duration = humantime::parse_duration(&text);
-        let refused = |error| format!("`{text}` is no duration such as 30s or 2h ({error})");
+        let refused = |error| format!("`{text}` is not a duration such as 30s or 2h ({error})");
         duration.map_err(|error| D::Error::custom(refused(error)))
     }
 }

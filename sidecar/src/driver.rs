@@ -282,7 +282,7 @@ impl Driver {
             self.departure.begin(Instant::now());
         }
         if inputs.stop {
-            tracing::info!("finishing what was accepted");
+            tracing::info!("finishing accepted requests");
             self.stopping = Some(Instant::now());
         }
         for (sequence, outcomes) in inputs.outcomes {

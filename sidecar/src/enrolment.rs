@@ -95,8 +95,12 @@ impl Enroller {
         loop {
             match self.learn(&credentials.keys).await {
                 Ok(membership) if membership == credentials.membership => return,
-                Ok(_) => tracing::error!("the operator has another membership than this volume"),
-                Err(obstacle) => tracing::info!(%obstacle, "the operator does not confirm yet"),
+                Ok(_) => {
+                    tracing::error!("the operator's membership differs from the one on this volume")
+                }
+                Err(obstacle) => {
+                    tracing::info!(%obstacle, "the operator has not confirmed the enrolment yet")
+                }
             }
             tokio::time::sleep(jittered(pause)).await;
             pause = (pause * 2).min(LONGEST_AFFIRMATION_PAUSE);
@@ -118,7 +122,7 @@ impl Enroller {
         self.volume.check(&membership, &keys)?;
         self.volume.keep(&membership)?;
         let digest = membership.digest();
-        tracing::info!(%digest, "enrolled: the membership is known, and kept on the volume");
+        tracing::info!(%digest, "enrolled: the membership is stored on the volume");
         Ok(Credentials {
             membership,
             keys,
@@ -161,7 +165,7 @@ impl Enroller {
             let news = *last != status;
             if news {
                 let detail = status.detail.as_str();
-                tracing::warn!(?state, detail, "the enrolment is not complete; it goes on");
+                tracing::warn!(?state, detail, "enrolment is not complete; retrying");
                 *last = status;
             }
             news
@@ -173,7 +177,7 @@ fn waiting_for(missing: &[u8]) -> String {
     let list: Vec<String> = missing.iter().map(ToString::to_string).collect();
     let list = list.join(", ");
     format!(
-        "this replica's keys are pinned; waiting for those of replica {list}: see why their pods \
-         do not start"
+        "this replica's keys are pinned; waiting for those of replica {list}: check why \
+         their pods do not start"
     )
 }

@@ -32,9 +32,9 @@ pub enum SidecarError {
     #[error(transparent)]
     Secret(#[from] byzantine_determinism::SecretError),
     #[error(
-        "the app's time and randomness cannot be provided: {source}; make room where \
-        `app.determinism` has its files, or let the app read the headers Byzantine-Time and \
-        Byzantine-Seed and choose `determinism: Own`"
+        "cannot provide the app's time and randomness: {source}; free space for the files of \
+         `app.determinism`, or let the app read the headers Byzantine-Time and \
+         Byzantine-Seed and choose `determinism: Own`"
     )]
     Page { source: std::io::Error },
     #[error("cannot use the behavior record {}: {source}; check its permissions, restore it from \
@@ -69,8 +69,8 @@ pub enum SidecarError {
         directory: PathBuf,
         replica: u8,
     },
-    #[error("the ledger in {} is damaged and cannot be set aside: {source}; check that the \
-        directory is writable, or move what is in it away yourself", path.display())]
+    #[error("the ledger in {} is corrupt and cannot be quarantined: {source}; check that the \
+             directory is writable, or move its contents away", path.display())]
     SetAside {
         path: PathBuf,
         source: std::io::Error,
@@ -81,9 +81,10 @@ pub enum SidecarError {
         path: PathBuf,
         source: std::io::Error,
     },
-    #[error("the data directory {} was written by another version of this program, and is left \
-        as it is; run that version, or begin the service anew with empty directories for all its \
-        replicas (`byz run --fresh`; on Kubernetes, delete the service and its volumes)",
+    #[error("the data directory {} was written by another version of this program, and was \
+             not changed; run that version, or recreate the service with empty directories \
+             for all its replicas (`byz run --fresh`; on Kubernetes, delete the service and \
+             its volumes)",
         path.display())]
     DataFormat { path: PathBuf },
     #[error("another process uses the data directory {}; stop it first: two replicas with one \
@@ -112,11 +113,11 @@ pub enum SidecarError {
         path: PathBuf,
         source: std::io::Error,
     },
-    #[error("cannot make a TLS identity from the link key: {source}; make the keys anew")]
+    #[error("cannot create a TLS identity from the link key: {source}; generate new keys")]
     Tls {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    #[error("the system refused a thread: {source}; raise the limit on threads and start again")]
+    #[error("cannot start a thread: {source}; raise the limit on threads and start again")]
     Thread { source: std::io::Error },
     /// The driver's thread ended without having been asked to: a defect of this program.
     #[error("the driver stopped unexpectedly; keep the log and the data directory and report it")]
@@ -128,6 +129,6 @@ pub enum SidecarError {
     #[error("the administration port closed unexpectedly; keep the log and report it")]
     AdministrationLost,
     /// The metrics could not be set up: a defect of this program.
-    #[error("a metric could not be registered: {source}; this is a defect, report it")]
+    #[error("cannot register a metric: {source}; this is a bug, please report it")]
     Metrics { source: prometheus::Error },
 }

@@ -193,8 +193,8 @@ impl Executor {
     pub async fn run(mut self) {
         if let Err(error) = self.run_until_stopped().await {
             let path = self.outcome_log.display();
-            tracing::error!(%error, %path, "outcomes cannot be noted: nothing is executed any \
-                more; make room on the disk or repair it, then restart this replica");
+            tracing::error!(%error, %path, "cannot record outcomes, so execution has stopped; free disk space or \
+                        repair the disk, then restart this replica");
         }
     }
 

@@ -398,18 +398,18 @@ fn leave_out_body(reply: &mut Reply) {
 }
 
 fn not_accepted(why: NotAccepted) -> Problem {
-    let detail = format!("It will not run on this gateway's account: {why}.");
+    let detail = format!("This gateway will not run the request: {why}.");
     Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
 }
 
 fn unreadable(error: &std::io::Error) -> Problem {
-    let detail = format!("The answer is certified, and this replica cannot read it: {error}.");
+    let detail = format!("The response is certified, but this replica cannot read it: {error}.");
     Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
 }
 
 fn unsent() -> Problem {
-    let detail = "The request was answered, but answers that your address has not read yet fill \
-                  the memory that it may have here.";
+    let detail = "The response is ready, but unread responses for your address fill its share \
+                of this gateway's memory.";
     Problem::new(ProblemKind::Unsent, detail).retry_after(RETRY_SECONDS)
 }
 
@@ -417,13 +417,13 @@ fn unsent() -> Problem {
 fn gone(why: SubmitError) -> Problem {
     Problem::new(
         ProblemKind::KeyGone,
-        format!("The request has no answer here, since {why}."),
+        format!("The request has no response here, because {why}."),
     )
 }
 
 fn undecided() -> Problem {
-    let detail = "The request was accepted and handed to the other replicas, but its answer was \
-                  not certified in time; perhaps too few replicas can talk to each other.";
+    let detail = "The request was accepted and sent to the other replicas, but its response \
+                was not certified in time; too few replicas may be connected.";
     Problem::new(ProblemKind::Undecided, detail).retry_after(RETRY_SECONDS)
 }
 

@@ -133,7 +133,7 @@ impl Peers {
             // Its receiver would take it for a lie, and cut the link.
             tracing::error!(
                 length,
-                "a frame is too long to be sent; this is a defect, report it"
+                "a frame is too long to be sent; this is a bug, please report it"
             );
             return;
         }

@@ -45,12 +45,12 @@ pub enum SubmitError {
     Undecided,
     /// The end of its key is too far from the agreed time for the log to say what became of it. (410)
     #[error(
-        "the end that its key names is too far from the agreed time: it will not run, \
-        and whether it ever did is not remembered"
+        "its key's expiry is too far from the agreed time: it will not run, and whether it \
+         ever ran is no longer known"
     )]
     Gone,
     /// It was answered, and the answer's body was dropped since. (410)
-    #[error("it was answered before and does not run again, and that answer is not kept any more")]
+    #[error("it has already run and will not run again, and its response was pruned")]
     NotKept,
 }
 
@@ -196,7 +196,7 @@ impl Driver {
         let _permit = self.writes.acquire().await;
         let blobs = Arc::clone(&self.blobs);
         let kept = tokio::task::spawn_blocking(move || blobs.keep(&blob, &bytes)).await;
-        let told = |error| tracing::warn!(%error, "the long body of a request cannot be kept");
+        let told = |error| tracing::warn!(%error, "cannot store the large body of a request");
         kept.is_ok_and(|kept| kept.map_err(told).is_ok())
     }
 

@@ -108,7 +108,7 @@ impl Transfer {
     /// Runs until the driver has stopped, or the ledger cannot be read.
     pub async fn run(mut self) {
         if let Err(ended @ Ended::Ledger(_)) = self.carry().await {
-            tracing::error!(%ended, "nothing is brought over any more; restart this replica");
+            tracing::error!(%ended, "state transfer stopped; restart this replica");
         }
     }
 
@@ -122,7 +122,7 @@ impl Transfer {
                     if let Some(message) = Message::decode(&bytes) {
                         self.take(from, message).await?;
                     } else {
-                        tracing::warn!(%from, "a peer sent a message that is none");
+                        tracing::warn!(%from, "cannot decode state transfer message");
                     }
                     drop(room);
                 }

@@ -10,9 +10,9 @@ pub(crate) type Result<T = (), E = Rejection> = std::result::Result<T, E>;
 #[strum(serialize_all = "snake_case")]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum Rejection {
-    #[error("a signature that does not verify")]
+    #[error("an invalid signature")]
     Signature,
-    #[error("bytes that are no message")]
+    #[error("an undecodable message")]
     Malformed,
     #[error("more items than the limit allows")]
     TooMany,
@@ -32,7 +32,7 @@ pub enum Rejection {
     Cosignature,
     #[error("a proposed time outside the clock bound")]
     Clock,
-    #[error("a request that is not valid")]
+    #[error("an invalid request")]
     Request,
     #[error("more unexecuted requests than a gateway may have")]
     Quota,

@@ -21,8 +21,8 @@ pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
 pub enum SecretError {
     /// The file cannot be read.
     #[error(
-        "cannot read the secret that the replicas share, {}: {source}; it was made with the \
-        service, and is restored from a backup of it",
+        "cannot read the replicas' shared secret {}: {source}; it was created with the \
+         service, so restore it from a backup",
         path.display()
     )]
     Unreadable {

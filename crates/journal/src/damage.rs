@@ -33,11 +33,12 @@ impl fmt::Display for Damage {
         let Self { file, offset, kind } = self;
         write!(
             formatter,
-            "journal file {file} is damaged at byte {offset}: {kind}; nothing was "
+            "journal file {file} is corrupt at byte {offset}: {kind}; nothing was "
         )?;
         formatter.write_str(
-            "changed. What this replica promised may be lost, so it must not vote on its old \
-             word: keep the files, let it abstain and catch up from the others. Check the disk.",
+            "changed. This replica's earlier votes may be lost, so it must not vote again \
+             yet: keep the files, and let it abstain and catch up from the other replicas. \
+             Check the disk.",
         )
     }
 }

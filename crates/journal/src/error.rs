@@ -61,7 +61,7 @@ pub enum JournalError {
         limit: u32,
     },
     /// An earlier write failed, so what is on the disk is not known.
-    #[error("an earlier write to the journal failed: restart, so that it is read back")]
+    #[error("an earlier write to the journal failed: restart to read the journal again")]
     Closed,
 }
 

@@ -38,7 +38,7 @@ impl Excerpts {
         let moved =
             std::fs::write(&beside, text).and_then(|()| std::fs::rename(&beside, &self.path));
         if let Err(error) = moved {
-            tracing::warn!(%error, path = %self.path.display(), "cannot write what differed");
+            tracing::warn!(%error, path = %self.path.display(), "cannot write the differing responses");
         }
         divergences.clone_into(&mut written);
     }

@@ -148,7 +148,7 @@ impl Reporter {
     fn app_trouble(&self) -> Option<String> {
         let health = self.health.borrow();
         let what = if health.diverged.is_some() {
-            "the app's state is not what was agreed on"
+            "the app's state differs from the agreed state"
         } else if health.replay_mismatch {
             "the replay did not reproduce a certified response"
         } else if health.rebuilding {
@@ -156,6 +156,7 @@ impl Reporter {
         } else if health.healthy {
             return None;
         } else {
+            // Operators of every release match this text.
             "the app does not answer"
         };
         let detail = Some(health.detail.as_str()).filter(|detail| !detail.is_empty());
@@ -182,8 +183,8 @@ impl Reporter {
         let missing = reached < quorum;
         missing.then(|| {
             format!(
-                "only {reached} of {} replicas are linked, {quorum} are needed to answer; start \
-                 the others or repair the network",
+                "only {reached} of {} replicas are connected, and {quorum} are needed to \
+                 respond; start the others or repair the network",
                 self.membership.n()
             )
         })
@@ -203,7 +204,7 @@ fn peers(snapshot: &Snapshot) -> Vec<PeerStatus> {
 /// Not ready while it abstains: it is one of the f faults until it votes again.
 fn abstains(abstention: Abstention) -> String {
     let until = match abstention {
-        Abstention::Unbounded => "it waits to hear from a quorum of others".to_owned(),
+        Abstention::Unbounded => "it is waiting to hear from a quorum of other replicas".to_owned(),
         Abstention::Until { sequence, .. } => {
             format!("it votes again once sequence {sequence} is certified")
         }

@@ -26,7 +26,7 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 const TIMEOUT_CHECK: Duration = Duration::from_secs(5);
 
 const PAGES: &str =
-    "There is nothing here. Pages: /metrics /livez /livez/app /readyz /status /wait-for-drain\n";
+    "Not found. Available paths: /metrics /livez /livez/app /readyz /status /wait-for-drain\n";
 
 /// What the port says at one stage of the sidecar's life.
 pub(super) trait Pages: Send + Sync + 'static {
@@ -88,7 +88,7 @@ pub(super) fn json(value: &impl serde::Serialize) -> Page {
     match serde_json::to_vec_pretty(value) {
         Ok(text) => page(StatusCode::OK, "application/json", text),
         Err(error) => {
-            let text = format!("the page cannot be written: {error}\n");
+            let text = format!("cannot encode the response: {error}\n");
             plain(StatusCode::INTERNAL_SERVER_ERROR, text)
         }
     }

@@ -30,7 +30,7 @@ impl Enrolment {
     /// # Errors
     /// [`ConfigError::Field`] when `url` is not `https://host[:port]`.
     pub fn server(&self) -> Result<(String, u16), ConfigError> {
-        let rule = "it has the form https://host:port, without a path";
+        let rule = "it must have the form https://host:port, without a path";
         let wrong = || refused("enrolment.url", &self.url, rule);
         let uri: Uri = self.url.parse().map_err(|_| wrong())?;
         let plain = uri.scheme_str() == Some("https") && matches!(uri.path(), "" | "/");
@@ -44,7 +44,7 @@ impl Enrolment {
     /// # Errors
     /// [`ConfigError::Field`] when it is not `<name>.<namespace>.<domain>`.
     pub fn service_name(&self) -> Result<ServiceName, ConfigError> {
-        let rule = "it has the form <name>.<namespace>.<domain>, in lower-case DNS labels";
+        let rule = "it must have the form <name>.<namespace>.<domain>, in lower-case DNS labels";
         ServiceName::parse(&self.service)
             .map_err(|_| refused("enrolment.service", &self.service, rule))
     }

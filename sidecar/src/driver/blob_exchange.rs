@@ -114,7 +114,7 @@ impl Surroundings {
         let blob = Blob::of(bytes);
         let asked = self.lacking.came(from, &blob);
         if let Err(error) = self.parts.blobs.arrived((from, asked), &blob, bytes) {
-            tracing::warn!(target: LOG_TARGET, %error, "a long body cannot be kept; make room on the disk");
+            tracing::warn!(target: LOG_TARGET, %error, "cannot store a large body; free disk space");
         }
     }
 
@@ -128,7 +128,7 @@ impl Surroundings {
     fn blob_frame(&self, blob: &Blob) -> Option<bytes::Bytes> {
         // Its receiver looks whether these are the bytes.
         let read = self.parts.blobs.read_unchecked(blob);
-        let told = |error| tracing::debug!(target: LOG_TARGET, %error, "a long body that is asked for is not here");
+        let told = |error| tracing::debug!(target: LOG_TARGET, %error, "a peer requested a large body that this replica does not have");
         let bytes = read.map_err(told).ok()?;
         Some(Frame::Blob(bytes).encode())
     }

@@ -48,7 +48,10 @@ impl JournalLog {
             Err(error) => return Err(journal_failed(directory, error)),
         };
         if let Some(torn) = &recovered.cut {
-            tracing::info!(?torn, "cut the journal's unsynced end, as after any crash");
+            tracing::info!(
+                ?torn,
+                "truncated the journal's unsynced tail, which is normal after a crash"
+            );
         }
         let records = recovered.records.iter();
         let records = records
@@ -154,7 +157,7 @@ fn limits(members: usize) -> Limits {
 
 /// A record whose bytes are whole and mean nothing to this version.
 #[derive(Debug, thiserror::Error)]
-#[error("a record was written by another version of this program; run that one")]
+#[error("a record was written by another version of this program; run that version")]
 struct UnknownRecord;
 
 fn journal_failed(

@@ -37,7 +37,7 @@ impl Notices {
     pub(super) fn take(&mut self, notice: &Notice) {
         match *notice {
             Notice::Dropped(id, why) => {
-                tracing::debug!(id = %id.0, ?why, "a request ends without a leaf");
+                tracing::debug!(id = %id.0, ?why, "a request was dropped without a leaf");
             }
             Notice::Rejected(replica, rejection, kind) => {
                 self.rejected(replica, rejection, kind);
@@ -55,14 +55,14 @@ impl Notices {
             }
             Notice::Phase(phase, sequence) => self.phase(phase, sequence),
             Notice::Promised(sequence) => {
-                tracing::warn!(%sequence, "the replicas' answers differ: waiting for a RESOLVE");
+                tracing::warn!(%sequence, "the replicas' responses differ; waiting for a RESOLVE");
             }
             Notice::Resolved(sequence, verdicts) => self.resolved(sequence, verdicts),
             Notice::VotesAgain(sequence) => {
-                tracing::info!(%sequence, "this replica votes again, above this sequence");
+                tracing::info!(%sequence, "this replica resumes voting above this sequence");
             }
             Notice::CaughtUp(sequence) => {
-                tracing::debug!(%sequence, "took a sequence from a peer's ledger");
+                tracing::debug!(%sequence, "fetched a sequence from a peer's ledger");
             }
         }
     }
@@ -72,7 +72,7 @@ impl Notices {
             kind: ObservationKind::InvalidMessage,
             replica: Some(from.0),
             sequence: None,
-            detail: format!("replica {from} sent bytes that are no frame"),
+            detail: format!("replica {from} sent an undecodable frame"),
             next_step: "no correct replica does this: inspect that replica's host and program",
         });
     }
@@ -97,8 +97,8 @@ impl Notices {
             replica: Some(replica.0),
             sequence: None,
             detail: format!("replica {replica} sent {rejection} ({message})"),
-            next_step: "no correct replica does this: inspect that replica's host and program, \
-                        and replace it if it goes on",
+            next_step: "no correct replica does this: inspect that replica's host and \
+                        program, and replace it if this continues",
         });
     }
 
@@ -128,8 +128,8 @@ impl Notices {
             replica: Some(replica.0),
             sequence: Some(sequence.0),
             detail: format!(
-                "{whose} answer to sequence {sequence}, request {index}, is not the one that a \
-                 quorum gave (replica {replica})"
+                "{whose} response to sequence {sequence}, request {index}, differs from the \
+                 quorum's (replica {replica})"
             ),
             next_step: "if it is always the same replica, inspect its app and host; if it \
                         changes, the app is not deterministic: run `byz doctor`",
@@ -147,8 +147,8 @@ impl Notices {
             replica: None,
             sequence: Some(sequence.0),
             detail: format!(
-                "{verdicts} requests of sequence {sequence} were answered by a certified 502: no \
-                 quorum of replicas gave one answer"
+                "{verdicts} requests of sequence {sequence} got a certified 502: no quorum \
+                 of replicas gave the same response"
             ),
             next_step: "the 502 names the cause. If the app exited or timed out, read its log; if \
                         responses differed, run `byz doctor` on its command",
@@ -175,8 +175,9 @@ impl Notices {
             replica: None,
             sequence: None,
             detail: format!("view {view} began; replica {primary} is primary"),
-            next_step: "nothing, if it stays: a quorum found the last primary too slow or gone; \
-                        if views keep changing, look at the network between the replicas",
+            next_step: "no action is needed unless this repeats: a quorum found the previous \
+                        primary too slow or unreachable; if views keep changing, check the \
+                        network between the replicas",
         });
     }
 

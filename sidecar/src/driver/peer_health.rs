@@ -174,8 +174,8 @@ fn silent(replica: ReplicaId, silence: Duration) -> Sighting {
         replica: Some(replica.0),
         sequence: None,
         detail: format!("nothing heard from replica {replica} for {seconds} s"),
-        next_step: "look whether it runs and whether the network lets it through; while it is \
-                    away it counts as one of the f faults",
+        next_step: "check that it is running and reachable; while it is down it counts as \
+                    one of the f faults",
     }
 }
 
@@ -186,11 +186,11 @@ fn slow(replica: ReplicaId, late: Duration) -> Sighting {
         replica: Some(replica.0),
         sequence: None,
         detail: format!(
-            "for {} s every vote of replica {replica} came {milliseconds} ms or more after the \
-             others'",
+            "for {} s, every vote of replica {replica} arrived at least {milliseconds} ms \
+             after the others'",
             STRETCH.as_secs()
         ),
-        next_step: "look at its host's load and disk, and at the network to it",
+        next_step: "check its host's load and disk, and the network to it",
     }
 }
 

@@ -105,7 +105,7 @@ impl Driver {
             if room != Room::None || self.stopping.is_some() {
                 break;
             }
-            tracing::warn!("no room on the disk: this replica stands still until there is some");
+            tracing::warn!("the disk is full: this replica is paused until space is freed");
             self.publish();
             let closed = async { while self.inbox.stop.recv().await.is_some() {} };
             if timeout(TIDY_INTERVAL, closed).await.is_ok() {
@@ -124,7 +124,7 @@ impl Driver {
         // A journal that finds no room for its new beginning goes on as it was.
         match self.world.parts.journal.compact(&self.replica.base()) {
             Ok(()) => self.sweep(),
-            Err(error) => tracing::warn!(%error, "the journal cannot begin anew"),
+            Err(error) => tracing::warn!(%error, "journal compaction failed"),
         }
         Ok(())
     }
@@ -172,7 +172,7 @@ impl Driver {
 /// Files that stay take room, and do no other harm.
 fn warn_unless_removed(removed: std::io::Result<()>) {
     if let Err(error) = removed {
-        tracing::warn!(%error, "long bodies that nothing needs cannot be removed");
+        tracing::warn!(%error, "cannot remove unreferenced large bodies");
     }
 }
 

@@ -19,8 +19,8 @@ pub(super) enum Obstacle {
     Unreachable { url: String, source: io::Error },
     #[error("the connection to the operator at {url} broke: {source}")]
     Broken { url: String, source: hyper::Error },
-    #[error("cannot use the authority's certificates in {}: {source}; the operator writes them \
-        to the service's ConfigMap, key ca.crt", path.display())]
+    #[error("cannot use the CA certificates in {}: {source}; the operator writes them to the \
+             service's ConfigMap, key ca.crt", path.display())]
     Authority {
         path: PathBuf,
         source: Box<dyn std::error::Error + Send + Sync>,
@@ -38,8 +38,8 @@ pub(super) enum Obstacle {
         detail: String,
     },
     #[error(
-        "the operator at {url} answered {status} with {found}; are operator and sidecar of \
-        one release?"
+        "the operator at {url} responded with {status} and {found}; are the operator and the \
+         sidecar from the same release?"
     )]
     Unexpected {
         url: String,
@@ -47,27 +47,27 @@ pub(super) enum Obstacle {
         found: &'static str,
     },
     #[error(
-        "the operator sent a membership that is not valid: {source}; are operator and \
-        sidecar of one release?"
+        "the operator sent an invalid membership: {source}; are the operator and the sidecar \
+         from the same release?"
     )]
     Membership { source: ProofError },
-    #[error("the membership in {} does not fit this replica: {what}; give the replica the volume \
-        on which it was enrolled", path.display())]
+    #[error("the membership in {} does not match this replica: {what}; give the replica the \
+             volume on which it was enrolled", path.display())]
     ForeignMembership { path: PathBuf, what: &'static str },
     #[error("the membership {} is not valid: {source}; copy it unchanged from another replica",
         path.display())]
     MembershipDamaged { path: PathBuf, source: ProofError },
-    #[error("the keys of replica {replica} are not in {}, but it is a member and others rely on \
-        its keys: restore them from a copy, or give the replica a new incarnation; nothing \
-        replaces them in silence", directory.display())]
+    #[error("the keys of replica {replica} are not in {}, but it is a member and others rely \
+             on its keys: restore them from a copy, or give the replica a new incarnation; \
+             keys are never replaced automatically", directory.display())]
     KeysLost {
         directory: PathBuf,
         replica: ReplicaId,
     },
     #[error(transparent)]
     Keys(#[from] KeystoreError),
-    #[error("cannot use {} on the replica's volume: {source}; check that it is writable and has \
-        room", path.display())]
+    #[error("cannot use {} on the replica's volume: {source}; check that it is writable and \
+             has free space", path.display())]
     Volume { path: PathBuf, source: io::Error },
 }
 

@@ -82,11 +82,11 @@ impl Volume {
     pub(super) fn check(&self, membership: &Membership, keys: &Keystore) -> Result<(), Obstacle> {
         let own = keys.member(self.replica);
         let what = if *membership.service() != self.service {
-            "it is another service's"
+            "it belongs to another service"
         } else if membership.n() != self.members {
-            "it has not as many members as there are peers"
+            "its number of members differs from the number of peers"
         } else if membership.member(self.replica) != Some(&own) {
-            "it lists other keys for this replica than those on the volume"
+            "its keys for this replica differ from those on the volume"
         } else {
             return Ok(());
         };

@@ -37,7 +37,7 @@ pub enum ConfigError {
         source: serde_yaml::Error,
     },
     /// A field's value is outside what makes sense.
-    #[error("the configuration has {field}: {found}, which cannot work: {rule}; correct it")]
+    #[error("invalid configuration value {field}: {found}; {rule}")]
     Field {
         /// The field, for instance `consensus.requestTimeout`.
         field: &'static str,

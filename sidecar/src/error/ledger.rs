@@ -30,17 +30,17 @@ pub enum LedgerError {
         found: String,
         expected: &'static str,
     },
-    #[error("the ledger {} is damaged ({what}); move {} away and start again: the replica takes \
-        everything from the others", path.display(), directory(path))]
+    #[error("the ledger {} is corrupt ({what}); move {} away and start again: the replica \
+             then fetches the ledger from the others", path.display(), directory(path))]
     Damaged { path: PathBuf, what: &'static str },
     #[error(
-        "the bodies of sequence {asked} were dropped, they are there from {first} on; what came \
-        before is in a snapshot of the app's state"
+        "the bodies of sequence {asked} were pruned, and are available from {first} on; \
+         earlier state is in a snapshot of the app"
     )]
     Pruned { asked: u64, first: u64 },
     #[error(
-        "sequence {found} cannot follow {last} in the ledger; this is a defect: keep the data \
-        directory and report it"
+        "sequence {found} cannot follow {last} in the ledger; this is a bug: keep the data \
+         directory and report it"
     )]
     Gap { last: u64, found: u64 },
     #[error(

@@ -8,13 +8,14 @@ use std::path::PathBuf;
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum SnapshotError {
-    #[error("cannot use {}: {source}; repair the disk or make room", path.display())]
+    #[error("cannot use {}: {source}; repair the disk or free space", path.display())]
     File { path: PathBuf, source: io::Error },
     #[error(
-        "the app's snapshot has more than {limit} bytes; make it smaller, or take snapshotPath out \
-         of the manifest: bodies are then kept for ever, and apps are rebuilt by replay"
+        "the app's snapshot has more than {limit} bytes; make it smaller, or remove \
+         snapshotPath from the manifest: bodies are then never pruned, and apps are rebuilt \
+         by replay"
     )]
     TooLarge { limit: u64 },
-    #[error("{} is damaged; it is not used any more, and another one is taken", path.display())]
+    #[error("{} is corrupt; it is discarded, and another snapshot is used", path.display())]
     Damaged { path: PathBuf },
 }

@@ -161,7 +161,7 @@ impl Caller {
         ordinal: u64,
     ) -> Option<http::Request<Full<Bytes>>> {
         let (request, site) = (&item.request, (self.responder.rules(), self.client.host()));
-        let lost = |error| tracing::error!(target: LOG_TARGET, %error, "the body of a request is lost; look at the disk");
+        let lost = |error| tracing::error!(target: LOG_TARGET, %error, "cannot read the body of a request; check the disk");
         let body = match &request.body {
             Body::Inline(bytes) => bytes.clone(),
             Body::Blob(blob) => self.blobs.read(blob).map_err(lost).ok()?,

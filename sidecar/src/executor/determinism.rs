@@ -67,8 +67,9 @@ impl Inputs {
         let key = self.secret.key(public.as_bytes());
         let begun = self.page.as_mut().map(|page| page.begin(time, &key));
         if let Some(Err(error)) = begun {
-            tracing::error!(target: LOG_TARGET, %error, "the app cannot be told time and randomness: its answer may \
-                differ from the others'; is there room where `app.determinism.page` is?");
+            tracing::error!(target: LOG_TARGET, %error, "cannot set the app's time and randomness, so its response may differ \
+                        from the other replicas'; check the free space at \
+                        `app.determinism.page`");
         }
     }
 }

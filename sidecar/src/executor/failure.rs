@@ -11,13 +11,13 @@ pub(super) enum CallFailure {
     #[error("nothing accepts connections at {address}: {source}")]
     Unreachable { address: String, source: io::Error },
     /// The app was started anew before anything was sent.
-    #[error("the app was started anew")]
+    #[error("the app was restarted")]
     InstanceChanged,
     /// The app closed the connection before anything was sent.
     #[error("the app closed the connection: {0}")]
     NotSent(#[source] hyper::Error),
     /// The connection broke behind the request: it may have been executed.
-    #[error("the connection to the app broke before the whole response was there: {0}")]
+    #[error("the connection to the app broke before the response was complete: {0}")]
     Broken(#[source] hyper::Error),
     /// What came back is no HTTP response that could be read: it was executed.
     #[error("the app's response is not valid HTTP: {0}")]
@@ -32,7 +32,7 @@ pub(super) enum CallFailure {
     #[error("the app takes longer than app.timeout")]
     Late,
     /// Nobody waits for it any more: it may still be executed.
-    #[error("the app did not answer in time")]
+    #[error("the app did not respond in time")]
     TimedOut,
 }
 

@@ -131,7 +131,7 @@ impl Instances {
     pub(super) fn unknown(&self) -> &'static str {
         match self.sign {
             Sign::InstanceFile(_) => "The file app.instanceFile cannot be read.",
-            Sign::Listening(_) | Sign::Downtimes => "No socket listens on the app's port here.",
+            Sign::Listening(_) | Sign::Downtimes => "No socket is listening on the app's port.",
         }
     }
 
@@ -158,8 +158,8 @@ impl Instances {
         };
         if let Err(error) = std::fs::write(&self.record, content) {
             let file = self.record.display();
-            tracing::warn!(%error, %file, "cannot note which start of the app was used; \
-                if the sidecar alone restarts now, the app may be fed twice: free disk space");
+            tracing::warn!(%error, %file, "cannot record which app instance was used; if only the sidecar \
+                        restarts now, the app may execute requests twice: free disk space");
         }
     }
 }

@@ -72,7 +72,7 @@ impl Prober {
                     }
                     return instance;
                 }
-                (Ok(()), Some(_)) => "The app was just started anew.".to_owned(),
+                (Ok(()), Some(_)) => "The app has just restarted.".to_owned(),
                 (Ok(()), None) => self.instances.unknown().to_owned(),
                 (Err(detail), _) => detail,
             };
@@ -94,7 +94,7 @@ impl Prober {
         match self.client.probe(path).await {
             Ok((status, _)) if wanted.contains(&status.as_u16()) => Ok(()),
             Ok((status, _)) => Err(format!(
-                "GET {path} (app.healthPath) answers {status}, which does not say that it is well."
+                "GET {path} (app.healthPath) returned {status}, which is not a healthy status."
             )),
             Err(failure) => {
                 self.note_down(&failure);
@@ -108,7 +108,7 @@ impl Prober {
     fn port_health(&self, checked: Result<(), CallFailure>) -> Result<(), String> {
         checked.map_err(|failure| {
             self.note_down(&failure);
-            format!("The app does not listen: {failure}. Is the app running?")
+            format!("The app is not listening: {failure}. Is the app running?")
         })
     }
 
@@ -124,7 +124,7 @@ impl Prober {
         let path = &self.applied_path;
         let refused = |what: String| {
             format!(
-                "GET {path} (app.state.appliedPath) should answer {{\"ordinal\": N}}, but {what}."
+                "GET {path} (app.state.appliedPath) must return {{\"ordinal\": N}}, but {what}."
             )
         };
         let probed = self.client.probe(path).await;

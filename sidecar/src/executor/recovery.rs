@@ -155,7 +155,7 @@ impl Recovery {
                     target: "byzantine_sidecar::executor::late",
                     ordinal,
                     %failure,
-                    "the app is not done with a late call"
+                    "the app did not finish a call that exceeded app.timeout"
                 );
                 let harmless = matches!(failure, CallFailure::Late);
                 self.call_failed(app, (late.instance, ordinal), harmless, &failure)
@@ -258,12 +258,12 @@ impl Recovery {
             self.request_restart(
                 app,
                 instance,
-                "This start of the app may have executed calls whose answers are unknown here. \
+                "This app instance may have executed calls whose responses are unknown here. \
                  Restart the app: it is rebuilt by replay.",
             );
             return;
         }
-        tracing::info!("a new start of the app: it is rebuilt");
+        tracing::info!("rebuilding a new app instance");
         app.instances().mark_used(&instance);
         self.rebuilt_from = self.executing;
         self.replayer.start_over(&mut self.health);
@@ -286,10 +286,10 @@ impl Recovery {
         match self.diverged_at {
             Some(ordinal) if applied >= ordinal => {
                 let detail = format!(
-                    "The app's own data differ from the other replicas' since call {ordinal}. \
-                    Take its data away and start it again: it is rebuilt by replay."
+                    "The app's data has differed from the other replicas' since call \
+                     {ordinal}. Remove its data and restart it: it is rebuilt by replay."
                 );
-                tracing::error!(detail, "the app cannot be used with these data");
+                tracing::error!(detail, "the app cannot be used with this data");
                 self.state = AppState::Invalid { instance };
                 self.health.publish(AppHealth {
                     diverged: Some(Diverged::Data),
@@ -351,10 +351,11 @@ impl Recovery {
     async fn await_snapshot(&mut self, app: &Caller, instance: &Instance, first: Sequence) {
         let mut changes = self.snapshots.changes();
         let detail = if app.snapshot_path().is_some() {
-            "It is rebuilt from a snapshot, which comes from the other replicas."
+            "Waiting for a snapshot from the other replicas."
         } else {
-            "Earlier calls are not kept any more, and without app.state.snapshotPath there is \
-             nothing else to rebuild it from. Give this replica a copy of the others' app data."
+            "Earlier calls were pruned, and without app.state.snapshotPath there is nothing \
+             else to rebuild the app from. Give this replica a copy of another replica's app \
+             data."
         };
         while let Some(applied) = self.applied() {
             changes.mark_unchanged();
@@ -443,8 +444,8 @@ impl Recovery {
                 self.request_restart(
                     app,
                     instance.clone(),
-                    "An answer of this app was not the one that the other replicas agreed on. \
-                     Restart the app: it is rebuilt by replay.",
+                    "A response of this app differed from the one that the other replicas \
+                     agreed on. Restart the app: it is rebuilt by replay.",
                 );
             }
             (StateKind::Durable, _) => {
@@ -459,7 +460,7 @@ impl Recovery {
     }
 
     fn request_restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
-        tracing::warn!(detail, "the app cannot be used until it is started anew");
+        tracing::warn!(detail, "the app cannot be used until it is restarted");
         app.cancel_late_call();
         self.state = AppState::Invalid { instance };
         self.health.publish(AppHealth {
@@ -473,7 +474,7 @@ impl Recovery {
     fn withdraw_restart_request(&self) {
         if matches!(self.state, AppState::Invalid { .. }) {
             self.health
-                .unhealthy("The app was started anew and does not answer yet.");
+                .unhealthy("The app was restarted and is not responding yet.");
         }
     }
 
@@ -497,10 +498,10 @@ impl Recovery {
             return;
         }
         let detail = format!(
-            "The app says it applied call {applied}, but call {ordinal} is next: \
-            its data belong to another service. Give this replica its own app data."
+            "The app reports that it applied call {applied}, but call {ordinal} is next: its \
+             data belongs to another service. Give this replica its own app data."
         );
-        tracing::error!(detail, "the app's data are foreign");
+        tracing::error!(detail, "the app's data belongs to another service");
         self.state = AppState::Invalid { instance };
         self.health.unhealthy(&detail);
     }

@@ -211,8 +211,8 @@ impl Replayer {
     async fn wait_for(&mut self, replay: &mut Replay<'_>, item: &ExecutionItem) -> CallResult {
         let limit = humantime::format_duration(replay.app.late_timeout());
         replay.health.rebuilding(&format!(
-            "The replay waits for request {}.{}, which exceeds app.timeout. It is left out \
-             if it takes longer than {limit}.",
+            "The replay is waiting for request {}.{}, which exceeds app.timeout. It is \
+             skipped if it takes longer than {limit}.",
             item.place.sequence, item.place.index
         ));
         let late = self.finish_late_call(replay.app).await;
@@ -276,7 +276,7 @@ impl Replayer {
     pub(super) fn skip_from_now_on(&mut self, ordinal: u64) {
         tracing::warn!(
             ordinal,
-            "the app did not survive or answer a call: replays leave it out"
+            "the app crashed on a call or did not respond to it; replays will skip it"
         );
         self.skipped.add(ordinal);
     }

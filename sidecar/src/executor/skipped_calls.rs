@@ -63,8 +63,8 @@ impl SkippedCalls {
         let written = std::fs::write(&new, lines.collect::<String>());
         if let Err(error) = written.and_then(|()| std::fs::rename(&new, &self.file)) {
             let file = self.file.display();
-            tracing::warn!(target: LOG_TARGET, %error, %file, "cannot note which calls the app did not answer: the \
-                next replay waits for them again; free disk space");
+            tracing::warn!(target: LOG_TARGET, %error, %file, "cannot record the skipped calls, so the next replay waits for them \
+                        again; free disk space");
         }
     }
 }

@@ -29,7 +29,7 @@ const PIECE_BYTES: usize = 64 << 10;
 pub(super) enum BulkFailure {
     #[error(transparent)]
     Call(#[from] CallFailure),
-    #[error("it answers {method} with {status}, not with 2xx")]
+    #[error("it responded to {method} with {status} instead of 2xx")]
     Refused { method: Method, status: StatusCode },
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),

@@ -46,13 +46,13 @@ pub(super) async fn restore(
         if stored.manifest.ordinal <= applied {
             return;
         }
-        health.rebuilding("It is given a snapshot of its state.");
+        health.rebuilding("Restoring a snapshot.");
         let Err(Failure { why, permanent }) = upload(snapshots, &stored, app, instance).await
         else {
             return state.set_applied(instance.clone(), stored.manifest.ordinal);
         };
         let sequence = stored.manifest.sequence.0;
-        tracing::warn!(target: LOG_TARGET, sequence, why, "the app was not rebuilt from a snapshot");
+        tracing::warn!(target: LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
         if !permanent {
             // The app may hold half of it.
             *state = AppState::Unknown;
@@ -83,7 +83,7 @@ async fn upload(
     }
     check_applied(app, manifest.ordinal).await?;
     if let Err(error) = snapshots.confirm(stored) {
-        tracing::warn!(target: LOG_TARGET, %error, "a snapshot that was used cannot be kept");
+        tracing::warn!(target: LOG_TARGET, %error, "cannot store a restored snapshot");
     }
     let (sequence, ordinal) = (manifest.sequence.0, manifest.ordinal);
     tracing::info!(target: LOG_TARGET, sequence, ordinal, "the app was rebuilt from a snapshot");
@@ -104,7 +104,7 @@ async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::permanent(format!(
-        "the app took a snapshot of its state after call {ordinal}, and says that it has \
+        "the app restored a snapshot taken after call {ordinal}, but reports that it has \
          applied call {applied}"
     )))
 }
@@ -112,7 +112,7 @@ async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
 fn mismatch(expected: Digest, found: Option<Digest>) -> String {
     let found = found.map_or_else(|| "none".to_owned(), Digest::to_base64);
     format!(
-        "the app's state is to be {} by the leaf of its last call, and it says {found} \
+        "the leaf of the app's last call has the state {}, but the app reports {found} \
          (Byzantine-State)",
         expected.to_base64()
     )

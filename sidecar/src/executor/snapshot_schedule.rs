@@ -92,7 +92,7 @@ impl SnapshotSchedule {
             Ok(writer) => self.store(writer),
             Err(failure) => {
                 let path = app.snapshot_path().unwrap_or_default();
-                tracing::warn!(target: LOG_TARGET, %failure, path, "the app gave no snapshot of its state");
+                tracing::warn!(target: LOG_TARGET, %failure, path, "the app returned no snapshot of its state");
                 let why = format!("GET {path} (app.state.snapshotPath) gave none: {failure}.");
                 self.snapshots.note_trouble(&why);
             }
@@ -122,7 +122,7 @@ impl SnapshotSchedule {
                 tracing::info!(target: LOG_TARGET, sequence, bytes, "took a snapshot of the app's state");
             }
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, %error, "a snapshot of the app's state cannot be kept");
+                tracing::warn!(target: LOG_TARGET, %error, "cannot store a snapshot of the app's state");
                 snapshots.note_trouble(&error.to_string());
             }
         });

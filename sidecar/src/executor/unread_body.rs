@@ -25,8 +25,9 @@ pub(super) async fn are_skipped(address: &str, host: &str, path: &str) -> bool {
     if tried.is_err() {
         tracing::warn!(
             target: LOG_TARGET,
-            "waited {LATE_TIMEOUT:?} for the app to answer two pipelined requests and close, so \
-             each request with a body gets a new connection: make it honour `Connection: close`"
+            "waited {LATE_TIMEOUT:?} for the app to respond to two pipelined requests and \
+             close, so each request with a body gets a new connection: make it honour \
+             `Connection: close`"
         );
     }
     tried.is_ok_and(|answers| answers.is_ok_and(|answers| is_harmless(&answers)))

@@ -95,6 +95,6 @@ fn broken(error: &dyn std::error::Error) -> Problem {
     let cause = error
         .source()
         .map_or_else(String::new, |it| format!(": {it}"));
-    let detail = format!("The body did not arrive whole: {error}{cause}");
+    let detail = format!("The body is incomplete: {error}{cause}");
     Problem::new(ProblemKind::MalformedRequest, detail)
 }

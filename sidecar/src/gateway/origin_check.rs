@@ -121,8 +121,8 @@ fn is_loopback(host: &str) -> bool {
 fn foreign(host: Option<&Authority>) -> Problem {
     let host = host.map_or("", Authority::as_str).escape_default();
     let detail = format!(
-        "The request is for `{host}`, and this gateway serves its own machine only: a page could \
-         have made that name point here."
+        "The request is for `{host}`, but this gateway serves only its own machine: a web \
+         page could have made that name resolve to it."
     );
     Problem::new(ProblemKind::ForeignHost, detail)
 }
@@ -133,8 +133,8 @@ fn cross_origin(headers: &HeaderMap) -> Problem {
         String::from_utf8_lossy(it.as_bytes())
     });
     let detail = format!(
-        "A browser sent it for a page of {}, with whatever cookies its user has here, and it may \
-         change something.",
+        "A browser sent the request for a page of {}, possibly with the user's cookies, and \
+         the request may change state.",
         origin.escape_default()
     );
     Problem::new(ProblemKind::CrossOrigin, detail)

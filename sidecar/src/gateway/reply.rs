@@ -160,6 +160,6 @@ fn add_proof(
 
 /// What cannot be while a quorum of correct replicas writes the leaves.
 fn unreadable() -> Problem {
-    let detail = "The certified answer in this replica's ledger cannot be read.";
+    let detail = "The certified response in this replica's ledger cannot be read.";
     Problem::new(ProblemKind::UnusableAnswer, detail)
 }

@@ -63,7 +63,7 @@ impl Unordered {
             .request(request, rules)
             .ok_or_else(|| unavailable("the request has no URL"))?;
         let answered = tokio::time::timeout(HEAD_TIMEOUT, self.client.request(sent)).await;
-        let answered = answered.map_err(|_| unavailable("it did not answer in 30 seconds"))?;
+        let answered = answered.map_err(|_| unavailable("it did not respond within 30 seconds"))?;
         let mut response = answered.map_err(|error| unavailable(&error.to_string()))?;
         drop_connection_fields(response.headers_mut());
         Ok(response)
@@ -108,7 +108,8 @@ fn drop_connection_fields(headers: &mut HeaderMap) {
 }
 
 fn unavailable(why: &str) -> Problem {
-    let detail = format!("The path is unordered, and this replica's app cannot be asked: {why}.");
+    let detail =
+        format!("The path is unordered, and the request to this replica's app failed: {why}.");
     Problem::new(ProblemKind::NotAccepted, detail).retry_after(1)
 }
 

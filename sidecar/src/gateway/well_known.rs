@@ -41,7 +41,7 @@ pub(super) struct About {
 /// The answer for a path below [`PREFIX`]; may read from disk.
 pub(super) fn respond(driver: &Driver, about: &About, method: &Method, path: &str) -> Reply {
     if !matches!(*method, Method::GET | Method::HEAD) {
-        let detail = format!("{method} is not possible below {PREFIX}/.");
+        let detail = format!("{method} is not allowed below {PREFIX}/.");
         let mut reply = reply::problem(&Problem::new(ProblemKind::MethodNotAllowed, detail));
         reply
             .headers_mut()
@@ -70,7 +70,7 @@ fn find(driver: &Driver, about: &About, name: &str) -> Result<Reply, Problem> {
             Some(("tile", _)) => tile(driver, name),
             Some(("proof", hashes)) => proof(driver, hashes),
             Some(("consistency", sizes)) => consistency(driver, sizes),
-            _ => Err(missing("No page has this name.")),
+            _ => Err(missing("There is no such page.")),
         },
     }
 }
@@ -100,7 +100,7 @@ fn service(driver: &Driver, about: &About) -> Reply {
 }
 
 fn consistency(driver: &Driver, sizes: &str) -> Result<Reply, Problem> {
-    let unknown = || missing("No two certified trees here have these sizes, the smaller first.");
+    let unknown = || missing("The sizes must be those of two certified trees, the smaller first.");
     let sizes = sizes.split_once('/');
     let sizes = sizes.and_then(|(first, second)| first.parse().ok().zip(second.parse().ok()));
     let (first, second) = sizes.ok_or_else(unknown)?;
@@ -113,12 +113,12 @@ fn consistency(driver: &Driver, sizes: &str) -> Result<Reply, Problem> {
 fn checkpoint(driver: &Driver) -> Result<Reply, Problem> {
     let note = driver.latest_checkpoint();
     note.map(|note| reply::document(note, TEXT)).ok_or_else(|| {
-        missing("No checkpoint is certified yet: nothing was ordered since the service began.")
+        missing("No checkpoint is certified yet, because no request has been ordered.")
     })
 }
 
 fn tile(driver: &Driver, name: &str) -> Result<Reply, Problem> {
-    let tile = Tile::parse(name).ok_or_else(|| missing("No tile of a tree has this name."))?;
+    let tile = Tile::parse(name).ok_or_else(|| missing("This is not a valid tile name."))?;
     let hashes = driver
         .ledger()
         .tile(tile)
@@ -136,15 +136,18 @@ fn proof(driver: &Driver, name: &str) -> Result<Reply, Problem> {
     let hashes = name.split_once('/');
     let hashes = hashes.and_then(|(key, leaf)| Digest::from_hex(key).zip(Digest::from_hex(leaf)));
     let (key, leaf) = hashes.ok_or_else(|| {
-        missing("A proof is named by the hashes of its key and its leaf, as the answer's Link is.")
+        missing(
+            "A proof's path consists of the hashes of its key and its leaf, as in the \
+                 response's Link header.",
+        )
     })?;
     let found = driver.ledger().answer_of_key(&key);
     let found = found.map_err(|error| unreadable(&error))?;
     let found = found.filter(|certified| Digest::of(&certified.answer.leaf) == leaf);
     let certified = found.ok_or_else(|| {
         missing(
-            "No such answer is remembered: it is unknown, not certified yet, or too old; or its \
-             key was guessed.",
+            "No such response is stored: it is unknown, not certified yet or too old, or its \
+             key is wrong.",
         )
     })?;
     Ok(reply::document(certified.proof.to_text(), TEXT))
@@ -155,6 +158,6 @@ fn missing(detail: &str) -> Problem {
 }
 
 fn unreadable(error: &LedgerError) -> Problem {
-    let detail = format!("This replica's ledger cannot be read: {error}. Ask another one.");
+    let detail = format!("This replica's ledger cannot be read: {error}. Try another gateway.");
     Problem::new(ProblemKind::NotAccepted, detail).retry_after(1)
 }

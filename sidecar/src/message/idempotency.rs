@@ -42,8 +42,8 @@ pub(crate) fn check_end(key: &str, now: UnixMillis, retention: Duration) -> Resu
         return Ok(());
     };
     let detail = format!(
-        "The key ends at {}, in milliseconds since 1970. It is {} here, and an end may be {} \
-         ahead: {} at the latest. The request was not run.",
+        "The key expires at {}, in milliseconds since 1970. The time here is {}, and an \
+         expiry may be at most {} ahead: {} at the latest. The request was not run.",
         end.0,
         now.0,
         humantime::format_duration(horizon),

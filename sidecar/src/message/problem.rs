@@ -116,14 +116,14 @@ impl ProblemKind {
             ),
             Self::KeyEndsTooLate => (
                 "key-ends-too-late",
-                "This Idempotency-Key ends too far ahead",
+                "This Idempotency-Key expires too far ahead",
             ),
-            Self::CrossOrigin => ("cross-origin", "Another site's page sent this request"),
+            Self::CrossOrigin => ("cross-origin", "A page of another origin sent this request"),
             Self::NotFound => ("not-found", "There is no such page"),
             Self::MethodNotAllowed => ("method-not-allowed", "This page can only be read"),
             Self::SlowRequest => ("slow-request", "The request did not arrive in time"),
             Self::BodyTooLarge => ("body-too-large", "The body is too large"),
-            Self::ForeignHost => ("foreign-host", "This gateway does not speak for that host"),
+            Self::ForeignHost => ("foreign-host", "This gateway does not serve that host"),
             Self::KeyReused => (
                 "key-reused",
                 "This Idempotency-Key was used with another request",
@@ -143,10 +143,10 @@ impl ProblemKind {
                 "application-error",
                 "The application responded with an error",
             ),
-            Self::Unverified => ("unverified", "No gateway gave a verified answer"),
+            Self::Unverified => ("unverified", "No gateway gave a verified response"),
             Self::NotAccepted => ("not-accepted", "This gateway did not accept the request"),
-            Self::Unsent => ("unsent", "There is no room to send the answer"),
-            Self::Undecided => ("undecided", "The answer is not decided yet"),
+            Self::Unsent => ("unsent", "The gateway has no memory to send the response"),
+            Self::Undecided => ("undecided", "The response is not certified yet"),
         }
     }
 
@@ -169,7 +169,7 @@ impl ProblemKind {
             Self::InvalidIdempotencyKey => {
                 "Send one key of 1 to 128 printable ASCII characters in double quotes, or none."
             }
-            Self::KeyEndsTooLate => "Check your clock, and name an earlier end after `until-`.",
+            Self::KeyEndsTooLate => "Check your clock, and set an earlier expiry after `until-`.",
             Self::CrossOrigin => {
                 "If the page may do this, ask the operator to name its origin in \
                  spec.http.cors.allowOrigins."
@@ -180,7 +180,9 @@ impl ProblemKind {
             Self::BodyTooLarge => {
                 "Send less at a time, or ask the operator to raise spec.http.maxBodyBytes."
             }
-            Self::ForeignHost => "Call it by the address that `byz` printed, or by localhost.",
+            Self::ForeignHost => {
+                "Use localhost or the address that `byz` printed, or allow the host with `--host`."
+            }
             Self::KeyReused => "Use a new Idempotency-Key for every new request.",
             Self::KeyEnded => "If it is still wanted, send it with a new Idempotency-Key.",
             Self::KeyGone => "Ask the application whether it took effect before you use a new key.",
@@ -208,12 +210,12 @@ impl ProblemKind {
             }
             Self::NotAccepted => "Send it again with the same Idempotency-Key, never a new one.",
             Self::Unsent => {
-                "Read the answers that are on their way, then send this request again with the \
-                 same Idempotency-Key: it runs once, and you receive its answer."
+                "Read your pending responses, then send this request again with the \
+                 same Idempotency-Key: it runs once, and you receive its response."
             }
             Self::Undecided | Self::Unverified => {
                 "It may still be executed. Send it again with the same Idempotency-Key, never a \
-                 new one: it runs once, and you receive its answer."
+                 new one: it runs once, and you receive its response."
             }
         }
     }

@@ -21,7 +21,7 @@ pub(crate) fn prepare() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE)
         .and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
     if let Err(error) = raised {
-        tracing::warn!(target: LOG_TARGET, %error, "cannot raise the limit of open files; fewer clients are served");
+        tracing::warn!(target: LOG_TARGET, %error, "cannot raise the open-files limit; fewer clients will be served");
     }
 }
 

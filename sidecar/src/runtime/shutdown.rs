@@ -32,7 +32,7 @@ impl Signals {
         tracing::info!(
             target: LOG_TARGET,
             signal = name,
-            "stopping once everything accepted is answered; signal again to stop at once"
+            "stopping after all accepted requests are finished; signal again to stop at once"
         );
         tokio::spawn(async move {
             let name = self.next().await;

@@ -87,8 +87,8 @@ impl Memory {
         tracing::error!(
             target: LOG_TARGET,
             lost,
-            "this replica does not know any more what it voted for: it abstains until the others \
-             have gone past it, and takes what it lacks from them"
+            "this replica has lost the record of its votes: it abstains until the others \
+             have passed them, and fetches what it lacks from them"
         );
         telemetry.observe(Sighting {
             kind: ObservationKind::DamagedJournal,
@@ -98,8 +98,8 @@ impl Memory {
                 "replica {} lost its votes and abstains: {lost}",
                 self.replica
             ),
-            next_step: "wait until it votes again; if it was not you who took its files away, look \
-                        at its disk. The damaged files are kept beside the new ones",
+            next_step: "wait until it votes again; unless you removed its files, check its \
+                        disk. Corrupt files are kept beside the new ones",
         });
     }
 }

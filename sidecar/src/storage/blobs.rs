@@ -145,7 +145,7 @@ impl BlobStore {
         if Blob::of(&bytes) == *blob {
             return Ok(bytes);
         }
-        let text = format!("the body {} has rotted", blob.digest);
+        let text = format!("the body {} is corrupt", blob.digest);
         Err(io::Error::new(ErrorKind::InvalidData, text))
     }
 

@@ -36,8 +36,8 @@ pub(crate) fn ledger(
                 target: LOG_TARGET,
                 what,
                 aside = %aside.display(),
-                "this replica's ledger is damaged and was set aside: it takes everything from the \
-                 others; look at its disk"
+                "this replica's ledger is corrupt and was quarantined; the replica fetches \
+                 it from the others. Check its disk"
             );
             Ok(open()?)
         }

@@ -54,50 +54,72 @@ impl Metrics {
         let metrics = Self {
             quorum_latency: make.histograms(
                 "quorum_latency_seconds",
-                "From a batch's PRE-PREPARE to the end of each phase.",
+                "Time from a batch's PRE-PREPARE until a quorum completes each phase.",
                 "phase",
             )?,
-            view: make.gauge("view", "The current view, or the one being changed to.")?,
+            view: make.gauge(
+                "view",
+                "The current view, or the target view during a view change.",
+            )?,
             view_changes: make.counters(
                 "view_changes_total",
-                "Views left, by what their primary failed at.",
+                "View changes, by reason.",
                 "reason",
             )?,
-            view_change_duration: make.seconds(
-                "view_change_duration_seconds",
-                "From leaving a view to entering the next.",
-            )?,
+            view_change_duration: make
+                .seconds("view_change_duration_seconds", "Duration of view changes.")?,
             is_primary: make.gauge("is_primary", "1 while this replica is the primary.")?,
-            peers_connected: make.gauge("peers_connected", "Other replicas with a link up.")?,
-            executed_sequence: make.gauge("executed_sequence", "Executed by this app.")?,
+            peers_connected: make.gauge(
+                "peers_connected",
+                "Number of other replicas that this replica is connected to.",
+            )?,
+            executed_sequence: make.gauge(
+                "executed_sequence",
+                "The last sequence that this replica's app has executed.",
+            )?,
             certified_sequence: make.gauge("certified_sequence", "The last certified sequence.")?,
             divergences: make.counters(
                 "divergences_total",
-                "Sequences where a replica's answer was not the settled one.",
+                "Sequences in which a replica's response differed from the certified one, by \
+                 replica.",
                 "replica",
             )?,
             verdicts: make.counter(
                 "verdicts_total",
-                "Requests answered by a certified 502: the replicas' answers differed.",
+                "Requests that got a certified 502 because no quorum of replicas gave the \
+                 same response.",
             )?,
             equivocations: make.counters(
                 "equivocations_total",
-                "Proofs that a replica signed two different votes where one is allowed.",
+                "Proofs that a replica signed two conflicting votes, by replica.",
                 "replica",
             )?,
-            rejections: make.counters("rejections_total", "Messages refused.", "kind")?,
+            rejections: make.counters(
+                "rejections_total",
+                "Peer messages that were rejected, by kind.",
+                "kind",
+            )?,
             journal_fsync: make.seconds(
                 "journal_fsync_duration_seconds",
-                "Waiting for the journal's disk.",
+                "Duration of journal syncs.",
             )?,
             http_requests: make.histograms(
                 "http_request_duration_seconds",
-                "Answering clients, by status code.",
+                "Duration of client requests, by status code.",
                 "code",
             )?,
-            app_roundtrip: make.seconds("app_roundtrip_seconds", "Calls of the app.")?,
-            batch_size: make.histogram("batch_size", "Requests in proposed batches.", &SIZES)?,
-            queue_depth: make.gauges("queue_depth", "What waits in this replica.", "queue")?,
+            app_roundtrip: make
+                .seconds("app_roundtrip_seconds", "Duration of requests to the app.")?,
+            batch_size: make.histogram(
+                "batch_size",
+                "Number of requests in each proposed batch.",
+                &SIZES,
+            )?,
+            queue_depth: make.gauges(
+                "queue_depth",
+                "Items in this replica's queues, by queue.",
+                "queue",
+            )?,
             registry: make.0,
         };
         metrics.begin(membership);
@@ -167,9 +189,12 @@ struct Maker(Registry);
 impl Maker {
     /// What never changes within an epoch.
     fn constants(&self, membership: &Membership) -> prometheus::Result<()> {
-        let quorum = self.gauge("quorum", "Replicas that make a quorum (q).")?;
+        let quorum = self.gauge("quorum", "Number of replicas in a quorum (q).")?;
         quorum.set(integer(membership.order_quorum()));
-        let faults = self.gauge("fault_tolerance", "Faulty replicas tolerated (f).")?;
+        let faults = self.gauge(
+            "fault_tolerance",
+            "Number of faulty replicas that the service tolerates (f).",
+        )?;
         faults.set(integer(membership.f()));
         Ok(())
     }

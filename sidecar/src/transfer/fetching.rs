@@ -96,13 +96,7 @@ impl Transfer {
         match self.parts.snapshots.part(manifest) {
             Ok(part) => {
                 let missing = part.missing().len();
-                tracing::info!(
-                    sequence,
-                    bytes,
-                    missing,
-                    ?sources,
-                    "bringing a snapshot over"
-                );
+                tracing::info!(sequence, bytes, missing, ?sources, "fetching a snapshot");
                 self.fetching.current = Some(Current {
                     snapshot,
                     part,
@@ -217,7 +211,7 @@ impl Transfer {
         match current.part.put(index, bytes) {
             Ok(true) => {}
             Ok(false) => {
-                tracing::warn!(%from, index, "a chunk of a snapshot is not what was offered");
+                tracing::warn!(%from, index, "a snapshot chunk does not match its manifest");
                 self.fetching.liars.insert(from);
                 if let Some(current) = &mut self.fetching.current {
                     current.sources.retain(|source| *source != from);
@@ -237,7 +231,7 @@ impl Transfer {
         let taken = beside(move || snapshots.take_over(current.part, current.expected)).await;
         match taken {
             Ok(()) => {
-                tracing::info!(sequence, "a snapshot was brought over");
+                tracing::info!(sequence, "fetched a snapshot");
                 // The executor asks again if it is of no use.
                 self.parts.snapshots.satisfied();
             }
@@ -246,7 +240,7 @@ impl Transfer {
     }
 
     fn in_trouble(&mut self, why: &str) {
-        tracing::error!(why, "a snapshot cannot be brought over");
+        tracing::error!(why, "cannot fetch a snapshot");
         self.parts.snapshots.note_trouble(why);
         self.fetching.current = None;
     }

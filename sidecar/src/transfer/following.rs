@@ -38,7 +38,7 @@ impl Transfer {
                 let sequence = self.parts.ledger.sequence().0;
                 tracing::info!(
                     sequence,
-                    "the ledger was brought over; this replica takes part"
+                    "state transfer is complete; this replica has rejoined"
                 );
                 self.command(Command::Resume).await
             }
@@ -58,7 +58,7 @@ impl Transfer {
         let end = self.parts.ledger.tip();
         tracing::info!(
             sequence = end.sequence.0,
-            "the others have dropped what comes next: it comes without bodies"
+            "the other replicas have pruned the next entries; fetching them without bodies"
         );
         self.following = Some(Following {
             follower: Follower::new(&end),
@@ -104,7 +104,7 @@ impl Transfer {
             Ok(None) if following.follower.next() == next => return Ok(()),
             Ok(None) => {}
             Err(rejection) => {
-                tracing::warn!(%from, ?rejection, "entries are not those that were certified");
+                tracing::warn!(%from, ?rejection, "fetched entries do not match their certificate");
                 return self.ask_for_entries(1).await;
             }
         }

@@ -240,19 +240,15 @@ async fn well_known_pages_are_served() {
         ("/policy", 200, "quorum q"),
         ("/checkpoint", 404, "No checkpoint"),
         ("/tile/0/000.p/1", 404, "not grown"),
-        ("/tile/x", 404, "No tile"),
-        ("/proof/00/00", 404, "as the answer's Link is"),
-        (
-            &format!("/proof/{}", "0".repeat(64)),
-            404,
-            "as the answer's Link is",
-        ),
+        ("/tile/x", 404, "not a valid tile name"),
+        ("/proof/00/00", 404, "Link header"),
+        (&format!("/proof/{}", "0".repeat(64)), 404, "Link header"),
         (
             &format!("/proof/{0}/{0}", "0".repeat(64)),
             404,
-            "No such answer is remembered",
+            "No such response is stored",
         ),
-        ("/nothing", 404, "No page"),
+        ("/nothing", 404, "no such page"),
     ] {
         let response = send(&service, Request::get(format!("{prefix}{path}")), "").await;
         let body = String::from_utf8_lossy(response.body()).into_owned();

@@ -74,9 +74,7 @@ impl Violation {
     /// What is wrong, for the client.
     pub(in crate::gateway) fn detail(self) -> &'static str {
         match self {
-            Self::LineEnding => {
-                "A line of the head does not end in CR LF, or a CR stands elsewhere."
-            }
+            Self::LineEnding => "A line of the head does not end in CR LF, or contains another CR.",
             Self::Byte => {
                 "The head has a control character, or its first line has a byte above 127."
             }
@@ -86,12 +84,10 @@ impl Violation {
             Self::Host => "There must be exactly one Host, a host name with or without a port.",
             Self::ContentLength => "There must be at most one Content-Length, of digits only.",
             Self::TransferEncoding => {
-                "There may be one Transfer-Encoding, `chunked`, and only in HTTP/1.1."
+                "There must be at most one Transfer-Encoding, `chunked`, and only in HTTP/1.1."
             }
-            Self::TwoLengths => {
-                "Transfer-Encoding and Content-Length together say where the body ends twice."
-            }
-            Self::Chunk => "The chunked body is framed wrongly.",
+            Self::TwoLengths => "The request has both Transfer-Encoding and Content-Length.",
+            Self::Chunk => "The chunked body is malformed.",
             Self::TooLarge => "The head has more than 64 KiB or more than 1,024 fields.",
             Self::Slow => "The head of the request did not arrive within 10 seconds.",
         }

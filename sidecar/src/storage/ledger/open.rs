@@ -94,7 +94,7 @@ impl Ledger {
         let entry: StoredEntry = self.decoded(bytes.value(), "its last entry cannot be read")?;
         let frontier = self.frontier(&read, entry.size)?;
         if sequence.value() != entry.sequence.0 || frontier.root() != entry.root {
-            return Err(self.damaged("its tree is not that of its last entry"));
+            return Err(self.damaged("its tree does not match its last entry"));
         }
         let certificate = self.covering(&read, entry.sequence)?;
         self.advance(LedgerState {
@@ -114,7 +114,7 @@ impl Ledger {
                 .collect()
         })?;
         let frontier = Frontier::from_parts(size, hashes);
-        frontier.map_err(|_| self.damaged("its size is impossible"))
+        frontier.map_err(|_| self.damaged("its size is invalid"))
     }
 
     /// A number among the facts.
@@ -124,7 +124,7 @@ impl Ledger {
             return Ok(None);
         };
         let number = <[u8; 8]>::try_from(bytes.value());
-        let number = number.map_err(|_| self.damaged("a number of its own cannot be read"))?;
+        let number = number.map_err(|_| self.damaged("its metadata cannot be read"))?;
         Ok(Some(u64::from_be_bytes(number)))
     }
 }
@@ -134,7 +134,7 @@ impl Ledger {
 /// in its own tables, it panics.
 fn opened(path: &Path, builder: &redb::Builder) -> Result<Database> {
     let rotten = || {
-        let (path, what) = (path.to_owned(), "pages of it are not what was written");
+        let (path, what) = (path.to_owned(), "its pages fail their checksums");
         LedgerError::Damaged { path, what }
     };
     let open = || {

@@ -45,7 +45,7 @@ impl Ledger {
         };
         let entry = self.entry(&read, leaf.sequence)?;
         let settled = entry.answers.get(leaf.index as usize);
-        let settled = settled.ok_or_else(|| self.damaged("a key names no answer"))?;
+        let settled = settled.ok_or_else(|| self.damaged("a key refers to a missing response"))?;
         let answer = with_body(settled, body).answer;
         let proof = self.prove(&answer, entry.size_before + u64::from(leaf.index))?;
         Ok(proof.map(|proof| Proved { answer, proof }))
@@ -73,7 +73,7 @@ impl Ledger {
         };
         let text = |bytes: &[u8]| {
             let text = String::from_utf8(bytes.to_vec());
-            text.map_err(|_| self.damaged("an answer's leaf or field block is no text"))
+            text.map_err(|_| self.damaged("a response's leaf or field block is not text"))
         };
         Ok(Some(TlogProof {
             leaf: text(&answer.leaf)?,
@@ -163,7 +163,7 @@ impl Ledger {
 
     fn body(&self, read: &ReadTransaction, sequence: Sequence, index: u32) -> Result<Option<Body>> {
         let bytes = read.open_table(ANSWERS)?.get((sequence.0, index))?;
-        let what = "an answer's body cannot be read";
+        let what = "a response's body cannot be read";
         bytes.map(|it| self.decoded(it.value(), what)).transpose()
     }
 

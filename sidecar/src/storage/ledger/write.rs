@@ -96,7 +96,7 @@ impl Ledger {
             nodes.extend(leaves.flat_map(|leaf| tree.append(leaf_hash(leaf))));
         }
         if tree.root() != certified.checkpoint.certificate.root {
-            return Err(self.damaged("the certified root is not that of its leaves"));
+            return Err(self.damaged("the certified root does not match its leaves"));
         }
         Ok(nodes)
     }

@@ -53,7 +53,7 @@ async fn a_rotten_ledger_is_set_aside_and_brought_over() {
     rot_everywhere(&data.join("ledger.redb"));
     service.start().await;
     tells_of_its_lost_votes(&service).await;
-    assert!(service.console().contains("is damaged and was set aside"));
+    assert!(service.console().contains("is corrupt and was quarantined"));
     assert!(data.join("damaged/ledger.redb").exists());
     comes_back(&mut service, &mut wallet).await;
 }
@@ -108,7 +108,7 @@ async fn a_lost_key_is_reported_and_the_others_serve_on() {
     wallet.check("without").await;
     let console = async || service.console();
     until("the lost key is reported", console, |console| {
-        console.contains("vote.key") && console.contains("cannot be made again")
+        console.contains("vote.key") && console.contains("cannot be regenerated")
     })
     .await;
     assert!(
