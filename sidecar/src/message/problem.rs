@@ -3,6 +3,9 @@
 //! Each says what happened, why, and what to do next. Some are certified, so a document is a pure
 //! function of its kind and detail.
 
+#[cfg(test)]
+mod reference;
+
 use bytes::Bytes;
 use http::StatusCode;
 use serde::Serialize;
@@ -15,6 +18,7 @@ const MAX_DETAIL: usize = 600;
 
 /// What can go wrong between a client and its certified answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[cfg_attr(test, derive(strum::VariantArray))]
 pub enum ProblemKind {
     /// 400: the bytes are no unambiguous HTTP request.
     MalformedRequest,

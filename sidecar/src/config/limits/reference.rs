@@ -1,0 +1,225 @@
+//! Adds up the limits, and generates `docs/reference/limits.md`.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use byzantine_consensus::limits::{
+    BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, EXTENDED_FIELD_BYTES, EXTENDED_REQUEST_BYTES,
+    GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES,
+    SEQUENCES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
+};
+
+use super::*;
+
+/// The memory limit that a sidecar is given.
+const SIDECAR_BYTES: usize = 256 << 20;
+
+/// Idle, as measured: the program, and what its libraries need.
+const PROGRAM_BYTES: usize = 15_000_000;
+
+/// An idle or waiting connection, and what HTTP/2 adds to it; both are estimates.
+const CONNECTION_BYTES: usize = 2_000;
+const HTTP2_BYTES: usize = 24_000;
+
+/// The usual service: four replicas, and the longest body.
+const REPLICAS: usize = 4;
+const BODY: usize = 1 << 20;
+
+/// What may fill memory, how much of it, and what happens then.
+type Row = (String, usize, &'static str);
+
+fn rows() -> Vec<Row> {
+    [of_clients(), of_agreement(), of_peers_and_disk()].concat()
+}
+
+fn of_clients() -> Vec<Row> {
+    let evicted = "the address with the most connections loses the one that was idle longest";
+    let pool = |what: &str, bytes| (what.to_owned(), bytes, "further ones wait");
+    vec![
+        ("the program, idle".into(), PROGRAM_BYTES, ""),
+        (
+            format!("{CLIENT_CONNECTIONS} client connections"),
+            CLIENT_CONNECTIONS * CONNECTION_BYTES,
+            evicted,
+        ),
+        (
+            format!("{HTTP2_CONNECTIONS} of them with HTTP/2, {CLIENT_STREAMS} streams each"),
+            HTTP2_CONNECTIONS * HTTP2_BYTES,
+            evicted,
+        ),
+        (
+            "pool: requests that wait for admission".into(),
+            QUEUED_BYTES,
+            "HTTP/1.1 requests wait unread; HTTP/2 requests get 503",
+        ),
+        pool("pool: requests in progress", ADMITTED_BYTES),
+        pool("pool: read buffers of uploads", UPLOAD_BUFFER_BYTES),
+        pool("pool: large request bodies", body_bytes(BODY)),
+        pool("pool: large responses", body_bytes(BODY)),
+        pool("pool: responses on unordered paths", STREAMED_BYTES),
+        (
+            "queued requests whose clients have gone".into(),
+            ABANDONED_BYTES,
+            "they are dropped",
+        ),
+    ]
+}
+
+fn of_agreement() -> Vec<Row> {
+    vec![
+        (
+            format!("votes for a window of {SEQUENCES} sequences"),
+            SEQUENCES * REPLICAS * (LIST_FRAME + PROMISE_FRAME),
+            "later ones are ignored, and requested when the window has moved",
+        ),
+        (
+            "requests in the window's batches".into(),
+            SEQUENCES * BATCH_BYTES,
+            "further requests go into the next batch",
+        ),
+        (
+            "requests that each replica sent or forwarded".into(),
+            REPLICAS * 2 * HELD_BYTES,
+            "further ones are ignored, and requested when a batch refers to them",
+        ),
+        (
+            "responses".into(),
+            COMPARED_BYTES + UNCERTIFIED_BYTES_AT_MOST + BATCH_REQUESTS * (INLINE_BYTES + 4_800),
+            "the oldest are left to the ledger; nothing new is ordered until some are certified",
+        ),
+    ]
+}
+
+fn of_peers_and_disk() -> Vec<Row> {
+    let frame = frame_bytes(REPLICAS, BODY);
+    vec![
+        (
+            "a message of each peer".into(),
+            (REPLICAS - 1) * frame,
+            "the connection is closed and the peer is reported",
+        ),
+        (
+            "what each peer has not read yet".into(),
+            (REPLICAS - 1) * (LINK_BYTES + frame),
+            "the connection is closed; the peer requests what it missed",
+        ),
+        (
+            "the journal's next write".into(),
+            usize::try_from(JOURNAL_BYTES).unwrap(),
+            "it is written at once",
+        ),
+        (
+            "the ledger's next write".into(),
+            TAIL_BYTES,
+            "it is written at once",
+        ),
+        (
+            "pages of the ledger".into(),
+            LEDGER_BYTES,
+            "others are read from disk",
+        ),
+    ]
+}
+
+fn page() -> String {
+    let mut page = format!(
+        "# Limits\n\nThe largest request or response body is `spec.http.maxBodyBytes` (`byz run -f` reads the same field):\n1 MiB by default and 8 MiB at most. A larger upload gets 413.\n\nThis page is \
+         generated from the constants that the programs use\n(`crates/consensus/src/limits.rs`, \
+         `sidecar/src/config/limits.rs`).\n\n## Memory of a sidecar\n\nFour replicas, \
+         `maxBodyBytes` {BODY}.\n\n| Item | Maximum, MB | At the limit |\n|---|---:|---|\n"
+    );
+    for (what, bytes, then) in rows() {
+        writeln!(page, "| {what} | {:.1} | {then} |", megabytes(bytes)).unwrap();
+    }
+    let sum = rows().iter().map(|(_, bytes, _)| bytes).sum();
+    writeln!(
+        page,
+        "| **Total** | **{:.0}** | |\n\nMore replicas need more memory: \
+         a RESOLVE may contain every promise of a window. Idempotency keys are stored on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
+         files, and use memory only while they are sent. Give a sidecar a memory limit of 256Mi.\n",
+        megabytes(sum)
+    )
+    .unwrap();
+    page + &long_fields() + &backpressure() + &others()
+}
+
+fn long_fields() -> String {
+    let longer = extended_frame_bytes(REPLICAS, BODY) - frame_bytes(REPLICAS, BODY);
+    let more = 2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
+    format!(
+        "With behavior version 2, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
+         responses and peers grow by {:.0} MB in total. Give the sidecars of such a service 320Mi.\n\n",
+        megabytes(more)
+    )
+}
+
+fn backpressure() -> String {
+    let share = |pool: usize| pool / 2 / REQUEST_OVERHEAD;
+    format!(
+        "## Backpressure\n\n\
+         A request that does not fit into a pool waits, and the gateway does not read the rest of it meanwhile. Waiting does\n\
+         not count against the timeouts for a head, a body or a response. Addresses take turns. One address, such as an\n\
+         ingress, may use as much of a pool as remains free for all others: half, if it is alone.\n\n\
+         | Item | Limit | At the limit |\n|---|---|---|\n\
+         | requests in progress, from one address | up to {}; fewer with large heads | others wait |\n\
+         | of those, with a chunked body or one above {INLINE_BYTES} bytes | {} | others wait; small requests pass them |\n\
+         | open responses on unordered paths, to one address | {} | others wait {} seconds, then 503 |\n\
+         | the wait for any other pool | {} seconds | 503 with `Retry-After` |\n\
+         | the wait to be sent to the other replicas | {} seconds | 503 with `Retry-After`; the request has not run |\n\n\
+         A sidecar raises its open-files limit to the hard limit and keeps up to 768 descriptors for itself. If the rest is\n\
+         less than {CLIENT_CONNECTIONS}, it logs how many connections it serves. The listen backlog is 8192, or `net.core.somaxconn`\n\
+         if that is lower. An HTTP/2 connection can hold about 0.2 MB outside the pools while a head is incomplete.\n\n",
+        share(ADMITTED_BYTES),
+        share(UPLOAD_BUFFER_BYTES),
+        share(STREAMED_BYTES),
+        STREAMED_WAIT.as_secs(),
+        MEMORY_WAIT.as_secs(),
+        DISPATCH_WAIT.as_secs(),
+    )
+}
+
+fn others() -> String {
+    format!(
+        "## Requests\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | a request or response body | `http.maxBodyBytes`, {BLOB_BYTES} at most | 413; a certified 502 |\n\
+         | a request's head | 64 KiB, 1,024 fields; with behavior version 1, 16 KiB, 100 forwarded fields and 1 KiB of their names | 431 |\n\
+         | an encoded request, without a large body | {EXTENDED_REQUEST_BYTES} bytes; with behavior version 1, {REQUEST_BYTES} | refused |\n\
+         | a response's fields, with behavior version 2 | {EXTENDED_FIELD_BYTES} bytes | a certified 502 |\n\
+         | requests of one gateway in flight | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
+         | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\
+         | a key's expiry | `http.keyRetention` ahead | 400; once it has passed a certified 408, ten minutes later 410 |\n\
+         | time to send a head | 10 seconds | 408 |\n\
+         | time to send a body | 30 seconds | 408 |\n\
+         | an idle connection | 75 seconds | closed |\n\
+         | the app's response time | `app.timeout` | a certified 502; other requests wait until the app responds |\n\n\
+         ## Stopping\n\n\
+         On SIGTERM a gateway closes its port and its idle connections, and finishes the requests that have reached it.\n\
+         Requests that are still not admitted after 7.5 seconds get 503. The replica keeps voting while other replicas that\n\
+         are stopping have requests to finish, and leaves 18 seconds after the signal at the latest. A replica that stops\n\
+         alone waits only for its own clients.\n\n\
+         ## Disk\n\nWith less than an eighth of the disk free (at least 40 MB, at most 256 MB) a replica's gateway \
+         refuses new requests with 503, prunes what\n`storage.ledger.keepBodies` allows, and resumes \
+         when space is freed. With less than a quarter of that the replica pauses.\n"
+    )
+}
+
+fn megabytes(bytes: usize) -> f64 {
+    let kilobytes = u32::try_from(bytes / 1000).unwrap();
+    f64::from(kilobytes) / 1000.0
+}
+
+#[test]
+fn all_limits_together_are_what_a_sidecar_may_use() {
+    let sum: usize = rows().iter().map(|(_, bytes, _)| bytes).sum();
+    assert!(sum <= SIDECAR_BYTES, "{sum}: {:#?}", rows());
+}
+
+#[test]
+fn the_page_of_limits_is_what_the_constants_say() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/limits.md");
+    if std::env::var_os("BYZANTINE_REWRITE").is_some() {
+        std::fs::write(&path, page()).unwrap();
+    }
+    let written = std::fs::read_to_string(&path).unwrap_or_default();
+    assert_eq!(written, page(), "BYZANTINE_REWRITE=1 updates the page");
+}
