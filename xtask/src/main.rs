@@ -1,6 +1,6 @@
-//! The project's own chores; `cargo xtask` lists them.
+//! The project's development tasks; `cargo xtask` lists them.
 //!
-//! What cargo, clippy, cargo-deny and others do is theirs; a chore here puts commands together.
+//! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
 mod bugs;
 mod ci;
@@ -12,6 +12,7 @@ mod documents;
 mod fuzz;
 mod images;
 mod ingress;
+mod modules;
 mod nightly;
 mod releases;
 mod rules;
@@ -19,38 +20,38 @@ mod stories;
 
 use std::process::ExitCode;
 
-/// What a chore came to: nothing, or what went wrong and what to do next.
+/// The result of a task: nothing, or what went wrong and what to do next.
 type Done = Result<(), String>;
 
 const USAGE: &str = "\
-Usage: cargo xtask CHORE
+Usage: cargo xtask TASK
 
   demo [--keep]                  the wallet on four replicas: one is killed, every proof checked
   acceptance [WORD]              the long tests, with real processes
-  programs [NAME...]             programs that nobody changed: do replicas answer alike?
+  programs [NAME...]             unmodified third-party programs on four replicas
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
   releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
                                  (--programs DIR: use its byz and wallet from there)
   ingress [OPTIONS]              benchmark: thousands of connections from one address
-  e2e [WORD]                     the stories on a Kubernetes cluster
+  e2e [WORD]                     the e2e tests on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
-  kind up|load|down              a cluster of kind, with the images
-  check                          which crate links which; what documents, rules and bugs name
+  kind up|load|down              a kind cluster with the images
+  check                          dependency order; paths in documents, rules and bugs
   rules                          the functions that implement each rule of the protocol
-  models                         small models of the rules, searched to the end
+  models                         small models of the rules, checked exhaustively
   bugs [NAME...]                 built-in bugs: each must be found
   ci                             everything that must pass before a change lands
   nightly                        everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
-  soak [OPTIONS]                 the wallet for long, under load and kills";
+  soak [OPTIONS]                 a long run of the wallet under load and kills";
 
 const MODELS: &str = "cargo run --locked --release --package byzantine-models";
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
-    let chore = arguments.next();
+    let task = arguments.next();
     let rest: Vec<String> = arguments.collect();
-    let done = match chore.as_deref() {
+    let done = match task.as_deref() {
         Some("demo") => demo::run(&rest),
         Some("acceptance") => demo::acceptance(&rest),
         Some("programs") => demo::programs(&rest),
@@ -84,6 +85,7 @@ fn main() -> ExitCode {
 
 fn check() -> Done {
     directions::check()?;
+    modules::check()?;
     bugs::check()?;
     documents::check()?;
     rules::check()
