@@ -7,13 +7,15 @@ use std::thread;
 use std::time::Instant;
 
 use crate::Done;
-use crate::command::{built, command, output, timed, timed_beside};
+use crate::command::{command, output, root, timed, timed_beside};
 
 /// What to check, and the command that checks it, here and by hand. `--all-targets` are not all:
 /// the long tests are left out of `cargo test`, and so of those. Steps behind a `&` run beside the
 /// others, and take what these leave of the processors.
 const STEPS: &str = "
     & simulations: nice -n 19 {sim} ci --schedules 10000 --minutes 75 --from {seed}
+    installation: cargo install --locked --path cli
+    packages: cargo package --locked --no-verify --allow-dirty --workspace {shipped}
     format: cargo fmt --all --check
     directions and documents: cargo xtask check
     lints: cargo clippy --locked --workspace --all-targets -- --deny warnings
@@ -24,14 +26,14 @@ const STEPS: &str = "
      licenses bans sources
     advisories: cargo deny --locked check advisories
     programs: cargo build --locked --workspace --bins --examples
-    tests: cargo test --locked --workspace --no-fail-fast
+    tests: cargo test
     release fixtures: cargo test --locked --workspace --test fixtures
     preload on musl: cargo test --locked --workspace --test preload -- --ignored musl::
     preload on old glibc: cargo test --locked --workspace --test preload -- --ignored old_glibc::
     preload in runtimes: cargo test --locked --workspace --test preload -- --ignored runtimes::
     preload in a container: cargo test --locked --workspace --test preload -- --ignored container
-    demo: {programs}demo
-    documented commands: python3 -B testing/manual/run.py target/installed/bin {programs}
+    demo: cargo xtask demo
+    documented commands: python3 -B testing/manual/run.py target/installed/bin target/debug
     runner of documented commands: python3 -B -m unittest discover testing/manual
     JavaScript client and page: sh clients/js/check
     Python client and others' software: bash clients/python/check
@@ -44,6 +46,11 @@ const STEPS: &str = "
 const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
      --features jemalloc --";
 
+/// Leaves the crates of the workspace that are shipped.
+const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
+     --exclude byzantine-e2e* --exclude byzantine-fuzzing --exclude byzantine-models \
+     --exclude byzantine-simulator --exclude wallet --exclude xtask";
+
 /// Names steps that this machine cannot do, separated by commas; `.ci/run` finds them out.
 const SKIP: &str = "BYZANTINE_SKIP";
 
@@ -54,7 +61,6 @@ pub(crate) fn run() -> Done {
 /// Runs commands one after the other, and prints how long each took.
 pub(crate) fn run_all(steps: &'static str) -> Done {
     let (beginning, seed) = (Instant::now(), seed()?);
-    let programs = built("").display().to_string();
     let skipped = std::env::var(SKIP).unwrap_or_default();
     let (mut summary, mut failed, mut beside) = (Vec::new(), Vec::new(), Vec::new());
     for (name, line) in steps
@@ -66,7 +72,8 @@ pub(crate) fn run_all(steps: &'static str) -> Done {
             continue;
         }
         let line = line.replace("{sim}", SIM).replace("{seed}", &seed);
-        let mut step = command(&line.replace("{programs}", &programs));
+        let mut step = command(&line.replace("{shipped}", SHIPPED));
+        step.env("CARGO_INSTALL_ROOT", root().join("target/installed"));
         if let Some(name) = name.strip_prefix("& ") {
             beside.push((name, thread::spawn(move || timed_beside(name, &mut step))));
             continue;

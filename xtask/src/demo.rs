@@ -5,14 +5,13 @@ use std::process::Command;
 use crate::Done;
 use crate::command::{BUILD_ALL, built, command, run as run_command};
 
-/// What the demonstration runs. As for tests, most of it is compiled once for a newcomer's first
-/// two commands.
+/// The programs that the soak test runs.
 const BUILD: &str =
     "cargo build --locked --package byz --package wallet --package byzantine-acceptance";
 
 pub(crate) fn run(arguments: &[String]) -> Done {
-    println!("Building byz and the wallet (the first time this takes a few minutes)");
-    run_command(&mut command(BUILD))?;
+    println!("Building the programs (the first build takes a few minutes)");
+    run_command(&mut command(BUILD_ALL))?;
     run_command(Command::new(built("demo")).args(arguments))
 }
 

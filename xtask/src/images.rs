@@ -62,10 +62,11 @@ fn archive(name: &str) -> PathBuf {
 /// Compiles the programs; where they are.
 fn compile(arguments: &[String]) -> Result<PathBuf, String> {
     let mut build = command(BUILD_ALL);
-    run_command(build.args(arguments))?;
     let release = arguments.iter().any(|argument| argument == "--release");
+    build.args(arguments.iter().filter(|argument| *argument != "--release"));
+    run_command(build.args(release.then_some("--profile=dist")))?;
     Ok(root().join(if release {
-        "target/release"
+        "target/dist"
     } else {
         "target/debug"
     }))

@@ -14,6 +14,7 @@ const SEARCHES: &str = "
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
     HTTP against a bare app: env BYZANTINE_FULL=1 cargo xtask acceptance differential::
     byz as it is shipped: cargo build --locked --release --package byz
+    packages build: cargo package --locked --allow-dirty --workspace {shipped}
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
     many connections: cargo xtask ingress
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty

@@ -21,7 +21,14 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     if names.is_empty() {
         return Err("no story has that in its name; `e2e/tests/stories` has them all".to_owned());
     }
-    let told = prepare(&cluster).and_then(|()| tell(&cluster, &names));
+    let told = prepare(&cluster).and_then(|()| {
+        let readme = if arguments.is_empty() {
+            run_readme(&cluster)
+        } else {
+            Ok(())
+        };
+        tell(&cluster, &names).and(readme)
+    });
     told.and(cluster.release())
 }
 
@@ -30,6 +37,20 @@ fn prepare(cluster: &Cluster) -> Done {
     let mut archives = images::archives().chain(images::third_party()?);
     cluster.start()?;
     archives.try_for_each(|archive| cluster.load(&archive))
+}
+
+/// Runs the README's Kubernetes commands as they are written, and removes their service.
+fn run_readme(cluster: &Cluster) -> Done {
+    let [commands, removed] = [
+        "python3 -B testing/manual/run.py --kubernetes target/installed/bin target/debug",
+        "kubectl delete byzantineservice wallet --ignore-not-found --cascade=foreground --timeout=2m",
+    ]
+    .map(|line| {
+        let mut step = command(line);
+        cluster.environment(&mut step);
+        crate::command::run(&mut step)
+    });
+    commands.and(removed)
 }
 
 fn tell(cluster: &Cluster, names: &[&str]) -> Done {

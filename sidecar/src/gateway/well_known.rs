@@ -19,10 +19,10 @@ pub(super) const PREFIX: &str = "/.well-known/byzantine";
 const TEXT: &str = "text/plain; charset=utf-8";
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
-const MODULE: &str = include_str!("../../../clients/js/byzantine.js");
-const PAGE: &str = include_str!("../../../clients/js/page/index.html");
-const SCRIPT: &str = include_str!("../../../clients/js/page/page.js");
-const STYLE: &str = include_str!("../../../clients/js/page/page.css");
+const MODULE: &str = include_str!("../../assets/byzantine.js");
+const PAGE: &str = include_str!("../../assets/index.html");
+const SCRIPT: &str = include_str!("../../assets/page.js");
+const STYLE: &str = include_str!("../../assets/page.css");
 
 /// What the page may do. It connects anywhere, since its user may name further gateways.
 const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; \
