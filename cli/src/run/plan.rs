@@ -160,6 +160,7 @@ fn from_manifest(
         path: file.to_owned(),
         source: Box::new(source),
     })?;
+    service.warnings().iter().for_each(crate::output::warn);
     if let Some(given) = arguments.state {
         return Err(CliError::Option {
             option: "--state",
