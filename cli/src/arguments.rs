@@ -7,16 +7,28 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
+#[cfg(target_os = "linux")]
 use crate::audit::AuditArguments;
+#[cfg(target_os = "linux")]
 use crate::bench::BenchArguments;
 use crate::call::CallArguments;
+#[cfg(target_os = "linux")]
 use crate::doctor::DoctorArguments;
+#[cfg(target_os = "linux")]
 use crate::keygen::KeygenArguments;
 use crate::output::printable;
 use crate::policy::PolicyArguments;
 use crate::proxy::ProxyArguments;
+#[cfg(target_os = "linux")]
 use crate::run::{GuardArguments, RunArguments, SidecarArguments};
+#[cfg(target_os = "linux")]
 use crate::status::StatusArguments;
+#[cfg(not(target_os = "linux"))]
+use crate::unsupported::{
+    Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
+    Ignored as GuardArguments, Ignored as KeygenArguments, Ignored as RunArguments,
+    Ignored as SidecarArguments, Ignored as StatusArguments,
+};
 use crate::verify::VerifyArguments;
 
 /// Run, call and inspect HTTP services that tolerate crashed and malicious replicas.

@@ -5,8 +5,11 @@ use std::path::PathBuf;
 
 use byzantine_proof::ProofError;
 use byzantine_resource::ResourceError;
+#[cfg(target_os = "linux")]
 use byzantine_sidecar::SidecarError;
+#[cfg(target_os = "linux")]
 use byzantine_sidecar::keystore::KeystoreError;
+#[cfg(target_os = "linux")]
 use byzantine_sidecar::ledger::LedgerError;
 
 /// A command that failed.
@@ -250,12 +253,21 @@ pub(crate) enum CliError {
         findings: String,
         next: &'static str,
     },
+    #[cfg(target_os = "linux")]
     #[error("{0}")]
     Sidecar(#[from] SidecarError),
+    #[cfg(target_os = "linux")]
     #[error("{0}")]
     Keystore(#[from] KeystoreError),
+    #[cfg(target_os = "linux")]
     #[error("{0}")]
     Ledger(#[from] LedgerError),
+    #[cfg(not(target_os = "linux"))]
+    #[error(
+        "this command requires Linux\n  next: run it in a Linux container, a virtual machine or \
+         WSL; call, proxy, verify and policy work here"
+    )]
+    NeedsLinux,
 }
 
 fn data_options(directories: &[PathBuf]) -> String {

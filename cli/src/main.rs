@@ -2,26 +2,42 @@
 //!
 //! Exit codes: 0 done or verified · 1 failed or not verified · 2 wrong use · 3 cannot decide.
 
+#![cfg_attr(
+    not(target_os = "linux"),
+    expect(
+        dead_code,
+        reason = "shared modules also serve the commands that need Linux"
+    )
+)]
+
 mod arguments;
+#[cfg(target_os = "linux")]
 mod audit;
+#[cfg(target_os = "linux")]
 mod bench;
 mod call;
 mod client;
 mod data;
+#[cfg(target_os = "linux")]
 mod doctor;
 mod error;
 mod explanation;
 mod files;
 mod http_client;
 mod instant;
+#[cfg(target_os = "linux")]
 mod keygen;
 mod membership;
 mod output;
 mod policy;
 mod proxy;
 mod request;
+#[cfg(target_os = "linux")]
 mod run;
+#[cfg(target_os = "linux")]
 mod status;
+#[cfg(not(target_os = "linux"))]
+mod unsupported;
 mod verify;
 
 use std::process::ExitCode;
@@ -44,15 +60,21 @@ fn main() -> ExitCode {
 
 fn dispatch(command: Command) -> Result<ExitCode, CliError> {
     match command {
+        #[cfg(target_os = "linux")]
         Command::Run(arguments) => block_on(run::execute(*arguments)),
         Command::Call(arguments) => block_on(call::execute(arguments)),
         Command::Proxy(arguments) => block_on(proxy::execute(arguments)),
         Command::Verify(arguments) => verify::execute(&arguments),
         Command::Policy(arguments) => block_on(policy::execute(arguments)),
+        #[cfg(target_os = "linux")]
         Command::Status(arguments) => block_on(status::execute(arguments)),
+        #[cfg(target_os = "linux")]
         Command::Doctor(arguments) => block_on(doctor::execute(arguments)),
+        #[cfg(target_os = "linux")]
         Command::Audit(arguments) => audit::execute(&arguments),
+        #[cfg(target_os = "linux")]
         Command::Bench(arguments) => block_on(bench::execute(arguments)),
+        #[cfg(target_os = "linux")]
         Command::Keygen(arguments) => keygen::execute(&arguments),
         Command::Completions(arguments) => {
             let mut script = Vec::new();
@@ -61,8 +83,12 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
             output::print_bytes(&script);
             Ok(ExitCode::SUCCESS)
         }
+        #[cfg(target_os = "linux")]
         Command::Sidecar(arguments) => block_on(run::sidecar(arguments)),
+        #[cfg(target_os = "linux")]
         Command::Guard(arguments) => run::guard(&arguments),
+        #[cfg(not(target_os = "linux"))]
+        _ => Err(CliError::NeedsLinux),
     }
 }
 

@@ -21,6 +21,8 @@ const STEPS: &str = "
     lints: cargo clippy --locked --workspace --all-targets -- --deny warnings
     lints of the long tests: cargo clippy --locked --workspace --test acceptance --test abuse \
      --test stories --test fixtures --test releases -- --deny warnings
+    client commands for Windows: cargo clippy --locked --package byz \
+     --target x86_64-pc-windows-gnu -- --deny warnings
     lints of scripts: bash .ci/lint/check
     licences, bans and sources: cargo deny --locked check --hide-inclusion-graph \
      licenses bans sources
