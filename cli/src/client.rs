@@ -26,7 +26,9 @@ use crate::instant::now_ms;
 use crate::{files, output};
 pub(crate) use failure::CallFailure;
 use failure::Failure;
-pub(crate) use key::{Key, fresh_key};
+pub(crate) use key::Key;
+#[cfg(target_os = "linux")]
+pub(crate) use key::fresh_key;
 use largest::Largest;
 pub(crate) use refusal::Refusal;
 use refusal::Tally;
