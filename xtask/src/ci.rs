@@ -13,8 +13,8 @@ use crate::command::{command, output, root, timed, timed_beside};
 /// the long tests are left out of `cargo test`, and so of those. Steps behind a `&` run beside the
 /// others, and take what these leave of the processors.
 const STEPS: &str = "
-    & simulations: nice -n 19 {sim} ci --schedules 10000 --minutes 75 --from {seed}
     installation: cargo install --locked --path cli
+    & simulations: nice -n 19 {sim} ci --schedules 10000 --minutes 75 --from {seed}
     packages: cargo package --locked --no-verify --allow-dirty --workspace {shipped}
     format: cargo fmt --all --check
     directions and documents: cargo xtask check
