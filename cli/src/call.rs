@@ -27,9 +27,9 @@ The request goes to the first URL. If that gateway is down or slow, or its respo
 verify, the request goes to the next one with the same Idempotency-Key, so it runs at most once.
 Only a certified response is printed.
 
-Options follow curl, with two differences. --output selects the format, and -o the file. A body
-that is valid JSON is sent as application/json, and any other single -d as application/octet-stream;
-use --data for a form.
+The options below follow curl; others, such as -L and -F, are rejected with an alternative. Unlike
+in curl, --output selects the format and only -o the file. A body that is valid JSON is sent as
+application/json, and any other single -d as application/octet-stream; use --data for a form.
 
 Examples:
   byz call http://127.0.0.1:15080/balances --policy policy
@@ -38,7 +38,7 @@ Examples:
   byz call -i -o response http://127.0.0.1:15080/ --policy policy
 
 Exit codes: 0 a verified response (with any status), 1 no response verified, 2 usage error,
-3 no gateway responded, 22 an error status with --fail.")]
+3 the gateways were unreachable or refused the request, 22 an error status with --fail.")]
 pub(crate) struct CallArguments {
     /// An optional method, the URL, and fallback gateways (scheme, host and port are enough)
     #[arg(value_name = "[METHOD] URL", required = true)]

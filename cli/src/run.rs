@@ -110,7 +110,8 @@ pub(crate) struct RunArguments {
     #[arg(long, value_name = "PATH")]
     applied_path: Option<String>,
     /// A path without side effects that returns 2xx while the app is healthy; probes are not
-    /// ordered [default: any response to GET / except a 5xx]
+    /// ordered [default: only the port is checked; without provided determinism, any response to
+    /// GET / except a 5xx]
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
     /// What to do when the response to a replayed write differs from the certified one [default:

@@ -135,8 +135,8 @@ fn page() -> String {
     writeln!(
         page,
         "| **Total** | **{:.0}** | |\n\nMore replicas need more memory: \
-         a RESOLVE may contain every promise of a window. Idempotency keys are stored on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
-         files, and use memory only while they are sent. Give a sidecar a memory limit of 256Mi.\n",
+         the largest protocol message grows with their number. Idempotency keys are stored on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
+         files, and use memory only while they are sent. With behavior version 1, a memory limit of 256Mi is enough.\n",
         megabytes(sum)
     )
     .unwrap();
@@ -147,7 +147,7 @@ fn long_fields() -> String {
     let longer = extended_frame_bytes(REPLICAS, BODY) - frame_bytes(REPLICAS, BODY);
     let more = 2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
     format!(
-        "With behavior version 2, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
+        "With behavior version 2, which new services have, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
          responses and peers grow by {:.0} MB in total. Give the sidecars of such a service 320Mi.\n\n",
         megabytes(more)
     )
@@ -187,7 +187,7 @@ fn others() -> String {
          | a response's fields, with behavior version 2 | {EXTENDED_FIELD_BYTES} bytes | a certified 502 |\n\
          | requests of one gateway in flight | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
          | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\
-         | a key's expiry | `http.keyRetention` ahead | 400; once it has passed a certified 408, ten minutes later 410 |\n\
+         | a key's expiry | `http.keyRetention` ahead | 400. After the expiry: a certified 408, and ten minutes later 410 |\n\
          | time to send a head | 10 seconds | 408 |\n\
          | time to send a body | 30 seconds | 408 |\n\
          | an idle connection | 75 seconds | closed |\n\

@@ -15,7 +15,8 @@ const HEAD: &str = "\
 
 ## Verification errors
 
-`byz verify`, `byz call`, `byz proxy` and the clients report one of these codes when a response does not verify.
+`byz verify`, `byz call`, `byz proxy` and the clients report one of these codes when a response does not verify. The
+[JavaScript](../../clients/js/README.md) and [Python](../../clients/python/README.md) clients add codes for timeouts and connection failures.
 
 | Code | Meaning | What to do |
 |---|---|---|
@@ -26,7 +27,8 @@ const PROBLEMS: &str = "
 
 A gateway's own errors are `application/problem+json` documents (RFC 9457) with the members `type`, `title`, `status`, `detail`
 and `nextStep`. `type` is `https://byzantine.dev/problems/` followed by the name below. A certified error is the agreed result
-of the request and carries a proof: a retry with the same `Idempotency-Key` gets it again.
+of the request and carries a proof: a retry with the same `Idempotency-Key` gets it again. The text of these errors is
+part of the proof format, and does not change between releases.
 
 | Status | Name | Certified | Title | What to do |
 |---|---|---|---|---|
