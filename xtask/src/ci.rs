@@ -42,7 +42,7 @@ const STEPS: &str = "
     third-party servers: cargo xtask programs fastapi-sql pypiserver mcp-python
     acceptance: cargo xtask acceptance
     abuse: cargo xtask abuse
-    stories on a cluster: cargo xtask e2e";
+    e2e tests on a cluster: cargo xtask e2e";
 
 /// The simulator at its fastest.
 const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
@@ -100,7 +100,7 @@ pub(crate) fn run_all(steps: &'static str) -> Done {
         return Ok(());
     }
     Err(format!(
-        "failed: {}\nThe command above each repeats it alone.",
+        "failed: {}\nTo repeat a step, run the command printed above its output.",
         failed.join(", ")
     ))
 }

@@ -19,7 +19,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         .filter_map(|line| line.strip_suffix(": test"));
     let names: Vec<_> = names.collect();
     if names.is_empty() {
-        return Err("no story has that in its name; `e2e/tests/stories` has them all".to_owned());
+        return Err("no e2e test has that in its name; see `e2e/tests/stories`".to_owned());
     }
     let told = prepare(&cluster).and_then(|()| {
         let readme = if arguments.is_empty() {

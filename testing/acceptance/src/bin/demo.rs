@@ -55,9 +55,9 @@ async fn main() {
     verify_offline(&responses, &service.policy_file());
     println!(
         "\nOne of four replicas, the primary, died in the middle. No payment was lost or made \
-         twice,\nthe total never changed, and every answer carries the signatures of a quorum.\n\
+         twice,\nthe total never changed, and every response carries the signatures of a quorum.\n\
          All of this took {:.1} s.\n\
-         \nNext: byz run -- YOUR-PROGRAM, or the tour in README.md.",
+         \nNext: byz run -- YOUR-PROGRAM, or docs/guides/quickstart.md.",
         beginning.elapsed().as_secs_f64()
     );
     if arguments.keep {
@@ -142,9 +142,7 @@ impl Story {
         );
         let sum: u64 = OPENING.iter().map(|(_, opening)| opening).sum();
         assert_eq!(total["total"], json!(sum), "the total");
-        say(&format!(
-            "balances {balances}, total {sum}: as they must be."
-        ));
+        say(&format!("balances {balances}, total {sum}, as expected."));
     }
 
     /// Every request once more, from a client that ignores proofs: the same key gives the first
@@ -165,7 +163,7 @@ impl Story {
             saved.push(path);
         }
         say(&format!(
-            "{} answers, each equal to the first one; saved.",
+            "{} responses, each equal to the first one; saved.",
             saved.len()
         ));
         saved
@@ -197,20 +195,20 @@ fn kill(service: &Service, victim: u8) {
     });
     step(&format!(
         "Killed replica {victim}, the primary: sidecar (process {sidecar}) and wallet (process \
-         {app}), with SIGKILL. Nothing was saved in its last moment."
+         {app}), with SIGKILL."
     ));
 }
 
 /// `byz run` starts it again; it fetches what it missed and votes again.
 async fn wait_for_return(service: &mut Service, victim: u8) {
     step(&format!(
-        "Waiting until replica {victim} is back and has what it missed."
+        "Waiting until replica {victim} has restarted and caught up."
     ));
     let beginning = Instant::now();
     caught_up(service, victim).await;
     let status = service.status(victim).await.unwrap_or_default();
     say(&format!(
-        "{:.1} s later its ledger is the others' ledger: {} entries, root {}.",
+        "{:.1} s later its ledger matches the others': {} entries, root {}.",
         beginning.elapsed().as_secs_f64(),
         status.ledger_size,
         status.ledger_root
@@ -231,7 +229,7 @@ fn as_bytes(call: &Call, host: &str) -> Vec<u8> {
 }
 
 fn verify_offline(responses: &[PathBuf], policy: &Path) {
-    step("Verifying every saved answer with `byz verify`, offline, against the policy file.");
+    step("Verifying every saved response with `byz verify`, offline, against the policy file.");
     let verify = |path: &Path| {
         let (policy, path) = (policy.to_string_lossy(), path.to_string_lossy());
         byz(["verify", "--policy", &policy, &path])
@@ -255,7 +253,7 @@ fn verify_offline(responses: &[PathBuf], policy: &Path) {
     std::fs::write(&altered, bytes).expect("the data directory takes a file");
     let refused = verify(&altered);
     assert_ne!(refused.code, Some(0), "{} was accepted", altered.display());
-    say("One digit of one answer changed: refused.");
+    say("One digit of one response changed: refused.");
     say(refused.errors.lines().next().unwrap_or_default());
 }
 
