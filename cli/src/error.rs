@@ -95,7 +95,7 @@ pub(crate) enum CliError {
              or a string in double quotes"
     )]
     Key { key: String },
-    #[error("no verified answer:\n{attempts}\n  next: {next}")]
+    #[error("no verified response:\n{attempts}\n  next: {next}")]
     NoAnswer {
         attempts: String,
         next: String,
