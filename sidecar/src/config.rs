@@ -483,7 +483,10 @@ app: {address: '127.0.0.1:8080', secret: s}
     fn wrong_fields_are_named() {
         let cases = [
             ("colour: red", "colour"),
-            ("consensus: {requestTimeout: soon}", "`soon` is no duration"),
+            (
+                "consensus: {requestTimeout: soon}",
+                "`soon` is not a duration",
+            ),
             ("consensus: {requestTimeout: 1us}", "requestTimeout"),
             ("consensus: {checkpointInterval: 1}", "checkpointInterval"),
             ("http: {maxBodyBytes: 0}", "maxBodyBytes"),

@@ -96,10 +96,12 @@ impl Enroller {
             match self.learn(&credentials.keys).await {
                 Ok(membership) if membership == credentials.membership => return,
                 Ok(_) => {
-                    tracing::error!("the operator's membership differs from the one on this volume")
+                    tracing::error!(
+                        "the operator's membership differs from the one on this volume"
+                    );
                 }
                 Err(obstacle) => {
-                    tracing::info!(%obstacle, "the operator has not confirmed the enrolment yet")
+                    tracing::info!(%obstacle, "the operator has not confirmed the enrolment yet");
                 }
             }
             tokio::time::sleep(jittered(pause)).await;

@@ -326,9 +326,7 @@ impl Executor {
         };
         let mut attempts = 0;
         while attempts < MAX_ATTEMPTS {
-            let Some(instance) = self.recovery.bring_to(&mut self.app, ordinal).await else {
-                return None;
-            };
+            let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
             let Some(request) = self.app.begin(execution, item, ordinal) else {
                 break;
             };

@@ -125,7 +125,7 @@ async fn a_member_whose_volume_was_lost_is_told_so_and_never_replaced() {
     // The keys alone: the membership still says whose they were.
     std::fs::remove_dir_all(replicas[3].volume.join("keys")).unwrap();
     let why = replicas[3].enrol_until(EnrolmentState::KeysLost).await;
-    assert!(why.contains("nothing replaces them"), "{why}");
+    assert!(why.contains("never replaced automatically"), "{why}");
     assert!(!replicas[3].volume.join("keys").exists());
 }
 

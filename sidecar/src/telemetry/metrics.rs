@@ -48,6 +48,10 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    #[allow(
+        clippy::too_many_lines,
+        reason = "a table with one entry for each metric"
+    )]
     pub(super) fn new(membership: &Membership) -> prometheus::Result<Self> {
         let make = Maker(Registry::new_custom(Some("byzantine".to_owned()), None)?);
         make.constants(membership)?;
