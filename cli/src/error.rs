@@ -207,6 +207,7 @@ pub(crate) enum CliError {
     Mount { source: io::Error },
     #[error("cannot start {what}: {source}\n  next: check the limits on processes and memory")]
     Spawn { what: String, source: io::Error },
+    #[cfg(target_os = "linux")]
     #[error(
         "{what} crashed {count} times within a minute; the last time, it {how}\n{output}  log: \
          {}\n  next: {next}", .log.display()
