@@ -47,7 +47,7 @@ async fn a_killed_primary_is_replaced_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_vanishes_is_replaced_within_a_second() {
+async fn a_primary_that_vanishes_is_replaced_before_the_timeout() {
     Network::tell(async |network| {
         let mut waits = Vec::new();
         for _ in 0..full_measure().map_or(1, |kills| kills.div_ceil(10)) {
