@@ -14,15 +14,15 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: byzantine-operator-0.1.0
 rules:
-  # Whose token enrols: asked, never kept.
+  # Authenticate sidecars that enrol.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
-  # Whether replicas share a node or a zone.
+  # Check whether replicas share a zone.
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get]
-  # What the users write, and what is told them in return.
+  # Read the resources and report their status.
   - apiGroups: [byzantine.dev]
     resources: [byzantineservices]
     verbs: [get, list, watch]
@@ -32,15 +32,14 @@ rules:
   - apiGroups: [byzantine.dev]
     resources: [byzantineservices/finalizers]
     verbs: [update]
-  # What a service is made of: made, and put back when it drifts. What goes with the service is
-  # removed by Kubernetes' own garbage collection, volumes included where they are to go.
+  # Create and reconcile a service's objects. Kubernetes garbage collection deletes them.
   - apiGroups: [""]
     resources: [persistentvolumeclaims, services]
     verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, watch, create, patch, update]
-  # From which a service's randomness is made: once, and never read.
+  # Create each service's randomness Secret. The operator never reads it.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
@@ -53,11 +52,11 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Revisions that no replica needs any more.
+  # Store each replica's revisions, and delete unused ones.
   - apiGroups: [apps]
     resources: [controllerrevisions]
     verbs: [get, list, watch, create, patch, delete]
-  # A rollout deletes one pod at a time; its StatefulSet makes the next.
+  # A rollout deletes one pod at a time, and its StatefulSet recreates it.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, delete]
@@ -66,7 +65,7 @@ rules:
     verbs: [create, patch]
 ---
 # Source: byzantine-operator/templates/rbac.yaml
-# In its own namespace: the authority that signs its enrolment certificate.
+# The Secret with the enrolment CA, in the operator's own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -104,11 +103,11 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: byzantine-operator-0.1.0
 rules:
-  # Whose token enrols: asked, never kept.
+  # Authenticate sidecars that enrol.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
-  # Whether replicas share a node or a zone.
+  # Check whether replicas share a zone.
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get]
@@ -128,7 +127,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: byzantine-operator-0.1.0
 rules:
-  # What the users write, and what is told them in return.
+  # Read the resources and report their status.
   - apiGroups: [byzantine.dev]
     resources: [byzantineservices]
     verbs: [get, list, watch]
@@ -138,15 +137,14 @@ rules:
   - apiGroups: [byzantine.dev]
     resources: [byzantineservices/finalizers]
     verbs: [update]
-  # What a service is made of: made, and put back when it drifts. What goes with the service is
-  # removed by Kubernetes' own garbage collection, volumes included where they are to go.
+  # Create and reconcile a service's objects. Kubernetes garbage collection deletes them.
   - apiGroups: [""]
     resources: [persistentvolumeclaims, services]
     verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, watch, create, patch, update]
-  # From which a service's randomness is made: once, and never read.
+  # Create each service's randomness Secret. The operator never reads it.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
@@ -159,11 +157,11 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Revisions that no replica needs any more.
+  # Store each replica's revisions, and delete unused ones.
   - apiGroups: [apps]
     resources: [controllerrevisions]
     verbs: [get, list, watch, create, patch, delete]
-  # A rollout deletes one pod at a time; its StatefulSet makes the next.
+  # A rollout deletes one pod at a time, and its StatefulSet recreates it.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, delete]
@@ -186,7 +184,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: byzantine-operator-0.1.0
 rules:
-  # What the users write, and what is told them in return.
+  # Read the resources and report their status.
   - apiGroups: [byzantine.dev]
     resources: [byzantineservices]
     verbs: [get, list, watch]
@@ -196,15 +194,14 @@ rules:
   - apiGroups: [byzantine.dev]
     resources: [byzantineservices/finalizers]
     verbs: [update]
-  # What a service is made of: made, and put back when it drifts. What goes with the service is
-  # removed by Kubernetes' own garbage collection, volumes included where they are to go.
+  # Create and reconcile a service's objects. Kubernetes garbage collection deletes them.
   - apiGroups: [""]
     resources: [persistentvolumeclaims, services]
     verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, watch, create, patch, update]
-  # From which a service's randomness is made: once, and never read.
+  # Create each service's randomness Secret. The operator never reads it.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
@@ -217,11 +214,11 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Revisions that no replica needs any more.
+  # Store each replica's revisions, and delete unused ones.
   - apiGroups: [apps]
     resources: [controllerrevisions]
     verbs: [get, list, watch, create, patch, delete]
-  # A rollout deletes one pod at a time; its StatefulSet makes the next.
+  # A rollout deletes one pod at a time, and its StatefulSet recreates it.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, delete]
@@ -230,7 +227,7 @@ rules:
     verbs: [create, patch]
 ---
 # Source: byzantine-operator/templates/rbac.yaml
-# In its own namespace: the authority that signs its enrolment certificate.
+# The Secret with the enrolment CA, in the operator's own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
