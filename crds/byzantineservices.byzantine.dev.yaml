@@ -71,7 +71,7 @@ spec:
                     maxItems: 64
                     type: array
                   command:
-                    description: Entrypoint. Defaults to that of the image.
+                    description: Entrypoint. Defaults to that of the image. Required with `launcher` or `Directory` state.
                     items:
                       type: string
                     maxItems: 64
@@ -80,15 +80,15 @@ spec:
                     default: false
                     description: |-
                       Whether up to 16 GET and HEAD requests may run at once. They must not change state or affect
-                      each other. Rejected with `Provided` determinism, which is the default for `Memory` state,
-                      and has no effect with `Durable` state.
+                      each other. Rejected with `Provided` determinism, which is the default for `Memory` and
+                      `Directory` state, and has no effect with `Durable` state.
                     type: boolean
                   determinism:
                     description: |-
                       Source of the app's wall clock and random numbers. `Provided`: a preloaded library gives all
                       replicas the same values, and requests run one at a time. `Own`: the app uses the
                       `Byzantine-Time` and `Byzantine-Seed` request headers, or needs neither. Defaults to `Provided`
-                      for `Memory` state and to `Own` otherwise.
+                      for `Memory` and `Directory` state and to `Own` otherwise.
                     enum:
                     - Provided
                     - Own
@@ -228,6 +228,11 @@ spec:
                     x-kubernetes-validations:
                     - message: it is not an image reference; write a reference such as `registry.example/wallet@sha256:…`
                       rule: self.matches('^[!-~]+$')
+                  launcher:
+                    description: |-
+                      Whether the launcher starts `command`, which extends `Provided` determinism to Go programs
+                      and statically linked programs. Apps with `Directory` state always use the launcher.
+                    type: boolean
                   port:
                     default: 8080
                     description: Port that the app listens on. The sidecar uses 15080, 15081 and 15082.
@@ -294,6 +299,19 @@ spec:
                         x-kubernetes-validations:
                         - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                      exclude:
+                        description: |-
+                          Patterns of disposable files, such as `*.log` or `cache/**`. They are left out of snapshots
+                          and deleted at every start of the app. Only for `Directory` state.
+                        items:
+                          maxLength: 256
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a file pattern must be relative to the state directory and have no dot segments or control characters; write a pattern such as `*.log` or `cache/**`
+                            rule: self.matches('^[^/\\x00-\\x1f][^\\x00-\\x1f]*$') && !self.matches('(^|/)[.][.]?(/|$)')
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
                       mountPath:
                         description: Where the app's volume is mounted. Required for `Durable` state and not allowed otherwise.
                         maxLength: 1024
@@ -301,6 +319,15 @@ spec:
                         x-kubernetes-validations:
                         - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
                           rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                      path:
+                        description: |-
+                          Directory in the container in which the app keeps its state. It starts empty. Required for
+                          `Directory` state on Kubernetes and not allowed for other types. `byz run` ignores it.
+                        maxLength: 1024
+                        type: string
+                        x-kubernetes-validations:
+                        - message: the directory must be an absolute path without dot segments, spaces or a trailing slash, outside /byzantine, /dev, /proc, /sys and /tmp; write a path such as `/data`
+                          rule: self.matches('^(/[!-.0-~]+)+$') && !self.matches('/[.][.]?(/|$)|^/(byzantine|dev|proc|sys|tmp)(/|$)')
                       replay:
                         description: |-
                           What happens when a replayed write does not reproduce the certified response. `Strict`: the
@@ -311,10 +338,18 @@ spec:
                         - Strict
                         - Report
                         type: string
+                      restartEvery:
+                        description: |-
+                          Number of calls to the app between restart points, at which every replica stops its app,
+                          snapshots the directory and starts the app again. Defaults to 5000. Only for `Directory`
+                          state.
+                        maximum: 1000000000.0
+                        minimum: 10.0
+                        type: integer
                       snapshotPath:
                         description: |-
                           Path at which `GET` returns the whole state and `PUT` replaces it. Snapshots shorten replays
-                          and allow old bodies to be dropped. Not allowed for `None` state.
+                          and allow old bodies to be dropped. Not allowed for `None` or `Directory` state.
                         maxLength: 1024
                         type: string
                         x-kubernetes-validations:
@@ -324,15 +359,29 @@ spec:
                         default: Memory
                         description: |-
                           `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
-                          requests. `Durable`: the app stores its state on a volume, together with the ordinal of the
-                          last request applied.
+                          requests. `Directory`: the app keeps files or SQLite databases in one directory, which is
+                          snapshotted at restart points. `Durable`: the app stores its state on a volume, together
+                          with the ordinal of the last request applied.
                         enum:
                         - None
                         - Memory
                         - Durable
+                        - Directory
                         type: string
                     type: object
                     x-kubernetes-validations:
+                    - message: 'app.state.path: a Directory app needs a volume; set the directory in which it stores its data'
+                      rule: self.type != 'Directory' || has(self.path)
+                    - message: 'app.state: only a Directory app has path, exclude and restartEvery; remove them, or choose Directory'
+                      rule: self.type == 'Directory' || (!has(self.path) && !has(self.restartEvery) && (!has(self.exclude) || size(self.exclude) == 0))
+                    - message: 'app.state.snapshotPath: the snapshots of a Directory app are taken from its files; remove it, or choose Memory'
+                      rule: self.type != 'Directory' || !has(self.snapshotPath)
+                    - message: app.state.path is immutable because a replay must find the files where they were; create a new service
+                      rule: '!has(self.path) || !has(oldSelf.path) || self.path == oldSelf.path'
+                    - message: app.state.exclude is immutable because it determines which files a replay finds; create a new service
+                      rule: 'has(self.exclude) ? (has(oldSelf.exclude) ? self.exclude == oldSelf.exclude : size(self.exclude) == 0) : (!has(oldSelf.exclude) || size(oldSelf.exclude) == 0)'
+                    - message: app.state.restartEvery is immutable because all replicas must restart their apps at the same sequences; create a new service
+                      rule: '(has(self.restartEvery) ? self.restartEvery : 5000) == (has(oldSelf.restartEvery) ? oldSelf.restartEvery : 5000)'
                     - message: app.state.type is immutable because it determines what the volumes hold; create a new service
                       rule: self.type == oldSelf.type
                     - message: 'app.state.appliedPath: a Durable app must report the last request that it applied; set the path that returns {"ordinal": N}, or choose Memory'
@@ -362,7 +411,15 @@ spec:
                 - message: app.determinism is immutable because a replay must reproduce the original time and random numbers; create a new service
                   rule: has(self.determinism) == has(oldSelf.determinism) && (!has(self.determinism) || self.determinism == oldSelf.determinism)
                 - message: 'app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or set `determinism: Own`'
-                  rule: '!self.concurrentReads || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type != ''Memory'')'
+                  rule: '!self.concurrentReads || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type in [''None'', ''Durable''])'
+                - message: app.launcher is immutable because a replay must reproduce the original time and random numbers; create a new service
+                  rule: self.state.type == 'Directory' || (has(self.launcher) && self.launcher) == (has(oldSelf.launcher) && oldSelf.launcher)
+                - message: 'app.launcher: with Own determinism, the launcher has no effect; remove it, or set `determinism: Provided`'
+                  rule: '!has(self.launcher) || !self.launcher || self.state.type == ''Directory'' || (has(self.determinism) ? self.determinism == ''Provided'' : self.state.type == ''Memory'')'
+                - message: 'app.command: the launcher replaces the image''s entrypoint and must know what to start; set app.command to the image''s ENTRYPOINT, and app.args to its CMD'
+                  rule: (self.state.type != 'Directory' && !(has(self.launcher) && self.launcher)) || (has(self.command) && size(self.command) > 0)
+                - message: 'app.files: a restore replaces everything in app.state.path; mount the files elsewhere'
+                  rule: '!has(self.state.path) || !has(self.files) || self.files.all(f, !(f.mountPath + ''/'').startsWith(self.state.path + ''/''))'
               consensus:
                 default:
                   checkpointInterval: 128

@@ -76,7 +76,7 @@ pub fn problems(service: &ByzantineService) -> Vec<Problem> {
     let mut manifest = Manifest::new(service.name_any(), service.spec.app.clone());
     manifest.metadata.namespace = service.namespace();
     manifest.spec = service.spec.0.clone();
-    manifest.problems()
+    [manifest.problems(), manifest.pod_problems()].concat()
 }
 
 /// The status of a service whose spec cannot be followed: nothing of it is touched.

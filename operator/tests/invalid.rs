@@ -47,6 +47,14 @@ fn changes() -> Vec<Case> {
 /// Mistakes inside what Kubernetes defines, which `byz run` passes over.
 const LEFT_TO_KUBERNETES: [&str; 1] = ["app-resources-as-a-list"];
 
+/// Mistakes in fields that `byz run` does not need.
+const ONLY_IN_PODS: [&str; 4] = [
+    "app-launcher-without-command",
+    "state-directory-with-files-inside",
+    "state-directory-without-command",
+    "state-directory-without-path",
+];
+
 #[test]
 fn byz_run_refuses_them_too() {
     let cases = creations();
@@ -55,7 +63,12 @@ fn byz_run_refuses_them_too() {
         assert_eq!(case.documents.len(), 1, "{}", case.name);
         let left = LEFT_TO_KUBERNETES.contains(&case.name.as_str());
         let read = byzantine_resource::read(&case.documents[0]);
-        assert_eq!(read.is_ok(), left, "{}: {read:?}", case.name);
+        let in_pods = ONLY_IN_PODS.contains(&case.name.as_str());
+        assert_eq!(read.is_ok(), left || in_pods, "{}: {read:?}", case.name);
+        if let Ok(service) = read {
+            let problems = service.pod_problems();
+            assert_eq!(problems.len(), usize::from(in_pods), "{}", case.name);
+        }
     }
 }
 

@@ -92,9 +92,13 @@ impl<'a> Field<'a> {
 
     fn is_immutable(&self) -> bool {
         let unchanged = format!("self.{0} == oldSelf.{0}", self.name);
+        let refusal = format!(".{} is immutable", self.name);
         let rules = self.parent["x-kubernetes-validations"].as_array();
         let mut rules = rules.into_iter().flatten();
-        rules.any(|rule| rule["rule"].as_str().unwrap().contains(&unchanged))
+        rules.any(|rule| {
+            rule["rule"].as_str().unwrap().contains(&unchanged)
+                || rule["message"].as_str().unwrap().contains(&refusal)
+        })
     }
 
     fn type_name(&self) -> String {
@@ -224,7 +228,16 @@ fn page() -> String {
         .replace("{spec}\n", &spec(&root["spec"], &source))
         .replace("{status}\n", &status(&root["status"]));
     for name in [
-        "domain", "header", "host", "image", "name", "origin", "path", "variable",
+        "directory",
+        "pattern",
+        "domain",
+        "header",
+        "host",
+        "image",
+        "name",
+        "origin",
+        "path",
+        "variable",
     ] {
         let longest = Format::named(name).unwrap().longest;
         page = page.replace(&format!("{{{name}}}"), &longest.to_string());

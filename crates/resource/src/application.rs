@@ -16,7 +16,7 @@ pub struct Application {
     /// Container image. Pin it by digest so that all replicas run the same one.
     #[schemars(extend("format" = "image"))]
     pub image: String,
-    /// Entrypoint. Defaults to that of the image.
+    /// Entrypoint. Defaults to that of the image. Required with `launcher` or `Directory` state.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub command: Vec<String>,
@@ -56,13 +56,17 @@ pub struct Application {
     #[schemars(extend("format" = "duration from 10ms to 24h"))]
     pub timeout: DurationText,
     /// Whether up to 16 GET and HEAD requests may run at once. They must not change state or affect
-    /// each other. Rejected with `Provided` determinism, which is the default for `Memory` state,
-    /// and has no effect with `Durable` state.
+    /// each other. Rejected with `Provided` determinism, which is the default for `Memory` and
+    /// `Directory` state, and has no effect with `Durable` state.
     #[serde(default)]
     pub concurrent_reads: bool,
     /// Source of the app's wall clock and random numbers.
     #[serde(default)]
     pub determinism: Option<Determinism>,
+    /// Whether the launcher starts `command`, which extends `Provided` determinism to Go programs
+    /// and statically linked programs. Apps with `Directory` state always use the launcher.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub launcher: bool,
     /// Where the app keeps its state, and how that is restored after a restart.
     #[serde(default)]
     pub state: State,
@@ -78,9 +82,14 @@ impl Application {
     /// Where its clock and random numbers come from.
     pub fn determinism(&self) -> Determinism {
         self.determinism.unwrap_or(match self.state.kind {
-            StateType::Memory => Determinism::Provided,
+            StateType::Memory | StateType::Directory => Determinism::Provided,
             StateType::None | StateType::Durable => Determinism::Own,
         })
+    }
+
+    /// Whether the launcher is the entrypoint of the app's container.
+    pub fn uses_launcher(&self) -> bool {
+        self.launcher || self.state.kind == StateType::Directory
     }
 }
 
@@ -95,7 +104,7 @@ fn default_timeout() -> DurationText {
 /// Source of the app's wall clock and random numbers. `Provided`: a preloaded library gives all
 /// replicas the same values, and requests run one at a time. `Own`: the app uses the
 /// `Byzantine-Time` and `Byzantine-Seed` request headers, or needs neither. Defaults to `Provided`
-/// for `Memory` state and to `Own` otherwise.
+/// for `Memory` and `Directory` state and to `Own` otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Determinism {
     /// The replicas give every app the same ones, by a library that is loaded into it. It gets one
@@ -144,8 +153,9 @@ pub struct FileMount {
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct State {
     /// `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
-    /// requests. `Durable`: the app stores its state on a volume, together with the ordinal of the
-    /// last request applied.
+    /// requests. `Directory`: the app keeps files or SQLite databases in one directory, which is
+    /// snapshotted at restart points. `Durable`: the app stores its state on a volume, together
+    /// with the ordinal of the last request applied.
     #[serde(rename = "type")]
     pub kind: StateType,
     /// Path that returns `{"ordinal": N}`, the last request whose effect is stored. Required for
@@ -153,7 +163,7 @@ pub struct State {
     #[schemars(extend("format" = "path"))]
     pub applied_path: Option<String>,
     /// Path at which `GET` returns the whole state and `PUT` replaces it. Snapshots shorten replays
-    /// and allow old bodies to be dropped. Not allowed for `None` state.
+    /// and allow old bodies to be dropped. Not allowed for `None` or `Directory` state.
     #[schemars(extend("format" = "path"))]
     pub snapshot_path: Option<String>,
     /// Where the app's volume is mounted. Required for `Durable` state and not allowed otherwise.
@@ -162,6 +172,22 @@ pub struct State {
     /// What happens when a replayed write does not reproduce the certified response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
+    /// Directory in the container in which the app keeps its state. It starts empty. Required for
+    /// `Directory` state on Kubernetes and not allowed for other types. `byz run` ignores it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("format" = "directory"))]
+    pub path: Option<String>,
+    /// Patterns of disposable files, such as `*.log` or `cache/**`. They are left out of snapshots
+    /// and deleted at every start of the app. Only for `Directory` state.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::format::patterns")]
+    pub exclude: Vec<String>,
+    /// Number of calls to the app between restart points, at which every replica stops its app,
+    /// snapshots the directory and starts the app again. Defaults to 5000. Only for `Directory`
+    /// state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 10, max = 1_000_000_000))]
+    pub restart_every: Option<u64>,
 }
 
 /// What happens when a replayed write does not reproduce the certified response. `Strict`: the
@@ -186,6 +212,13 @@ pub enum StateType {
     Memory,
     /// On its disk, stored together with the request's ordinal.
     Durable,
+    /// In a directory, which is snapshotted at restart points.
+    Directory,
+}
+
+impl State {
+    /// The default of `restartEvery`.
+    pub const DEFAULT_RESTART_EVERY: u64 = 5000;
 }
 
 impl StateType {
@@ -195,6 +228,7 @@ impl StateType {
             Self::None => "None",
             Self::Memory => "Memory",
             Self::Durable => "Durable",
+            Self::Directory => "Directory",
         }
     }
 }

@@ -30,7 +30,16 @@ pub struct Format {
 }
 
 /// All of them.
-static FORMATS: [Format; 9] = [
+static FORMATS: [Format; 11] = [
+    Format {
+        name: "directory",
+        longest: 1024,
+        pattern: "^(/[!-.0-~]+)+$",
+        except: Some("/[.][.]?(/|$)|^/(byzantine|dev|proc|sys|tmp)(/|$)"),
+        why: "the directory must be an absolute path without dot segments, spaces or a trailing \
+            slash, outside /byzantine, /dev, /proc, /sys and /tmp",
+        next_step: "write a path such as `/data`",
+    },
     Format {
         name: "domain",
         longest: 253,
@@ -104,6 +113,15 @@ static FORMATS: [Format; 9] = [
         next_step: "write a path such as `/healthz`",
     },
     Format {
+        name: "pattern",
+        longest: 256,
+        pattern: r"^[^/\x00-\x1f][^\x00-\x1f]*$",
+        except: Some("(^|/)[.][.]?(/|$)"),
+        why: "a file pattern must be relative to the state directory and have no dot segments or \
+            control characters",
+        next_step: "write a pattern such as `*.log` or `cache/**`",
+    },
+    Format {
         name: "variable",
         longest: 256,
         pattern: "^[A-Za-z_][A-Za-z0-9_]*$",
@@ -172,6 +190,11 @@ pub(crate) fn hosts(_: &mut SchemaGenerator) -> Schema {
 /// The schema of paths, each listed once.
 pub(crate) fn paths(_: &mut SchemaGenerator) -> Schema {
     list("path", "set")
+}
+
+/// The schema of file patterns.
+pub(crate) fn patterns(_: &mut SchemaGenerator) -> Schema {
+    list("pattern", "atomic")
 }
 
 /// The schema of web origins.

@@ -60,6 +60,11 @@ impl ByzantineService {
         validation::problems(self)
     }
 
+    /// Every broken rule that applies to pods only. `byz run` does not need these fields.
+    pub fn pod_problems(&self) -> Vec<Problem> {
+        validation::pod_problems(self)
+    }
+
     /// Durations that are valid here but that the API server rejects, such as `2days` or `10M`.
     pub fn warnings(&self) -> Vec<Problem> {
         validation::warnings(self)

@@ -7,7 +7,8 @@ use crate::spec::Spec;
 
 impl Spec {
     /// The parts `app`, `http`, `consensus`, `proofs` and `storage` of a sidecar's configuration,
-    /// without addresses. `http` may be older than the spec's: it changes for all replicas at once
+    /// without addresses, and what the manifest sets of `directory`.
+    /// `http` may be older than the spec's: it changes for all replicas at once
     /// or not at all.
     pub fn sidecar_settings(&self, http: &Http) -> Value {
         let (app, consensus) = (&self.app, &self.consensus);
@@ -41,6 +42,12 @@ impl Spec {
         // Only when set: sidecars of earlier releases refuse fields that they do not know.
         if let Some(replay) = app.state.replay {
             settings["replay"] = json!(replay);
+        }
+        if !app.state.exclude.is_empty() {
+            settings["directory"]["exclude"] = json!(app.state.exclude);
+        }
+        if let Some(calls) = app.state.restart_every {
+            settings["directory"]["restartEvery"] = json!(calls);
         }
         if !http.hosts.is_empty() {
             settings["http"]["hosts"] = json!(http.hosts);

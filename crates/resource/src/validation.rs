@@ -4,6 +4,7 @@ mod application;
 mod durations;
 mod fields;
 mod http;
+mod pods;
 mod sizes;
 mod volumes;
 
@@ -58,6 +59,13 @@ pub(crate) fn problems(service: &ByzantineService) -> Vec<Problem> {
     application::check(&mut findings, &service.spec);
     http::check(&mut findings, &service.spec.http);
     fields::check(&mut findings, &service.spec);
+    findings.problems
+}
+
+/// Every broken rule that applies to pods only.
+pub(crate) fn pod_problems(service: &ByzantineService) -> Vec<Problem> {
+    let mut findings = Findings::default();
+    pods::check(&mut findings, &service.spec.app);
     findings.problems
 }
 

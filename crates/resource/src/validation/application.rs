@@ -30,6 +30,8 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec) {
         findings.add("spec.app.port", app.port, why, next);
     }
     one_at_a_time(findings, app);
+    launcher(findings, app);
+    directory(findings, &app.state);
     state(findings, &app.state);
     secluded(findings, spec);
     overrides(findings, spec);
@@ -56,6 +58,42 @@ fn one_at_a_time(findings: &mut Findings, app: &Application) {
         let why = "with Provided determinism, requests run one at a time";
         let next = "remove it, or set `determinism: Own`";
         findings.add("spec.app.concurrentReads", true, why, next);
+    }
+}
+
+fn launcher(findings: &mut Findings, app: &Application) {
+    let supervised = app.state.kind == StateType::Directory;
+    if app.launcher && !supervised && app.determinism() == Determinism::Own {
+        let why = "with Own determinism, the launcher has no effect";
+        let next = "remove it, or set `determinism: Provided`";
+        findings.add("spec.app.launcher", true, why, next);
+    }
+}
+
+/// Fields that only `Directory` state has, and those that it replaces.
+fn directory(findings: &mut Findings, state: &State) {
+    let path = |field: &str| format!("spec.app.state.{field}");
+    if state.kind == StateType::Directory {
+        if let Some(given) = &state.snapshot_path {
+            let why = "the snapshots of a Directory app are taken from its files";
+            let next = "remove it, or choose Memory";
+            findings.add(path("snapshotPath"), given, why, next);
+        }
+        if let Some(given) = &state.mount_path {
+            let why = "it does not apply to state of type Directory";
+            findings.add(path("mountPath"), given, why, "rename it to `path`");
+        }
+        return;
+    }
+    for (field, given) in [
+        ("path", state.path.clone()),
+        ("exclude", state.exclude.first().cloned()),
+        ("restartEvery", state.restart_every.map(|it| it.to_string())),
+    ] {
+        if let Some(given) = given {
+            let why = format!("it does not apply to state of type {:?}", state.kind);
+            findings.add(path(field), given, why, "remove it, or choose Directory");
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::path::at;
 
 /// Where each holds, the rule, and what is said to whoever breaks it.
-const RULES: [(&str, &str, &str); 26] = [
+const RULES: [(&str, &str, &str); 36] = [
     (
         "",
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$') \
@@ -78,9 +78,75 @@ const RULES: [(&str, &str, &str); 26] = [
     (
         "spec.app",
         "!self.concurrentReads || (has(self.determinism) ? self.determinism == 'Own' \
-             : self.state.type != 'Memory')",
+             : self.state.type in ['None', 'Durable'])",
         "app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or \
          set `determinism: Own`",
+    ),
+    (
+        "spec.app",
+        "self.state.type == 'Directory' \
+         || (has(self.launcher) && self.launcher) == (has(oldSelf.launcher) && oldSelf.launcher)",
+        "app.launcher is immutable because a replay must reproduce the original time and random \
+         numbers; create a new service",
+    ),
+    (
+        "spec.app",
+        "!has(self.launcher) || !self.launcher || self.state.type == 'Directory' \
+         || (has(self.determinism) ? self.determinism == 'Provided' : self.state.type == 'Memory')",
+        "app.launcher: with Own determinism, the launcher has no effect; remove it, or set \
+         `determinism: Provided`",
+    ),
+    (
+        "spec.app",
+        "(self.state.type != 'Directory' && !(has(self.launcher) && self.launcher)) \
+         || (has(self.command) && size(self.command) > 0)",
+        "app.command: the launcher replaces the image's entrypoint and must know what to start; \
+         set app.command to the image's ENTRYPOINT, and app.args to its CMD",
+    ),
+    (
+        "spec.app",
+        "!has(self.state.path) || !has(self.files) \
+         || self.files.all(f, !(f.mountPath + '/').startsWith(self.state.path + '/'))",
+        "app.files: a restore replaces everything in app.state.path; mount the files elsewhere",
+    ),
+    (
+        "spec.app.state",
+        "self.type != 'Directory' || has(self.path)",
+        "app.state.path: a Directory app needs a volume; set the directory in which it stores its \
+         data",
+    ),
+    (
+        "spec.app.state",
+        "self.type == 'Directory' || (!has(self.path) && !has(self.restartEvery) \
+             && (!has(self.exclude) || size(self.exclude) == 0))",
+        "app.state: only a Directory app has path, exclude and restartEvery; remove them, or \
+         choose Directory",
+    ),
+    (
+        "spec.app.state",
+        "self.type != 'Directory' || !has(self.snapshotPath)",
+        "app.state.snapshotPath: the snapshots of a Directory app are taken from its files; remove \
+         it, or choose Memory",
+    ),
+    (
+        "spec.app.state",
+        "!has(self.path) || !has(oldSelf.path) || self.path == oldSelf.path",
+        "app.state.path is immutable because a replay must find the files where they were; create \
+         a new service",
+    ),
+    (
+        "spec.app.state",
+        "has(self.exclude) ? (has(oldSelf.exclude) ? self.exclude == oldSelf.exclude \
+             : size(self.exclude) == 0) : (!has(oldSelf.exclude) || size(oldSelf.exclude) == 0)",
+        "app.state.exclude is immutable because it determines which files a replay finds; create a \
+         new service",
+    ),
+    (
+        "spec.app.state",
+        "(has(self.restartEvery) ? self.restartEvery : 5000) \
+         == (has(oldSelf.restartEvery) ? oldSelf.restartEvery : 5000)",
+        "app.state.restartEvery is immutable because all replicas must restart their apps at the \
+         same sequences; create a new service",
     ),
     (
         "spec.app.state",

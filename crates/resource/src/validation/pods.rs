@@ -1,0 +1,29 @@
+//! Rules that apply to an app in a pod, but not under `byz run`.
+
+use std::path::Path;
+
+use super::Findings;
+use crate::application::{Application, StateType};
+
+pub(super) fn check(findings: &mut Findings, app: &Application) {
+    if app.uses_launcher() && app.command.is_empty() {
+        let why = "the launcher replaces the image's entrypoint and must know what to start";
+        let next = "set it to the image's ENTRYPOINT, and app.args to its CMD";
+        findings.add("spec.app.command", "missing", why, next);
+    }
+    let Some(directory) = &app.state.path else {
+        if app.state.kind == StateType::Directory {
+            let why = "a Directory app needs a volume";
+            let next = "set the directory in which the app stores its data";
+            findings.add("spec.app.state.path", "missing", why, next);
+        }
+        return;
+    };
+    for (i, file) in app.files.iter().enumerate() {
+        if Path::new(&file.mount_path).starts_with(directory) {
+            let why = "a restore replaces everything in app.state.path";
+            let place = format!("spec.app.files[{i}].mountPath");
+            findings.add(place, &file.mount_path, why, "mount the files elsewhere");
+        }
+    }
+}

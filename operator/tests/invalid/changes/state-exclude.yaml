@@ -1,0 +1,14 @@
+# app.state.exclude is immutable
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, command: [/wallet], state: {type: Directory, path: /data}}
+---
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, command: [/wallet], state: {type: Directory, path: /data, exclude: ["*.log"]}}

@@ -1,0 +1,7 @@
+# should be greater than or equal to 10
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, command: [/wallet], state: {type: Directory, path: /data, restartEvery: 9}}
