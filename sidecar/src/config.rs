@@ -6,6 +6,7 @@
 mod behavior;
 mod enrolment;
 pub(crate) mod limits;
+mod state_directory;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use crate::error::MAX_CONFIG_BYTES;
 
 pub use crate::error::ConfigError;
 pub use behavior::Behavior;
+pub use state_directory::{StateDirectory, StateRoot};
 
 /// The number of a replica that was not told its number; no membership is so large.
 const UNNUMBERED: u8 = u8::MAX;
@@ -60,6 +62,12 @@ pub struct Config {
     /// What happens when a replayed write gives another response than the certified one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<ReplayCheck>,
+    /// The files of a `Directory` app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<StateDirectory>,
+    /// Where the sidecar installs the launcher, the entrypoint of the app's container.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub launcher: Option<PathBuf>,
     /// What is logged, and how.
     #[serde(default)]
     pub log: Log,
@@ -158,6 +166,15 @@ pub enum StateKind {
     Memory,
     /// On disk, with the ordinal of the last call and its response.
     Durable,
+    /// In files: it is rebuilt from a snapshot of them, and by replaying the later calls.
+    Directory,
+}
+
+impl StateKind {
+    /// Whether each new process of the app starts from a known state and is sent the later calls.
+    pub(crate) const fn is_replayed(self) -> bool {
+        matches!(self, Self::Memory | Self::Directory)
+    }
 }
 
 /// How HTTP is treated.
@@ -340,6 +357,7 @@ impl Config {
             enrolment.check()?;
         }
         self.check_app()?;
+        self.check_directory()?;
         let body = self.http.max_body_bytes;
         if !(1..=MAX_BODY_LIMIT).contains(&body) {
             let rule = "1 byte to 8 MiB are supported";
@@ -376,6 +394,26 @@ impl Config {
             return Err(refused("http.unorderedPaths", path, rule));
         }
         Ok(())
+    }
+
+    fn check_directory(&self) -> Result<(), ConfigError> {
+        let state = &self.app.state;
+        match (state.kind, &self.directory, &state.snapshot_path) {
+            (StateKind::Directory, _, Some(path)) => {
+                let rule = "the sidecar takes the snapshots of a Directory app; remove the field";
+                Err(refused("app.state.snapshotPath", path, rule))
+            }
+            (StateKind::Directory, Some(directory), None) => directory.check(),
+            (StateKind::Directory, None, None) => {
+                let rule = "Directory needs the section `directory`";
+                Err(refused("app.state.type", &"Directory", rule))
+            }
+            (kind, Some(_), _) => {
+                let rule = "the section `directory` needs the type Directory";
+                Err(refused("app.state.type", &format!("{kind:?}"), rule))
+            }
+            (_, None, _) => Ok(()),
+        }
     }
 
     fn check_durations(&self) -> Result<(), ConfigError> {

@@ -38,7 +38,7 @@ use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome, 
 use byzantine_proof::{RequestBase, ResponseLeaf};
 use tokio::sync::watch;
 
-use crate::config::{App, Behavior, ReplayCheck, StateKind};
+use crate::config::{App, Behavior, ReplayCheck};
 use crate::message::request::is_safe;
 use crate::message::response::{AppBody, AppResponse, Responder};
 use crate::runtime::interposer::Interposer;
@@ -331,9 +331,9 @@ impl Executor {
                 break;
             };
             let result = self.app.call(request, &instance, ordinal).await;
-            // Only an app with its state in memory may not be sent a call again. For the others a
+            // Only an app that is rebuilt by replay may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.
-            let repeatable = self.app.kind() != StateKind::Memory && attempts == 0;
+            let repeatable = !self.app.kind().is_replayed() && attempts == 0;
             if repeatable && matches!(result, Err(CallFailure::Dropped)) {
                 self.recovery.forget_state();
                 attempts += 1;

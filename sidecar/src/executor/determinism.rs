@@ -81,7 +81,7 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
         return Ok(None);
     };
     let start = match app.state.kind {
-        StateKind::Memory => Start::Agreed {
+        StateKind::Memory | StateKind::Directory => Start::Agreed {
             time: provided.start,
             key: secret.start_key(),
         },

@@ -130,10 +130,10 @@ impl Recovery {
         self.replayer.note_failure(ordinal, failure);
         let timed_out = matches!(failure, CallFailure::Late | CallFailure::TimedOut);
         match app.kind() {
-            StateKind::None | StateKind::Memory if safe && timed_out => {
+            StateKind::None | StateKind::Memory | StateKind::Directory if safe && timed_out => {
                 self.state.set_applied(instance, ordinal);
             }
-            StateKind::Memory if !safe => self.state = AppState::Doubtful { instance },
+            kind if kind.is_replayed() && !safe => self.state = AppState::Doubtful { instance },
             _ => self.state = AppState::Unknown,
         }
     }
@@ -239,7 +239,9 @@ impl Recovery {
         self.replayer.suspect(app.take_dropped());
         match app.kind() {
             StateKind::None => self.state.set_applied(instance, 0),
-            StateKind::Memory => self.reconcile_memory(app, instance, end).await,
+            StateKind::Memory | StateKind::Directory => {
+                self.reconcile_memory(app, instance, end).await
+            }
             StateKind::Durable => self.reconcile_durable(app, instance, end).await,
         }
         self.announce_if_up_to_date(app);

@@ -1,0 +1,73 @@
+//! The settings of an app whose state is a directory.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ConfigError, refused};
+
+/// The calls between two restart points, by default.
+const DEFAULT_RESTART_EVERY: u64 = 5000;
+
+/// The fewest calls between two restart points.
+const MIN_RESTART_EVERY: u64 = 10;
+
+/// Where a `Directory` app keeps its files, and how it is stopped and started.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct StateDirectory {
+    /// The directories that hold the app's state.
+    pub roots: Vec<StateRoot>,
+    /// The Unix socket on which the sidecar waits for the app's supervisor.
+    pub control: PathBuf,
+    /// Receives the files that a restore displaces, in `first` and `latest`.
+    pub displaced: PathBuf,
+    /// Patterns of disposable files. They are in no snapshot, and are deleted at every start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude: Vec<String>,
+    /// The calls between two restart points; equal on all replicas, for the life of the service.
+    #[serde(default = "default_restart_every")]
+    pub restart_every: u64,
+}
+
+/// One directory of the app's state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct StateRoot {
+    /// Its name in snapshots; equal on all replicas.
+    pub name: String,
+    /// Where the sidecar finds it.
+    pub path: PathBuf,
+    /// A copy of its content before the app's first start. Without one it starts empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base: Option<PathBuf>,
+}
+
+impl StateDirectory {
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
+        if self.restart_every < MIN_RESTART_EVERY {
+            let rule = "at least 10 calls must lie between two restart points";
+            return Err(refused("directory.restartEvery", &self.restart_every, rule));
+        }
+        if self.roots.is_empty() {
+            let rule = "name at least one directory";
+            return Err(refused("directory.roots", &"[]", rule));
+        }
+        let mut names = BTreeSet::new();
+        for root in &self.roots {
+            let is_word = root.name.bytes().all(|byte| byte.is_ascii_lowercase());
+            if !is_word || root.name.is_empty() || !names.insert(&root.name) {
+                let rule = "each root needs its own name, in lowercase letters";
+                return Err(refused("directory.roots", &root.name, rule));
+            }
+        }
+        Ok(())
+    }
+}
+
+const fn default_restart_every() -> u64 {
+    DEFAULT_RESTART_EVERY
+}
