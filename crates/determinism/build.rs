@@ -1,4 +1,4 @@
-//! Compiles the library that is loaded into apps.
+//! Compiles the library that is loaded into apps, and the launcher.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -26,19 +26,35 @@ const SOURCES: [&str; 20] = [
     "writing.c",
 ];
 
+const LAUNCHER_SOURCES: &[&str] = &[
+    "base.c",
+    "descendants.c",
+    "launch.c",
+    "main.c",
+    "scratch.c",
+    "supervise.c",
+    "text.c",
+];
+
 fn main() {
+    println!("cargo::rerun-if-changed=launcher");
     println!("cargo::rerun-if-changed=library");
     let output = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo sets it"));
     let library = output.join("libbyzantine.so");
     run(compiler(&library)
+        .arg("-shared")
         .arg("-Wl,-z,relro,-z,now")
         // Its functions call each other, also in a program that has others of the same name.
         .arg("-Wl,-Bsymbolic")
         .args(SOURCES.map(|name| Path::new("library").join(name))));
+    let sources = LAUNCHER_SOURCES.iter();
+    run(compiler(&output.join("byz-launch"))
+        .args(["-static-pie", "-ffreestanding", "-Wl,-z,noexecstack"])
+        .args(sources.map(|name| Path::new("launcher").join(name))));
 }
 
-/// The C compiler for the target, set to make a shared library that links no C library: it finds
-/// glibc or musl in the program that loads it.
+/// The C compiler for the target, set to link no C library. The library finds glibc or musl in the
+/// program that loads it, and the launcher needs none.
 fn compiler(output: &Path) -> Command {
     let mut build = cc::Build::new();
     build.opt_level(2).pic(true).debug(false).std("gnu17");
@@ -49,7 +65,7 @@ fn compiler(output: &Path) -> Command {
     // On arm64 GCC would leave atomic operations to a library of its own.
     build.flag_if_supported("-mno-outline-atomics");
     let mut command = build.get_compiler().to_command();
-    command.args(["-U_FORTIFY_SOURCE", "-shared", "-nostdlib", "-o"]);
+    command.args(["-U_FORTIFY_SOURCE", "-nostdlib", "-o"]);
     command.arg(output);
     command
 }

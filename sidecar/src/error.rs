@@ -37,6 +37,12 @@ pub enum SidecarError {
          Byzantine-Seed and choose `determinism: Own`"
     )]
     Page { source: std::io::Error },
+    #[error("cannot install the launcher at {}: {source}; `launcher` in the configuration must name \
+        a file in a writable directory", path.display())]
+    Launcher {
+        path: PathBuf,
+        source: std::io::Error,
+    },
     #[error("cannot use the behavior record {}: {source}; check its permissions, restore it from \
         another replica, or run the release that wrote it", path.display())]
     BehaviorRecord {

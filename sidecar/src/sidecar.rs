@@ -73,6 +73,7 @@ pub async fn run_until(
     let lock = directory::claim(&config.data, behavior)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open_with(&config.app, behavior)?;
+    crate::executor::determinism::install_launcher(&config)?;
     let mut stop = Box::pin(stop);
     let (credentials, admin) = match &config.enrolment {
         None => (given(&config)?, None),

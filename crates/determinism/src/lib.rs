@@ -6,10 +6,12 @@
 //!
 //! What is random follows from a [`Secret`] that only the replicas have: the log is public.
 
+mod launcher;
 mod library;
 mod page;
 mod secret;
 
+pub use launcher::install_launcher;
 pub use library::{environment, install, is_static};
 pub use page::{Behavior, Page, Start, expect_start};
 pub use secret::{Key, Secret, SecretError};

@@ -12,10 +12,14 @@ const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libbyzantine.so
 /// # Errors
 /// What the system says.
 pub fn install(path: &Path) -> io::Result<()> {
-    if std::fs::read(path).is_ok_and(|there| there == LIBRARY) {
+    install_executable(path, LIBRARY)
+}
+
+pub(crate) fn install_executable(path: &Path, content: &[u8]) -> io::Result<()> {
+    if std::fs::read(path).is_ok_and(|there| there == content) {
         return Ok(());
     }
-    replace(path, LIBRARY, Permissions::from_mode(0o755))
+    replace(path, content, Permissions::from_mode(0o755))
 }
 
 /// Writes a file that others may be using: they keep the one that they have.
@@ -24,6 +28,8 @@ pub(crate) fn replace(path: &Path, content: &[u8], permissions: Permissions) -> 
     let mut file = File::create(&new)?;
     file.write_all(content)?;
     file.set_permissions(permissions)?;
+    // A file that is open for writing cannot be executed.
+    drop(file);
     std::fs::rename(new, path)
 }
 

@@ -10,7 +10,7 @@ use byzantine_determinism::{Page, Secret, Start};
 use byzantine_proof::Digest;
 
 use crate::config::Behavior;
-use crate::config::{App, StateKind};
+use crate::config::{App, Config, StateKind};
 use crate::error::SidecarError;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
@@ -72,6 +72,17 @@ impl Inputs {
                         `app.determinism.page`");
         }
     }
+}
+
+/// Installs the launcher, if one is configured. It reads the page, so the page must come first.
+pub(crate) fn install_launcher(config: &Config) -> Result<(), SidecarError> {
+    let Some(path) = &config.launcher else {
+        return Ok(());
+    };
+    byzantine_determinism::install_launcher(path).map_err(|source| SidecarError::Launcher {
+        path: path.clone(),
+        source,
+    })
 }
 
 /// An app that is rebuilt by replay must start alike each time. One that keeps its data would make

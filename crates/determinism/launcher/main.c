@@ -1,0 +1,14 @@
+// The command line of byz-launch.
+#include "launcher.h"
+
+int run(char **arguments) {
+    const char *socket = NULL;
+    if (arguments[0] && arguments[1] && !strcmp(arguments[0], "--control")) {
+        socket = arguments[1];
+        arguments += 2;
+    }
+    if (!arguments[0] || strcmp(arguments[0], "--") || !arguments[1])
+        FAIL(EXIT_USAGE, "usage: byz-launch [--control SOCKET] -- COMMAND [ARGUMENT...]");
+    if (socket) return supervise(socket, arguments + 1);
+    launch(arguments + 1, 0);
+}

@@ -1,0 +1,162 @@
+// Starts and stops the app as the sidecar directs. docs/internals/launcher.md has the protocol.
+//
+// The sidecar changes the app's files when the supervisor connects, so a connection is made only
+// while no process of the app is alive.
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+
+#include "launcher.h"
+
+enum { RETRY_MS = 50, GRACE_MS = 10000, KILL_AGAIN_MS = 20, COMPLAIN_MS = 30000, FOREVER = -1 };
+enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
+
+#define BIT(signal) (1ULL << ((signal) - 1))
+static const uint64_t ENDING = BIT(SIGTERM) | BIT(SIGINT) | BIT(SIGQUIT);
+static const uint64_t OTHERS = BIT(SIGHUP) | BIT(SIGUSR1) | BIT(SIGUSR2) | BIT(SIGCHLD);
+
+struct supervisor {
+    long signals;    // a signalfd
+    long connection; // negative if there is none
+    long app;        // its first process; 0 once that has exited
+    int code;        // the exit code of that process
+    int is_ending;   // a signal has asked the container to stop
+};
+
+/// Collects the processes that have exited. Returns whether any child is left.
+static int reap(struct supervisor *self) {
+    int status = 0;
+    long id;
+    while ((id = SYSTEM(wait4, -1, &status, WNOHANG | __WALL)) > 0) {
+        if (id != self->app) continue;
+        self->app = 0;
+        self->code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    }
+    return id == 0;
+}
+
+static void disconnect(struct supervisor *self) {
+    if (self->connection >= 0) SYSTEM(close, self->connection);
+    self->connection = -1;
+}
+
+/// Waits for one event and forwards signals. Returns a byte from the sidecar, CLOSED or NOTHING.
+static int next_event(struct supervisor *self, int64_t timeout_ms) {
+    struct pollfd sources[] = {{self->signals, POLLIN, 0}, {self->connection, POLLIN, 0}};
+    struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000};
+    SYSTEM(ppoll, sources, 2, timeout_ms == FOREVER ? NULL : &timeout);
+    struct signalfd_siginfo signal;
+    while (SYSTEM(read, self->signals, &signal, sizeof signal) > 0) {
+        if (BIT(signal.ssi_signo) & ENDING) self->is_ending = 1;
+        if (signal.ssi_signo != SIGCHLD && self->app) SYSTEM(kill, self->app, signal.ssi_signo);
+    }
+    if (!sources[1].revents) return NOTHING;
+    uint8_t byte = 0;
+    long length = SYSTEM(read, self->connection, &byte, 1);
+    if (length == 1) return byte;
+    if (length == -EAGAIN) return NOTHING;
+    disconnect(self);
+    return CLOSED;
+}
+
+static long connect_to(const struct sockaddr_un *address) {
+    long file = SYSTEM(socket, AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (file < 0) return file;
+    long result = SYSTEM(connect, file, address, sizeof *address);
+    if (result < 0) SYSTEM(close, file);
+    return result < 0 ? result : file;
+}
+
+/// Returns 1 when the sidecar asks for a start, and 0 if the container is to stop.
+static int await_start(struct supervisor *self, const struct sockaddr_un *address) {
+    int64_t complain_at = monotonic_ms() + COMPLAIN_MS;
+    while (!self->is_ending) {
+        self->connection = connect_to(address);
+        if (self->connection < 0 && monotonic_ms() > complain_at) {
+            SAY("still waiting for the sidecar at ", address->sun_path, ": ",
+                error_text(self->connection), ". Check the sidecar's log.");
+            complain_at = INT64_MAX;
+        }
+        while (self->connection >= 0 && !self->is_ending) {
+            int event = next_event(self, FOREVER);
+            reap(self);
+            if (event == START) return !self->is_ending;
+            if (event == TERMINATE) disconnect(self);
+        }
+        if (!self->is_ending) next_event(self, RETRY_MS);
+        reap(self);
+    }
+    return 0;
+}
+
+static void start(struct supervisor *self, char **command, uint64_t blocked, int is_repeat) {
+    const char *scratch = variable("BYZANTINE_SCRATCH");
+    long error = scratch && *scratch ? empty_directory(scratch) : 0;
+    if (error)
+        FAIL(EXIT_SETUP, "cannot empty ", scratch, ": ", error_text(error),
+             ". BYZANTINE_SCRATCH must name a writable directory for temporary files.");
+    long parent = SYSTEM(getpid);
+    self->app = SYSTEM(clone, SIGCHLD);
+    if (self->app < 0) FAIL(EXIT_SETUP, "cannot create a process: ", error_text(self->app));
+    if (self->app) return;
+    SYSTEM(prctl, PR_SET_PDEATHSIG, SIGKILL);
+    if (SYSTEM(getppid) != parent) quit(EXIT_SETUP);
+    SYSTEM(close, self->connection);
+    block_signals(blocked);
+    launch(command, is_repeat);
+}
+
+static void terminate_all(struct supervisor *self) {
+    signal_descendants(SIGTERM);
+    int64_t deadline = monotonic_ms() + GRACE_MS, left;
+    while (reap(self) && (left = deadline - monotonic_ms()) > 0)
+        if (next_event(self, left) == CLOSED) return;
+}
+
+/// Repeats, because a process may fork while the others are being killed.
+static void kill_all(struct supervisor *self) {
+    while (reap(self)) {
+        signal_descendants(SIGKILL);
+        next_event(self, KILL_AGAIN_MS);
+    }
+}
+
+/// Returns when no process of the app is left: 1 if the sidecar stopped it, and 0 if it exited.
+static int watch(struct supervisor *self) {
+    int event;
+    do {
+        event = next_event(self, FOREVER);
+        reap(self);
+    } while (self->app && event != TERMINATE && event != CLOSED);
+    int was_stopped = self->app != 0;
+    if (was_stopped && event == TERMINATE) terminate_all(self);
+    kill_all(self);
+    disconnect(self);
+    return was_stopped;
+}
+
+int supervise(const char *socket, char **command) {
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    if (!*socket || !JOIN(address.sun_path, socket))
+        FAIL(EXIT_USAGE, "the path after --control must have 1 to 107 bytes: ", socket);
+    if (!can_list_processes())
+        FAIL(EXIT_SETUP, "cannot find the app's processes. Mount /proc in the container.");
+    // An ignored SIGCHLD is inherited, and would discard the app's exit status.
+    const uint64_t default_action[4] = {0}, handled = ENDING | OTHERS;
+    SYSTEM(rt_sigaction, SIGCHLD, default_action, NULL, sizeof handled);
+    uint64_t blocked = block_signals(handled);
+    struct supervisor self = {
+        .signals = SYSTEM(signalfd4, -1, &handled, sizeof handled, SFD_CLOEXEC | SFD_NONBLOCK),
+    };
+    long error = self.signals < 0 ? self.signals : SYSTEM(prctl, PR_SET_CHILD_SUBREAPER, 1);
+    if (error) FAIL(EXIT_SETUP, "cannot supervise processes: ", error_text(error));
+    for (int is_repeat = 0; await_start(&self, &address); is_repeat = 1) {
+        start(&self, command, blocked, is_repeat);
+        if (!watch(&self) || self.is_ending) return self.code;
+    }
+    return 0;
+}

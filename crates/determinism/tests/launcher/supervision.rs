@@ -1,0 +1,183 @@
+//! The control protocol, with the test in the sidecar's role.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::support::{PATIENCE, Process, eventually, launcher};
+
+/// Starts a daemon in its own session, whose parent exits. It reports its id as `daemon`.
+const DAEMON: &str = "(setsid sh -c 'echo $$ > daemon; exec sleep 600' &)";
+
+struct Pod {
+    supervisor: Process,
+    listener: UnixListener,
+    directory: TempDir,
+}
+
+impl Pod {
+    fn new(script: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("control.sock");
+        let mut command = Command::new(launcher());
+        command.arg("--control").arg(&socket);
+        command.args(["--", "sh", "-c", script]);
+        command.env("BYZANTINE_SCRATCH", directory.path().join("scratch"));
+        // The supervisor comes first, and has to retry.
+        let supervisor = Process(command.current_dir(&directory).spawn().unwrap());
+        let listener = UnixListener::bind(socket).unwrap();
+        listener.set_nonblocking(true).unwrap();
+        Self {
+            supervisor,
+            listener,
+            directory,
+        }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    fn accept(&self) -> UnixStream {
+        let (stream, _) = eventually("a connection", || self.listener.accept().ok());
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream
+    }
+
+    fn start(&self) -> UnixStream {
+        let mut stream = self.accept();
+        stream.write_all(b"S").unwrap();
+        stream
+    }
+
+    /// Waits for the app to write a line to a file, and removes the file.
+    fn take(&self, name: &str) -> String {
+        let read = || fs::read_to_string(self.path(name)).ok();
+        let line = eventually(name, || read().filter(|line| line.ends_with('\n')));
+        fs::remove_file(self.path(name)).unwrap();
+        line.trim().to_owned()
+    }
+}
+
+fn exists(process: &str) -> bool {
+    Path::new("/proc").join(process).exists()
+}
+
+fn await_close(mut stream: UnixStream) {
+    assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+fn a_stop_ends_every_process_before_the_next_connection() {
+    let trap = "trap 'echo clean > stopped; exit' TERM";
+    let pod = Pod::new(&format!(
+        "{trap}; {DAEMON}; sleep 600 & echo $$ > app; wait"
+    ));
+    for _ in 0..3 {
+        let mut stream = pod.start();
+        let processes = [pod.take("app"), pod.take("daemon")];
+        assert!(processes.iter().all(|id| exists(id)));
+        stream.write_all(b"T").unwrap();
+        await_close(stream);
+        assert!(!processes.iter().any(|id| exists(id)));
+        assert_eq!(pod.take("stopped"), "clean");
+    }
+}
+
+#[test]
+fn a_lost_sidecar_kills_an_app_that_ignores_sigterm() {
+    let pod = Pod::new(&format!("trap '' TERM; {DAEMON}; echo $$ > app; sleep 600"));
+    for last_words in ["", "T"] {
+        let mut stream = pod.start();
+        let processes = [pod.take("app"), pod.take("daemon")];
+        stream.write_all(last_words.as_bytes()).unwrap();
+        drop(stream);
+        drop(pod.accept());
+        assert!(!processes.iter().any(|id| exists(id)));
+    }
+}
+
+#[test]
+fn an_app_that_ignores_a_stop_is_killed_after_the_grace_period() {
+    let pod = Pod::new("trap '' TERM; echo $$ > app; sleep 600");
+    let mut stream = pod.start();
+    let app = pod.take("app");
+    stream.write_all(b"T").unwrap();
+    await_close(stream);
+    assert!(!exists(&app));
+}
+
+#[test]
+fn a_crash_ends_the_remaining_processes_and_the_supervisor() {
+    for (ending, code) in [("exit 7", 7), ("kill -KILL $$", 137)] {
+        let wait = "until [ -s daemon ]; do sleep 0.01; done";
+        let mut pod = Pod::new(&format!("{DAEMON}; {wait}; {ending}"));
+        await_close(pod.start());
+        assert!(!exists(&pod.take("daemon")));
+        assert_eq!(pod.supervisor.exit_code(), Some(code));
+    }
+}
+
+#[test]
+fn sigterm_reaches_the_app_and_ends_a_waiting_supervisor() {
+    let mut pod = Pod::new("trap 'exit 5' TERM; sleep 600 & echo $$ > app; wait");
+    let _stream = pod.start();
+    pod.take("app");
+    pod.supervisor.terminate();
+    assert_eq!(pod.supervisor.exit_code(), Some(5));
+
+    let mut pod = Pod::new("echo $$ > app");
+    let _stream = pod.accept();
+    pod.supervisor.terminate();
+    assert_eq!(pod.supervisor.exit_code(), Some(0));
+    assert!(!pod.path("app").exists());
+}
+
+#[test]
+fn orphans_are_reaped_while_the_app_runs() {
+    let pod = Pod::new("(sh -c 'echo $$ > orphan' &); exec sleep 600");
+    let _stream = pod.start();
+    let orphan = pod.take("orphan");
+    eventually("the reaping", || (!exists(&orphan)).then_some(()));
+}
+
+#[test]
+fn each_start_finds_an_empty_scratch_directory() {
+    let pod = Pod::new(
+        "found=$(ls -A scratch); mkdir -p scratch/a/b kept; touch scratch/a/b/c kept/file; \
+         seq 300 | (cd scratch; xargs touch); chmod 500 scratch/a/b; ln -s ../kept scratch/link; \
+         echo \"[$found]\" > found; exec sleep 600",
+    );
+    fs::create_dir(pod.path("scratch")).unwrap();
+    fs::create_dir(pod.path("kept")).unwrap();
+    fs::write(pod.path("kept/original"), "").unwrap();
+    for _ in 0..2 {
+        let _stream = pod.start();
+        assert_eq!(pod.take("found"), "[]");
+    }
+    assert!(pod.path("kept/original").exists());
+}
+
+#[test]
+fn bad_command_lines_are_explained() {
+    let long = "x".repeat(108);
+    let cases: [(&[&str], i32, &str); 6] = [
+        (&[], 2, "usage: byz-launch"),
+        (&["--control", "socket", "--"], 2, "usage: byz-launch"),
+        (&["--control", &long, "--", "true"], 2, "1 to 107 bytes"),
+        (&["--", "absent\x1b"], 127, "cannot run `absent?`: no such"),
+        (&["--", ""], 127, "no such file"),
+        (&["--", "/"], 126, "permission denied"),
+    ];
+    for (arguments, code, message) in cases {
+        let mut command = Command::new(launcher());
+        let output = command.args(arguments).env_clear().output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{stderr}");
+        assert!(stderr.contains(message), "{stderr}");
+    }
+}
