@@ -44,6 +44,12 @@ impl Report {
         let silent = |reason: &String| reason.starts_with("the app does not answer");
         self.reasons.iter().any(silent)
     }
+
+    /// Whether the sidecar says that it rejects new requests for lack of disk space.
+    pub fn lacks_space(&self) -> bool {
+        let full = |reason: &String| reason.starts_with("the disk is nearly full");
+        self.reasons.iter().any(full)
+    }
 }
 
 /// What a sidecar reports about its own app.

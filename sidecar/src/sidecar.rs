@@ -473,6 +473,7 @@ impl Foundation {
             replica: self.replica,
             ledger: Arc::clone(&stores.ledger),
             snapshots: Arc::clone(&stores.snapshots),
+            room: Arc::clone(&stores.room),
             health,
             behavior: self.behavior,
             state: self.config.app.state.kind,

@@ -52,11 +52,10 @@ fn listed(members: &[&Member]) -> String {
 /// A sidecar that says its disk is full says so about itself only.
 fn full_ledger(picture: &Picture<'_>) -> Option<String> {
     let reports = picture.situation.observed.reports.iter();
-    let full = |reason: &String| reason.contains("no space") || reason.contains("disk is full");
-    let mut said = reports.filter(|(_, report)| report.reasons.iter().any(full));
+    let mut said = reports.filter(|(_, report)| report.lacks_space());
     let (ordinal, _) = said.next()?;
     Some(format!(
-        "replica {ordinal} reports that its volume is full. Next: increase \
+        "replica {ordinal} reports that its ledger volume is nearly full. Next: increase \
          spec.storage.ledger.size, or \
          shorten keepBodies"
     ))

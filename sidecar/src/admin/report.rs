@@ -10,6 +10,7 @@ use super::excerpts::Excerpts;
 use crate::config::Behavior;
 use crate::config::StateKind;
 use crate::driver::Snapshot;
+use crate::storage::disk_space::RoomWatch;
 use crate::storage::ledger::Ledger;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
@@ -26,6 +27,8 @@ pub struct Reporter {
     pub ledger: Arc<Ledger>,
     /// The snapshots of its app's state.
     pub snapshots: Arc<Snapshots>,
+    /// How full its disk is.
+    pub room: Arc<RoomWatch>,
     /// Its app.
     pub health: watch::Receiver<AppHealth>,
     /// The behavior version of the service.
@@ -64,6 +67,10 @@ impl Reporter {
         reasons.extend(self.lag(standing, snapshot).or(catching_up));
         let ready = reasons.is_empty();
         reasons.extend(self.missing_quorum(snapshot));
+        // The operator recognizes the start of this text.
+        reasons.extend((!self.room.is_enough()).then(|| {
+            "the disk is nearly full, so new requests are rejected; free disk space".to_owned()
+        }));
         let differences = self.health.borrow().replay_differences.clone();
         reasons.extend(differences.map(|it| {
             format!(

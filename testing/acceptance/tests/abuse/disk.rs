@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use byzantine_acceptance::Launch;
 use byzantine_acceptance::comeback::ledgers_are_equal;
+use byzantine_acceptance::eventually::eventually;
 use byzantine_acceptance::exchange::Http;
 use byzantine_acceptance::service::Service;
 use byzantine_acceptance::wallet::Wallet;
@@ -77,6 +78,24 @@ async fn a_full_disk_loses_nothing_and_goes_on_by_itself() {
     println!("payments go on");
     service.stop().await;
     ledgers_are_equal(&service);
+}
+
+/// The operator's reason `LedgerFull` depends on these words.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_says_while_the_disk_is_nearly_full() {
+    let disk = SmallDisk::mount(256);
+    let mut service = Launch::wallet().in_directory(disk.path()).start().await;
+    let filler = disk.path().join("filler");
+    let says = async |full: bool| {
+        let reasons = service.status(0).await?.reasons;
+        let mut reasons = reasons.iter();
+        (reasons.any(|it| it.starts_with("the disk is nearly full")) == full).then_some(())
+    };
+    std::fs::write(&filler, vec![1; 235_000_000]).expect("the disk has room for it");
+    eventually("the status names the disk", async || says(true).await).await;
+    std::fs::remove_file(&filler).expect("it can be removed");
+    eventually("the status is clear again", async || says(false).await).await;
+    service.stop().await;
 }
 
 /// Sends until every gateway has refused for want of room.
