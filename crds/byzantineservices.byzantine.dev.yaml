@@ -280,7 +280,9 @@ spec:
                         minimum: 0.0
                         type: integer
                       runAsUser:
-                        description: User ID of the app. Defaults to 65532. Root is not allowed.
+                        description: |-
+                          User ID of the app. Defaults to 65532. Root is not allowed. With `Directory` state the
+                          sidecar runs as the same user, and the value cannot change.
                         maximum: 2147483647.0
                         minimum: 1.0
                         type: integer
@@ -378,8 +380,6 @@ spec:
                       rule: self.type != 'Directory' || !has(self.snapshotPath)
                     - message: app.state.path is immutable because a replay must find the files where they were; create a new service
                       rule: '!has(self.path) || !has(oldSelf.path) || self.path == oldSelf.path'
-                    - message: app.state.exclude is immutable because it determines which files a replay finds; create a new service
-                      rule: 'has(self.exclude) ? (has(oldSelf.exclude) ? self.exclude == oldSelf.exclude : size(self.exclude) == 0) : (!has(oldSelf.exclude) || size(oldSelf.exclude) == 0)'
                     - message: app.state.restartEvery is immutable because all replicas must restart their apps at the same sequences; create a new service
                       rule: '(has(self.restartEvery) ? self.restartEvery : 5000) == (has(oldSelf.restartEvery) ? oldSelf.restartEvery : 5000)'
                     - message: app.state.type is immutable because it determines what the volumes hold; create a new service
@@ -420,6 +420,10 @@ spec:
                   rule: (self.state.type != 'Directory' && !(has(self.launcher) && self.launcher)) || (has(self.command) && size(self.command) > 0)
                 - message: 'app.files: a restore replaces everything in app.state.path; mount the files elsewhere'
                   rule: '!has(self.state.path) || !has(self.files) || self.files.all(f, !(f.mountPath + ''/'').startsWith(self.state.path + ''/''))'
+                - message: 'app.files: the launcher empties /tmp before each start; mount the files elsewhere'
+                  rule: '!has(self.files) || !(self.state.type == ''Directory'' || (self.state.type == ''Memory'' && has(self.launcher) && self.launcher)) || self.files.all(f, !(f.mountPath + ''/'').startsWith(''/tmp/''))'
+                - message: app.securityContext.runAsUser cannot change with Directory state because that user owns the files on both volumes; restore the previous value, or create a new service
+                  rule: 'self.state.type != ''Directory'' || (has(self.securityContext.runAsUser) ? self.securityContext.runAsUser : 65532) == (has(oldSelf.securityContext.runAsUser) ? oldSelf.securityContext.runAsUser : 65532)'
               consensus:
                 default:
                   checkpointInterval: 128
@@ -903,7 +907,7 @@ spec:
                     default:
                       accessMode: ReadWriteOnce
                       size: 1Gi
-                    description: Each app's volume. Used only with `Durable` state.
+                    description: Each app's volume. Used only with `Directory` and `Durable` state.
                     properties:
                       accessMode:
                         default: ReadWriteOnce

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use byzantine_resource::StateType;
 use kube::ResourceExt as _;
 
 use crate::crd::{ByzantineService, Status};
@@ -103,7 +102,7 @@ impl Observed {
             names.insert((Kind::StatefulSet, replica));
             let claim = |name| (Kind::PersistentVolumeClaim, name);
             names.insert(claim(names::ledger_claim(&name, ordinal)));
-            if service.spec.app.state.kind == StateType::Durable {
+            if service.spec.app.state.kind.has_volume() {
                 names.insert(claim(names::app_claim(&name, ordinal)));
             }
         }

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::names;
 use crate::object::Existing;
+use crate::report::quoted;
 
 /// A replica's pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,6 +57,11 @@ pub enum Trouble {
         /// What the kubelet says.
         detail: String,
     },
+    /// The launcher cannot start the app.
+    Launcher {
+        /// Its last words, with the cause.
+        detail: String,
+    },
     /// The app runs and does not answer its health path.
     AppUnhealthy,
     /// The app is being rebuilt from the ledger.
@@ -89,6 +95,9 @@ impl fmt::Display for Trouble {
             Self::Crashing { container, detail } => {
                 write!(formatter, "container {container} keeps failing ({detail})")
             }
+            Self::Launcher { detail } => {
+                write!(formatter, "the launcher cannot start the app ({detail})")
+            }
             Self::AppUnhealthy => formatter.write_str(
                 "the app is running but fails its health check \
                     (spec.app.healthPath)",
@@ -120,10 +129,15 @@ impl Trouble {
                  tolerations in spec.template"
             }
             Self::Crashing { .. } => "read its log with kubectl logs --previous",
+            Self::Launcher { .. } => {
+                "check spec.app.command, and see LauncherFailed in the runbook"
+            }
             Self::AppUnhealthy => {
                 "read the app's log, and check spec.app.port and spec.app.healthPath"
             }
-            Self::Replaying { .. } => "wait; setting spec.app.state.snapshotPath shortens replays",
+            Self::Replaying { .. } => {
+                "wait; snapshots shorten replays (Directory state, or spec.app.state.snapshotPath)"
+            }
             Self::ReplayMismatch { .. } => {
                 "restore the app version that gave the response, then delete the pod and, for a \
                  Durable app, its app volume claim; or accept the difference with \
@@ -197,7 +211,20 @@ fn trouble(status: &Value, containers: &[&Value]) -> Option<Trouble> {
         let detail = detail.to_owned();
         return Some(Trouble::Unschedulable { detail });
     }
-    containers.iter().find_map(|container| waiting(container))
+    let mut containers = containers.iter();
+    containers.find_map(|container| launcher_failure(container).or_else(|| waiting(container)))
+}
+
+/// The launcher's own error, if that ended the container. The rest of the termination message is
+/// the app's log, which does not belong in the status.
+fn launcher_failure(container: &Value) -> Option<Trouble> {
+    let message = match text(container, "/state/waiting/reason") {
+        Some("CrashLoopBackOff") => text(container, "/lastState/terminated/message"),
+        _ => text(container, "/state/terminated/message"),
+    };
+    let last = message?.trim_end().lines().last()?;
+    let detail = quoted(last.strip_prefix("byz-launch: ")?);
+    Some(Trouble::Launcher { detail })
 }
 
 fn waiting(container: &Value) -> Option<Trouble> {

@@ -5,11 +5,13 @@
 
 mod claim;
 mod config;
+mod launcher;
 mod pod;
 mod policy;
 mod revision;
 mod secret;
 mod service;
+mod state_directory;
 mod workload;
 
 use kube::{Resource as _, ResourceExt as _};
@@ -63,5 +65,13 @@ impl Subject<'_> {
     fn owner(&self) -> Value {
         let reference = self.service.controller_owner_ref(&());
         serde_json::to_value(reference).expect("a reference is plain data")
+    }
+}
+
+/// Adds an item to a list of a manifest.
+fn append(list: &mut Value, item: Value) {
+    match list.as_array_mut() {
+        Some(items) => items.push(item),
+        None => *list = json!([item]),
     }
 }

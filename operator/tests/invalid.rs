@@ -48,7 +48,8 @@ fn changes() -> Vec<Case> {
 const LEFT_TO_KUBERNETES: [&str; 1] = ["app-resources-as-a-list"];
 
 /// Mistakes in fields that `byz run` does not need.
-const ONLY_IN_PODS: [&str; 4] = [
+const ONLY_IN_PODS: [&str; 5] = [
+    "app-launcher-with-files-in-tmp",
     "app-launcher-without-command",
     "state-directory-with-files-inside",
     "state-directory-without-command",

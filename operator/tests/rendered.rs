@@ -83,6 +83,53 @@ fn the_objects_of_a_manifest_that_says_everything_are_those_of_the_golden_file()
     check("crates/resource/tests/full.yaml", "full.yaml");
 }
 
+#[test]
+fn the_objects_of_a_directory_app_are_those_of_the_golden_file() {
+    check(DIRECTORY_APP, "directory.yaml");
+}
+
+const DIRECTORY_APP: &str = "examples/kubernetes/package-index.yaml";
+
+fn first_pod(observed: &Observed) -> serde_json::Value {
+    let situation = Situation::new(observed);
+    let (_, revision) = situation.desired.revision(0).unwrap();
+    revision.template["spec"].clone()
+}
+
+#[test]
+fn the_sidecar_of_a_directory_app_has_its_user_and_shares_no_private_volume() {
+    let mut observed = observed(DIRECTORY_APP);
+    let identity = &mut observed.service.spec.0.app.security_context;
+    (identity.run_as_user, identity.run_as_group) = (Some(1000), Some(0));
+    let pod = first_pod(&observed);
+    let (sidecar, app) = (&pod["initContainers"][0], &pod["containers"][0]);
+    for container in [sidecar, app] {
+        assert_eq!(container["securityContext"]["runAsUser"], 1000);
+        assert_eq!(container["securityContext"]["runAsGroup"], 0);
+    }
+    let mounts = app["volumeMounts"].as_array().unwrap().iter();
+    let names: Vec<_> = mounts.map(|mount| &mount["name"]).collect();
+    assert_eq!(names, ["tmp", "inputs", "launcher", "app"]);
+    assert!(pod.get("shareProcessNamespace").is_none());
+}
+
+#[test]
+fn the_launcher_starts_a_command_only_when_it_is_asked_for() {
+    let mut observed = observed("examples/wallet/byzantineservice.yaml");
+    observed.service.spec.0.app.command = vec!["/wallet".to_owned()];
+    observed.service.spec.0.app.determinism = Some(byzantine_resource::Determinism::Provided);
+    let app = |observed: &Observed| first_pod(observed)["containers"][0].take();
+    assert_eq!(app(&observed)["command"], serde_json::json!(["/wallet"]));
+
+    observed.service.spec.0.app.launcher = true;
+    let launched = app(&observed);
+    let command = serde_json::json!(["/byzantine/launcher/byz-launch", "--", "/wallet"]);
+    assert_eq!(launched["command"], command);
+    assert!(launched["livenessProbe"].is_object());
+    // The volume of a Durable app may be mounted below /tmp.
+    assert!(!launched["env"].to_string().contains("BYZANTINE_SCRATCH"));
+}
+
 /// Argo CD would take it for a leftover of the application of that name, and remove it.
 #[test]
 fn what_outlives_the_service_has_no_instance_label() {

@@ -91,6 +91,13 @@ impl Application {
     pub fn uses_launcher(&self) -> bool {
         self.launcher || self.state.kind == StateType::Directory
     }
+
+    /// The directory that the launcher empties before each start, so that a replay does not find
+    /// the temporary files of an earlier process.
+    pub fn scratch_directory(&self) -> Option<&'static str> {
+        let replayed = matches!(self.state.kind, StateType::Memory | StateType::Directory);
+        (replayed && self.uses_launcher()).then_some("/tmp")
+    }
 }
 
 fn default_port() -> u32 {
@@ -222,6 +229,11 @@ impl State {
 }
 
 impl StateType {
+    /// Whether each replica's app has a persistent volume.
+    pub fn has_volume(self) -> bool {
+        matches!(self, Self::Durable | Self::Directory)
+    }
+
     /// The word in the manifest.
     pub fn as_str(self) -> &'static str {
         match self {

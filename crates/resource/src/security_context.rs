@@ -10,7 +10,8 @@ const MAX_ID: u32 = i32::MAX.unsigned_abs();
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct SecurityContext {
-    /// User ID of the app. Defaults to 65532. Root is not allowed.
+    /// User ID of the app. Defaults to 65532. Root is not allowed. With `Directory` state the
+    /// sidecar runs as the same user, and the value cannot change.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_ID))]
     pub run_as_user: Option<u32>,

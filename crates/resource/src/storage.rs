@@ -13,7 +13,7 @@ const ACCESS_MODES: [&str; 3] = ["ReadWriteOnce", "ReadWriteOncePod", "ReadWrite
 pub struct Storage {
     /// Each sidecar's volume, which holds its keys, journal and ledger.
     pub ledger: LedgerStorage,
-    /// Each app's volume. Used only with `Durable` state.
+    /// Each app's volume. Used only with `Directory` and `Durable` state.
     pub app: Volume,
     /// Whether volumes are retained or deleted when the resource is deleted.
     pub retention: Retention,

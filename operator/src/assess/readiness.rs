@@ -50,6 +50,7 @@ fn obstacle(picture: &Picture<'_>, ready: u32) -> Option<Verdict> {
     for reason in [
         Reason::ImagePullFailed,
         Reason::Unschedulable,
+        Reason::LauncherFailed,
         Reason::ReplayMismatch,
         Reason::AppUnhealthy,
         Reason::Replaying,
@@ -76,6 +77,7 @@ fn reason_of(trouble: &Trouble) -> Option<Reason> {
         Trouble::Unschedulable { .. } => Some(Reason::Unschedulable),
         Trouble::Crashing { container, .. } if container == "sidecar" => None,
         Trouble::Crashing { .. } | Trouble::AppUnhealthy => Some(Reason::AppUnhealthy),
+        Trouble::Launcher { .. } => Some(Reason::LauncherFailed),
         Trouble::Replaying { .. } => Some(Reason::Replaying),
         Trouble::ReplayMismatch { .. } => Some(Reason::ReplayMismatch),
     }

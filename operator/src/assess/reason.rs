@@ -93,4 +93,6 @@ reasons! {
     ReplayMismatch,
     /// A replay gave other responses than the certified ones, and continued.
     ReplayDiffers,
+    /// The launcher cannot start the app.
+    LauncherFailed,
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_resource::{Determinism, Http};
+use byzantine_resource::{Determinism, Http, StateType};
 use serde_json::{Value, json};
 
-use super::{Subject, pod, secret};
+use super::{Subject, launcher, pod, secret, state_directory};
 use crate::names;
 use crate::object::{Kind, Object, compact};
 use crate::settings::Settings;
@@ -31,6 +31,12 @@ pub fn sidecar_config(subject: Subject<'_>, http: &Http) -> String {
     config["app"]["address"] = json!(format!("127.0.0.1:{}", spec.app.port));
     config["app"]["secret"] = json!(format!("{}/{}", secret::DIRECTORY, secret::KEY));
     config["app"]["determinism"] = determinism(subject);
+    if spec.app.uses_launcher() {
+        config["launcher"] = json!(launcher::PROGRAM);
+    }
+    if spec.app.state.kind == StateType::Directory {
+        state_directory::configure(&mut config);
+    }
     config["membership"] = json!("/var/lib/byzantine/membership");
     config["keys"] = json!("/var/lib/byzantine/keys");
     config["data"] = json!("/var/lib/byzantine/data");

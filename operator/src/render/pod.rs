@@ -8,7 +8,7 @@ use byzantine_resource::{Determinism, EnvironmentVariable, FileMount, Spec, Stat
 use serde_json::{Value, json};
 
 use super::revision::AppVersion;
-use super::{Subject, config, secret};
+use super::{Subject, config, launcher, secret, state_directory};
 use crate::names;
 use crate::object::{compact, is_empty};
 
@@ -44,6 +44,13 @@ pub(super) fn template(
         "containers": [application(&subject.service.spec, ordinal, app)],
         "volumes": volumes(subject, ordinal, app, config),
     });
+    let wanted = &subject.service.spec.app;
+    if wanted.uses_launcher() {
+        launcher::add(&mut spec, wanted, &app.command);
+    }
+    if wanted.state.kind == StateType::Directory {
+        state_directory::add(&mut spec, wanted);
+    }
     place(&mut spec, subject, ordinal);
     let mut labels = template.labels.clone();
     labels.extend(names::replica_labels(&subject.name(), ordinal));
@@ -221,6 +228,8 @@ fn environment(spec: &Spec, given: &[EnvironmentVariable], ordinal: u32) -> Vec<
             preload,
         ));
     }
+    let scratch = spec.app.scratch_directory();
+    own.extend(scratch.map(|directory| ("BYZANTINE_SCRATCH", directory.to_owned())));
     let named = |name: &str| given.iter().any(|variable| variable.name == name);
     own.retain(|(name, _)| !named(name) || *name == "LD_PRELOAD");
     let is_own = |name: &str| own.iter().any(|(own, _)| *own == name);
@@ -272,7 +281,7 @@ fn volumes(subject: Subject<'_>, ordinal: u32, app: &AppVersion, config: &str) -
         json!({"name": "inputs", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}),
         json!({"name": "tmp", "emptyDir": {}}),
     ];
-    if subject.service.spec.app.state.kind == StateType::Durable {
+    if subject.service.spec.app.state.kind.has_volume() {
         volumes.push(claim("app", names::app_claim(&name, ordinal)));
     }
     for (i, file) in app.files.iter().enumerate() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_resource::{Quantity, StateType};
+use byzantine_resource::Quantity;
 
 use super::Situation;
 use crate::action::Action;
@@ -40,10 +40,10 @@ impl Claims {
     /// Looks at all volumes.
     pub fn new(situation: &Situation<'_>) -> Self {
         let mut claims = Self::default();
-        let durable = situation.observed.service.spec.app.state.kind == StateType::Durable;
+        let has_volume = situation.observed.service.spec.app.state.kind.has_volume();
         for ordinal in 0..situation.replicas() {
             claims.ledger(situation, ordinal);
-            if durable {
+            if has_volume {
                 claims.app(situation, ordinal);
             }
         }

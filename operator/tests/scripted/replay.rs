@@ -63,6 +63,46 @@ fn reported_differences_are_shown_while_the_replica_serves() {
 }
 
 #[test]
+fn a_launcher_that_gives_up_is_quoted_without_the_apps_log() {
+    let log = "a secret\nbyz-launch: ptrace is not permitted\u{1b}[2J\n";
+    let ended = |message: &str| json!({"terminated": {"message": message}});
+    let waiting = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    let ready = |state: &Value, last: &Value| {
+        let mut observed = unready(&[0, 1], &json!({}));
+        for ordinal in [0, 1] {
+            let key = (Kind::Pod, names::pod(NAME, ordinal));
+            observed.objects.get_mut(&key).unwrap().body["status"]["containerStatuses"] =
+                json!([{"name": "app", "state": state, "lastState": last}]);
+        }
+        let status = status(&observed);
+        let (reason, message) = condition(&status, "Ready");
+        assert!(!message.contains("a secret"), "{message}");
+        (reason.to_owned(), message.to_owned())
+    };
+    for (state, last) in [(&waiting, &ended(log)), (&ended(log), &json!({}))] {
+        let (reason, message) = ready(state, last);
+        assert_eq!(reason, "LauncherFailed");
+        assert!(
+            message.contains("(ptrace is not permitted [2J)"),
+            "{message}"
+        );
+    }
+    assert_eq!(ready(&waiting, &ended("a secret")).0, "AppUnhealthy");
+    assert_eq!(ready(&json!({"running": {}}), &ended(log)).0, "QuorumLost");
+}
+
+#[test]
+fn a_nearly_full_disk_is_reported() {
+    let mut observed = serving();
+    let reason = "the disk is nearly full, so new requests are rejected; free disk space";
+    observed.reports.get_mut(&2).unwrap().reasons = vec![reason.to_owned()];
+    let status = status(&observed);
+    let (reason, message) = condition(&status, "Degraded");
+    assert_eq!(reason, "LedgerFull");
+    assert!(message.starts_with("replica 2"), "{message}");
+}
+
+#[test]
 fn one_replica_does_not_decide_the_behavior_version() {
     let mut observed = serving();
     observed.reports.get_mut(&0).unwrap().behavior = 2;

@@ -11,17 +11,24 @@ pub(super) fn check(findings: &mut Findings, app: &Application) {
         let next = "set it to the image's ENTRYPOINT, and app.args to its CMD";
         findings.add("spec.app.command", "missing", why, next);
     }
-    let Some(directory) = &app.state.path else {
-        if app.state.kind == StateType::Directory {
-            let why = "a Directory app needs a volume";
-            let next = "set the directory in which the app stores its data";
-            findings.add("spec.app.state.path", "missing", why, next);
-        }
-        return;
-    };
+    if app.state.kind == StateType::Directory && app.state.path.is_none() {
+        let why = "a Directory app needs a volume";
+        let next = "set the directory in which the app stores its data";
+        findings.add("spec.app.state.path", "missing", why, next);
+    }
+    if let Some(directory) = &app.state.path {
+        let why = "a restore replaces everything in app.state.path";
+        no_files_in(findings, app, directory, why);
+    }
+    if let Some(directory) = app.scratch_directory() {
+        let why = format!("the launcher empties {directory} before each start");
+        no_files_in(findings, app, directory, &why);
+    }
+}
+
+fn no_files_in(findings: &mut Findings, app: &Application, directory: &str, why: &str) {
     for (i, file) in app.files.iter().enumerate() {
         if Path::new(&file.mount_path).starts_with(directory) {
-            let why = "a restore replaces everything in app.state.path";
             let place = format!("spec.app.files[{i}].mountPath");
             findings.add(place, &file.mount_path, why, "mount the files elsewhere");
         }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::path::at;
 
 /// Where each holds, the rule, and what is said to whoever breaks it.
-const RULES: [(&str, &str, &str); 36] = [
+const RULES: [(&str, &str, &str); 37] = [
     (
         "",
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$') \
@@ -110,6 +110,21 @@ const RULES: [(&str, &str, &str); 36] = [
         "app.files: a restore replaces everything in app.state.path; mount the files elsewhere",
     ),
     (
+        "spec.app",
+        "!has(self.files) || !(self.state.type == 'Directory' \
+             || (self.state.type == 'Memory' && has(self.launcher) && self.launcher)) \
+         || self.files.all(f, !(f.mountPath + '/').startsWith('/tmp/'))",
+        "app.files: the launcher empties /tmp before each start; mount the files elsewhere",
+    ),
+    (
+        "spec.app",
+        "self.state.type != 'Directory' \
+         || (has(self.securityContext.runAsUser) ? self.securityContext.runAsUser : 65532) \
+         == (has(oldSelf.securityContext.runAsUser) ? oldSelf.securityContext.runAsUser : 65532)",
+        "app.securityContext.runAsUser cannot change with Directory state because that user owns \
+         the files on both volumes; restore the previous value, or create a new service",
+    ),
+    (
         "spec.app.state",
         "self.type != 'Directory' || has(self.path)",
         "app.state.path: a Directory app needs a volume; set the directory in which it stores its \
@@ -133,13 +148,6 @@ const RULES: [(&str, &str, &str); 36] = [
         "!has(self.path) || !has(oldSelf.path) || self.path == oldSelf.path",
         "app.state.path is immutable because a replay must find the files where they were; create \
          a new service",
-    ),
-    (
-        "spec.app.state",
-        "has(self.exclude) ? (has(oldSelf.exclude) ? self.exclude == oldSelf.exclude \
-             : size(self.exclude) == 0) : (!has(oldSelf.exclude) || size(oldSelf.exclude) == 0)",
-        "app.state.exclude is immutable because it determines which files a replay finds; create a \
-         new service",
     ),
     (
         "spec.app.state",
