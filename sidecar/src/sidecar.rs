@@ -5,6 +5,7 @@
 
 pub mod program;
 mod retention;
+mod state_roots;
 mod vote_recovery;
 
 use std::fs::File;
@@ -74,6 +75,7 @@ pub async fn run_until(
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open_with(&config.app, behavior)?;
     crate::executor::determinism::install_launcher(&config)?;
+    state_roots::create(&config)?;
     let mut stop = Box::pin(stop);
     let (credentials, admin) = match &config.enrolment {
         None => (given(&config)?, None),
