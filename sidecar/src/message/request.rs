@@ -199,6 +199,12 @@ impl RequestRules {
         FieldNames::new(self.dropped.iter().chain(per_attempt.listed()))
     }
 
+    /// The same without the retry counters that this request did not have.
+    pub(crate) fn dropped_from(&self, request: &Request) -> Result<FieldNames, ProofError> {
+        let per_attempt = Context::of_request(request).per_attempt;
+        FieldNames::new(self.dropped.iter().chain(per_attempt.names()))
+    }
+
     fn split_target(target: &str, limits: HeadLimits) -> Result<(&str, Option<&str>), Problem> {
         let refused = |why| Problem::new(ProblemKind::InvalidTarget, why);
         if target.len() > limits.target_bytes {

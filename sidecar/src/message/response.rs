@@ -3,6 +3,7 @@
 //! Every function here is deterministic: the same response gives the same bytes on every
 //! replica. What cannot be certified becomes a certified problem that says why.
 
+mod compact;
 mod fields;
 #[cfg(test)]
 mod golden_v2;
@@ -223,6 +224,7 @@ impl Responder {
         let state = fields.take_state();
         fields.forbid_caching_by_default();
         let fields = fields.block(request_fields.clone(), self.rules.behavior())?;
+        let fields = compact::compact(fields, request, &self.rules);
         Ok(Draft {
             kind: LeafKind::App,
             status,

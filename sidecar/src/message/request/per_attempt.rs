@@ -68,7 +68,12 @@ impl PerAttempt {
 
     /// The names that a proof lists as dropped.
     pub(super) fn listed<'a>(self) -> impl Iterator<Item = &'a str> {
-        let listed = move |(at, _): &(usize, &str)| (self.0 | ALWAYS_LISTED) & (1 << at) != 0;
+        Self(self.0 | ALWAYS_LISTED).names()
+    }
+
+    /// The names in this set.
+    pub(super) fn names<'a>(self) -> impl Iterator<Item = &'a str> {
+        let listed = move |(at, _): &(usize, &str)| self.0 & (1 << at) != 0;
         NAMES
             .into_iter()
             .enumerate()
