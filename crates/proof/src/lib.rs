@@ -7,6 +7,7 @@
 
 mod batch_leaf;
 mod checkpoint;
+mod content;
 mod cosignature;
 mod decoding;
 mod diagnosis;
@@ -24,6 +25,7 @@ mod leaf;
 mod legacy;
 mod membership;
 mod note;
+mod pending;
 mod policy;
 mod request_digest;
 mod request_fields;
@@ -41,8 +43,9 @@ mod verify_saved;
 
 pub use batch_leaf::BatchLeaf;
 pub use checkpoint::Checkpoint;
+pub use content::{Content, ContentHasher};
 pub use cosignature::{Cosignature, CosignerKey};
-pub use decoding::decode_content;
+pub use decoding::{content_decoder, decode_content};
 pub use diagnosis::Diagnosis;
 pub use digest::Digest;
 pub use encoding::decode_text;
@@ -61,6 +64,7 @@ pub use leaf::{Client, LeafKind, MAX_LEAF_BYTES, ResponseLeaf, key_hash};
 pub use legacy::{LegacyBlock, LegacyKind, LegacyLeaf};
 pub use membership::{MAX_MEMBERS, Member, Membership, ReplicaId};
 pub use note::{KeyId, LogKey, NoteSignature, SignedCheckpoint, SignedNote};
+pub use pending::Pending;
 pub use policy::Policy;
 pub use request_digest::{RequestBase, RequestParts};
 pub use request_fields::{FieldNames, RequestFields};
@@ -72,7 +76,7 @@ pub use tile::Tile;
 pub use tlog_proof::TlogProof;
 pub use verify::{
     Conditions, Freshness, Headers, MaxAge, OwnRequest, ReceivedResponse, SeenCheckpoint, Verified,
-    check_continuity, verify,
+    check_continuity, verify, verify_head,
 };
 pub use verify_error::{FieldsMismatch, RequestMismatch, VerifyError};
-pub use verify_saved::{VerifiedLegacy, VerifiedSaved, verify_saved};
+pub use verify_saved::{VerifiedLegacy, VerifiedSaved, verify_saved, verify_saved_head};

@@ -4,6 +4,7 @@
 //! error. What comes out is the certified response; the wire's is never handed on.
 
 use crate::checkpoint::Checkpoint;
+use crate::content::Content;
 use crate::cosignature::Cosignature;
 use crate::decoding::decode_content;
 use crate::digest::Digest;
@@ -15,6 +16,7 @@ use crate::leaf::{Client, ResponseLeaf, key_hash};
 use crate::legacy::LegacyLeaf;
 use crate::membership::ReplicaId;
 use crate::note::{LogKey, NoteSignature, SignedNote};
+use crate::pending::Pending;
 use crate::policy::Policy;
 use crate::request_digest::{RequestBase, RequestParts};
 use crate::request_fields::{FieldNames, RequestFields};
@@ -40,6 +42,14 @@ pub struct ReceivedResponse<'a> {
     pub body: &'a [u8],
 }
 
+impl ReceivedResponse<'_> {
+    /// All lines of `Content-Encoding` as one list; empty if there are none.
+    pub fn codings(&self) -> String {
+        let lines: Vec<&[u8]> = values(self.headers, "content-encoding").collect();
+        String::from_utf8(lines.join(&b", "[..])).unwrap_or_default()
+    }
+}
+
 /// The request that the verifier itself sent.
 #[derive(Debug, Clone, Copy)]
 pub struct OwnRequest<'a> {
@@ -61,7 +71,12 @@ pub struct OwnRequest<'a> {
 
 impl<'a> OwnRequest<'a> {
     /// What its digests are made of, under the key that it was sent with.
-    pub(crate) fn parts(&self, key: &'a IdempotencyKey) -> Result<RequestParts<'a>, ProofError> {
+    /// `content` stands in for the digest of its body.
+    pub(crate) fn parts(
+        &self,
+        key: &'a IdempotencyKey,
+        content: Option<Digest>,
+    ) -> Result<RequestParts<'a>, ProofError> {
         let (path, query) = split_url(self.url).ok_or_else(|| ProofError::Target {
             target: self.url.to_owned(),
         })?;
@@ -70,7 +85,7 @@ impl<'a> OwnRequest<'a> {
             path,
             query,
             key,
-            content: Digest::of(self.body),
+            content: content.unwrap_or_else(|| Digest::of(self.body)),
             headers: self.headers,
         })
     }
@@ -127,7 +142,7 @@ pub struct Verified {
     pub leaf: ResponseLeaf,
     /// The certified header fields, sorted by name.
     pub fields: Vec<Field>,
-    /// The certified body, content codings undone.
+    /// The certified body, content codings undone. Empty after [`Pending::finish`].
     pub body: Vec<u8>,
     /// The leaf's place in the log.
     pub position: u64,
@@ -152,6 +167,28 @@ pub fn verify(
     received: &ReceivedResponse<'_>,
     conditions: &Conditions<'_>,
 ) -> Result<Verified, VerifyError> {
+    let pending = verify_head(policy, received, conditions, None)?;
+    let body = check_body(pending.certified(), received)?;
+    Ok(Verified {
+        body,
+        ..pending.into_outcome()?
+    })
+}
+
+/// Verifies all but the body of a response, for bodies that are not in memory. `received.body` is
+/// ignored, and [`Pending::finish`] completes the verification.
+///
+/// `request_content` is the SHA-256 of the own request's body. If it is given,
+/// [`OwnRequest::body`] is ignored.
+///
+/// # Errors
+/// As [`verify`], for the checks that precede that of the body.
+pub fn verify_head(
+    policy: &Policy,
+    received: &ReceivedResponse<'_>,
+    conditions: &Conditions<'_>,
+    request_content: Option<Digest>,
+) -> Result<Pending<Verified>, VerifyError> {
     let proof = read_proof(received, conditions)?;
     let signers = check_signatures(policy, &proof.note)?;
     let leaf = check_leaf(policy, &proof)?;
@@ -161,26 +198,36 @@ pub fn verify(
     }
     let (freshness, unchecked) = match &conditions.request {
         None => (Freshness::Unbound, FieldNames::default()),
-        Some(own) => check_request(own, received, &leaf, block.request_fields())?,
+        Some(own) => check_request(
+            own,
+            request_content,
+            received,
+            &leaf,
+            block.request_fields(),
+        )?,
     };
     check_status(leaf.status, received)?;
     check_fields(&proof_link(&leaf), block.fields(), received.headers)?;
-    let body = check_body(leaf.content_length, leaf.content, received)?;
-    check_age(leaf.time_ms, conditions.max_age)?;
+    let certified = Content {
+        length: leaf.content_length,
+        digest: leaf.content,
+    };
     let checkpoint = proof.note.checkpoint;
-    check_continuity(&checkpoint, conditions.seen)?;
+    let current = check_age(leaf.time_ms, conditions.max_age)
+        .and_then(|()| check_continuity(&checkpoint, conditions.seen));
     let (fields, position) = (block.fields().to_vec(), proof.index);
-    Ok(Verified {
+    let verified = Verified {
         leaf,
         fields,
-        body,
+        body: Vec::new(),
         position,
         checkpoint,
         signatures: proof.note.signatures,
         signers,
         freshness,
         unchecked,
-    })
+    };
+    Ok(Pending::new(certified, current.map(|()| verified)))
 }
 
 /// The lines of a field, without outer white space.
@@ -318,12 +365,13 @@ pub(crate) fn check_block_digest(certified: Digest, proof: &TlogProof) -> Result
 
 fn check_request(
     own: &OwnRequest<'_>,
+    content: Option<Digest>,
     received: &ReceivedResponse<'_>,
     leaf: &ResponseLeaf,
     covered: &RequestFields,
 ) -> Result<(Freshness, FieldNames), VerifyError> {
     let (key, freshness) = check_key(own, received, leaf.key)?;
-    let unchecked = check_first_digest(own, &key, leaf, &covered.dropped)
+    let unchecked = check_first_digest(own, content, &key, leaf, &covered.dropped)
         .and_then(|base| check_second_digest(&base.fields, covered, own.partial))
         .map_err(|cause| VerifyError::Request { cause })?;
     Ok((freshness, unchecked))
@@ -356,11 +404,14 @@ fn returned_key(received: &ReceivedResponse<'_>) -> Option<IdempotencyKey> {
 
 fn check_first_digest(
     own: &OwnRequest<'_>,
+    content: Option<Digest>,
     key: &IdempotencyKey,
     leaf: &ResponseLeaf,
     dropped: &FieldNames,
 ) -> Result<RequestBase, RequestMismatch> {
-    let base = own.parts(key).and_then(|parts| parts.base(dropped));
+    let base = own
+        .parts(key, content)
+        .and_then(|parts| parts.base(dropped));
     let base = base.map_err(|cause| RequestMismatch::Unbuildable { cause })?;
     if base.digest == leaf.request {
         return Ok(base);
@@ -454,25 +505,16 @@ fn shown(values: &[&[u8]]) -> Vec<String> {
 }
 
 pub(crate) fn check_body(
-    length: u64,
-    content: Digest,
+    certified: Content,
     received: &ReceivedResponse<'_>,
 ) -> Result<Vec<u8>, VerifyError> {
-    let certified = |body: &[u8]| body.len() as u64 == length && Digest::of(body) == content;
-    if certified(received.body) {
+    let raw = Content::of(received.body);
+    if raw == certified {
         return Ok(received.body.to_vec());
     }
-    let codings: Vec<&[u8]> = values(received.headers, "content-encoding").collect();
-    let codings = String::from_utf8(codings.join(&b", "[..])).unwrap_or_default();
-    let decoded = decode_content(&codings, received.body, length);
-    decoded
-        .filter(|body| certified(body))
-        .ok_or_else(|| VerifyError::Body {
-            certified_length: length,
-            certified: content,
-            received_length: received.body.len() as u64,
-            received: Digest::of(received.body),
-        })
+    let decoded = decode_content(&received.codings(), received.body, certified.length);
+    let decoded = decoded.filter(|body| Content::of(body) == certified);
+    decoded.ok_or_else(|| certified.mismatch(raw))
 }
 
 pub(crate) fn check_age(time_ms: u64, max_age: Option<MaxAge>) -> Result<(), VerifyError> {

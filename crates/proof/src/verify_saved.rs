@@ -4,6 +4,7 @@
 //! returns it as a type of its own, so code that handles live responses cannot be downgraded.
 
 use crate::checkpoint::Checkpoint;
+use crate::content::Content;
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::fields::Field;
@@ -12,6 +13,7 @@ use crate::header::{PROOF_PAGES, PROOF_RELATION};
 use crate::idempotency_key::IdempotencyKey;
 use crate::legacy::{LegacyBlock, LegacyLeaf};
 use crate::membership::ReplicaId;
+use crate::pending::Pending;
 use crate::policy::Policy;
 use crate::request_fields::FieldNames;
 use crate::tlog_proof::TlogProof;
@@ -36,7 +38,7 @@ pub struct VerifiedLegacy {
     pub leaf: LegacyLeaf,
     /// The certified header fields, sorted by name.
     pub fields: Vec<Field>,
-    /// The certified body, content codings undone.
+    /// The certified body, content codings undone. Empty after [`Pending::finish`].
     pub body: Vec<u8>,
     /// The leaf's place in the log.
     pub position: u64,
@@ -63,14 +65,32 @@ pub fn verify_saved(
     received: &ReceivedResponse<'_>,
     conditions: &Conditions<'_>,
 ) -> Result<VerifiedSaved, VerifyError> {
-    match verify::verify(policy, received, conditions) {
+    let pending = verify_saved_head(policy, received, conditions, None)?;
+    let body = verify::check_body(pending.certified(), received)?;
+    Ok(match pending.into_outcome()? {
+        VerifiedSaved::Current(it) => VerifiedSaved::Current(Verified { body, ..it }),
+        VerifiedSaved::Legacy(it) => VerifiedSaved::Legacy(VerifiedLegacy { body, ..it }),
+    })
+}
+
+/// Like [`verify_head`](crate::verify_head), for a saved response in either format.
+///
+/// # Errors
+/// As [`verify_saved`], for the checks that precede that of the body.
+pub fn verify_saved_head(
+    policy: &Policy,
+    received: &ReceivedResponse<'_>,
+    conditions: &Conditions<'_>,
+    request_content: Option<Digest>,
+) -> Result<Pending<VerifiedSaved>, VerifyError> {
+    match verify::verify_head(policy, received, conditions, request_content) {
         Err(VerifyError::Leaf {
             cause: ProofError::LegacyFormat,
-        }) => verify_legacy(policy, received, conditions).map(VerifiedSaved::Legacy),
+        }) => verify_legacy(policy, received, conditions, request_content),
         Err(VerifyError::NoProof { link: None }) => Err(VerifyError::NoProof {
             link: values(received.headers, "link").find_map(linked_proof),
         }),
-        result => result.map(VerifiedSaved::Current),
+        result => result.map(|pending| pending.map(VerifiedSaved::Current)),
     }
 }
 
@@ -78,7 +98,8 @@ fn verify_legacy(
     policy: &Policy,
     received: &ReceivedResponse<'_>,
     conditions: &Conditions<'_>,
-) -> Result<VerifiedLegacy, VerifyError> {
+    request_content: Option<Digest>,
+) -> Result<Pending<VerifiedSaved>, VerifyError> {
     let proof = verify::read_proof(received, conditions)?;
     let signers = verify::check_signatures(policy, &proof.note)?;
     let (leaf, block) = check_logged(policy, &proof)?;
@@ -89,7 +110,7 @@ fn verify_legacy(
         None => (Freshness::Unbound, FieldNames::default()),
         Some(own) => {
             let (key, freshness) = verify::check_key(own, received, leaf.key)?;
-            let unchecked = check_request(own, &key, leaf.request, &block.covered);
+            let unchecked = check_request(own, request_content, &key, leaf.request, &block.covered);
             (
                 freshness,
                 unchecked.map_err(|cause| VerifyError::Request { cause })?,
@@ -99,20 +120,24 @@ fn verify_legacy(
     verify::check_status(leaf.status, received)?;
     let link = format!("<{PROOF_PAGES}{}>; rel=\"{PROOF_RELATION}\"", leaf.key);
     verify::check_fields(&link, &block.fields, received.headers)?;
-    let body = verify::check_body(leaf.content_length, leaf.content, received)?;
-    verify::check_age(leaf.time_ms, conditions.max_age)?;
-    check_continuity(&proof.note.checkpoint, conditions.seen)?;
-    Ok(VerifiedLegacy {
+    let certified = Content {
+        length: leaf.content_length,
+        digest: leaf.content,
+    };
+    let current = verify::check_age(leaf.time_ms, conditions.max_age)
+        .and_then(|()| check_continuity(&proof.note.checkpoint, conditions.seen));
+    let verified = VerifiedSaved::Legacy(VerifiedLegacy {
         leaf,
         fields: block.fields,
-        body,
+        body: Vec::new(),
         position: proof.index,
         checkpoint: proof.note.checkpoint,
         signers,
         freshness,
         covered: block.covered,
         unchecked,
-    })
+    });
+    Ok(Pending::new(certified, current.map(|()| verified)))
 }
 
 /// Steps 6 to 8.
@@ -137,6 +162,7 @@ fn check_logged(
 /// Step 11. Returns the fields of the own request that the proof does not cover.
 fn check_request(
     own: &OwnRequest<'_>,
+    content: Option<Digest>,
     key: &IdempotencyKey,
     certified: Digest,
     covered: &FieldNames,
@@ -159,7 +185,7 @@ fn check_request(
         .map(|name| Ok((name, covered_value(own, name)?)));
     let fields: Vec<_> = fields.collect::<Result<_, RequestMismatch>>()?;
     let base = own
-        .parts(key)
+        .parts(key, content)
         .and_then(|parts| parts.text(fields.into_iter()));
     let base = base.map_err(unbuildable)?;
     let rebuilt = Digest::of(base.as_bytes());
