@@ -65,14 +65,13 @@ impl Node {
         ran.expected()
     }
 
-    /// How often each of these bytes, in hexadecimal, is in the files that `program` has open;
-    /// none where there is no such program on the node.
-    pub fn search(&self, program: &str, needles: &[String]) -> Option<Vec<usize>> {
+    /// How often each of these bytes, in hexadecimal, is in the files that `program` has open.
+    pub fn search(&self, program: &str, needles: &[String]) -> Vec<usize> {
         let mut words = vec!["search", program];
         words.extend(needles.iter().map(String::as_str));
-        let ran = self.run(&words);
-        let counts: Result<Vec<usize>, _> = ran.output.split_whitespace().map(str::parse).collect();
-        if ran.success { counts.ok() } else { None }
+        let output = self.run(&words).expected();
+        let counts: Result<_, _> = output.split_whitespace().map(str::parse).collect();
+        counts.expect("the tool prints numbers")
     }
 
     fn run(&self, words: &[&str]) -> Ran {

@@ -33,9 +33,10 @@ fn belongs(id: i32, pod: &str) -> bool {
     groups.contains(pod) || groups.contains(&pod.replace('-', "_"))
 }
 
+/// An extension does not count, so that `python3` finds `python3.11`.
 fn runs(id: i32, program: &str) -> bool {
     fs::read_link(format!("/proc/{id}/exe"))
-        .is_ok_and(|path| path.file_name().is_some_and(|name| name == program))
+        .is_ok_and(|path| path.file_stem().is_some_and(|name| name == program))
 }
 
 impl Process {

@@ -53,8 +53,7 @@ fn occurrences(bytes: &[u8], needle: &[u8]) -> usize {
     if needle.is_empty() {
         return 0;
     }
-    let windows = bytes.windows(needle.len());
-    windows.filter(|window| *window == needle).count()
+    memchr::memmem::find_iter(bytes, needle).count()
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ fn forms(file: &str) -> Vec<Vec<u8>> {
 }
 
 fn contains(text: &[u8], form: &[u8]) -> bool {
-    text.windows(form.len()).any(|window| window == form)
+    memchr::memmem::find(text, form).is_some()
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {
@@ -74,7 +74,7 @@ fn logs(cluster: Cluster, vault: &Service) -> Vec<String> {
     pods.chain([cluster.kubectl(&operator)]).collect()
 }
 
-/// etcd's own files, where it runs on this node. That a public key is found shows that they are
+/// etcd's own files, which must be on this node. That a public key is found shows that they are
 /// the right files.
 fn in_etcd(vault: &Service, node: &Node, forms: &[Vec<u8>]) {
     let object = vault.object();
@@ -82,10 +82,8 @@ fn in_etcd(vault: &Service, node: &Node, forms: &[Vec<u8>]) {
     let public = public.expect("the status shows the public key").to_owned();
     let mut needles = vec![hexadecimal(public.as_bytes())];
     needles.extend(forms.iter().map(|form| hexadecimal(form)));
-    let Some(counts) = node.search("etcd", &needles) else {
-        println!("    etcd does not run on this node: NOT SEARCHED");
-        return;
-    };
+    let counts = node.search("etcd", &needles);
+    assert_eq!(counts.len(), needles.len());
     println!(
         "    etcd: the public key {}×, private keys {:?}×",
         counts[0],
