@@ -1,5 +1,7 @@
 //! The operator's chart: installed once for all stories, upgraded by those that are about that.
 
+use std::fs;
+use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use crate::cluster::Cluster;
@@ -9,6 +11,9 @@ pub const NAMESPACE: &str = "byzantine-system";
 
 /// The release, and the name of the operator's objects.
 pub const RELEASE: &str = "byzantine-operator";
+
+/// Names a file that exists once an earlier test process of this run has installed the chart.
+const MARKER: &str = "BYZANTINE_CHART_MARKER";
 
 pub fn path() -> String {
     let root = byzantine_acceptance::programs::repository();
@@ -21,7 +26,13 @@ pub fn installed() -> Cluster {
     static INSTALLED: OnceLock<Cluster> = OnceLock::new();
     *INSTALLED.get_or_init(|| {
         let cluster = Cluster::find();
-        upgrade(&[]);
+        let marker = std::env::var_os(MARKER).map(PathBuf::from);
+        if !marker.as_ref().is_some_and(|file| file.exists()) {
+            upgrade(&[]);
+            if let Some(file) = marker {
+                fs::write(file, "").expect("the marker can be written");
+            }
+        }
         cluster
     })
 }

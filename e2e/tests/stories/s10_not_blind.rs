@@ -96,11 +96,10 @@ fn lose_and_find(service: &Service, replicas: &[u64]) {
 fn s10_an_object_of_a_newer_version_hides_no_other() {
     let namespace = Namespace::new("e2e-newer");
     let cluster = namespace.cluster();
-    let [odd, plain] = ["odd", "plain"].map(|name| {
-        let service = Service::apply(cluster, &wallet(namespace.name(), name));
-        service.full_strength();
-        service
-    });
+    let apply = |name| Service::apply(cluster, &wallet(namespace.name(), name));
+    let [odd, plain] = ["odd", "plain"].map(apply);
+    odd.full_strength();
+    plain.full_strength();
     let _newer = NewerDefinition::installed(cluster);
     chart::scale(0);
     say(&odd, &json!({"phase": "Dreaming"}));

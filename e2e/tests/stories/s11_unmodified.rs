@@ -12,8 +12,17 @@ use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Cluster, Namespace, Service};
 use serde_json::{Value, json};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn s11_json_server_from_npm_answers_alike() {
+/// Both at once, because each spends most of its time waiting for pods.
+#[test]
+fn s11_json_server_from_npm_and_httpbin_from_pypi_answer_alike() {
+    std::thread::scope(|scope| {
+        scope.spawn(json_server);
+        scope.spawn(httpbin);
+    });
+}
+
+#[tokio::main]
+async fn json_server() {
     let note = |key| Call::post("/notes", &json!({"text": "tea"}), key);
     let namespace = Namespace::new("json-server");
     let service = answers_alike(&namespace, note).await;
@@ -21,8 +30,8 @@ async fn s11_json_server_from_npm_answers_alike() {
     a_changed_app_stays_unready(&service).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn s11_httpbin_from_pypi_answers_alike() {
+#[tokio::main]
+async fn httpbin() {
     answers_alike(&Namespace::new("httpbin"), |key| Call::get("/uuid", key)).await;
 }
 
