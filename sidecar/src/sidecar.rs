@@ -268,7 +268,7 @@ impl Foundation {
         let journal = memory.open(&ledger, &telemetry)?;
         let stores = Stores {
             telemetry,
-            snapshots: Arc::new(Snapshots::open(self.config.data.join("snapshots"))?),
+            snapshots: Arc::new(self.snapshots()?),
             history: Arc::new(CallHistory::new(Arc::clone(&ledger))),
             blobs,
             room,

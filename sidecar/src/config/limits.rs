@@ -75,5 +75,28 @@ pub(crate) const COMPARED_SEQUENCES: u64 = 3 * WINDOW;
 /// What the answers kept for that may take.
 pub(crate) const COMPARED_BYTES: usize = 4 << 20;
 
+/// The most entries in one directory of a `Directory` app, and in the listing of a snapshot.
+pub(crate) const DIRECTORY_ENTRIES: usize = 500_000;
+
+/// The most components and bytes of a path in such a directory.
+pub(crate) const DIRECTORY_DEPTH: usize = 128;
+pub(crate) const DIRECTORY_PATH_BYTES: usize = 3072;
+
+/// The largest file in such a directory.
+pub(crate) const DIRECTORY_FILE_BYTES: u64 = 512 << 30;
+
+/// The largest listing of a snapshot.
+pub(crate) const DIRECTORY_LISTING_BYTES: usize = 64 << 20;
+
+/// The unit in which files are hashed, stored and transferred. It is part of the format.
+pub(crate) const DIRECTORY_CHUNK_BYTES: usize = 512 << 10;
+
+/// How many directory snapshots are kept, besides one for each peer that is fetching.
+pub(crate) const CERTIFIED_SNAPSHOTS: usize = 2;
+pub(crate) const UNCERTIFIED_SNAPSHOTS: usize = 2;
+
+/// What one restore copies to another file system to keep the files that it replaces.
+pub(crate) const DISPLACED_COPY_BYTES: u64 = 1 << 30;
+
 #[cfg(test)]
 mod reference;

@@ -18,4 +18,39 @@ pub enum SnapshotError {
     TooLarge { limit: u64 },
     #[error("{} is corrupt; it is discarded, and another snapshot is used", path.display())]
     Damaged { path: PathBuf },
+    #[error("cannot take a snapshot: {path:?} {limit}; delete files, or add them to state.exclude")]
+    Limit { path: PathBuf, limit: String },
+    #[error(
+        "{path:?} changed while the app was stopped; only the app may write to its state directory"
+    )]
+    Changing { path: PathBuf },
+    #[error("the listing of a snapshot is refused: {problem}")]
+    Listing { problem: String },
+    #[error(
+        "a snapshot has files for the directory {name:?}, which is not configured; start the \
+         replica with the directories that the service was created with"
+    )]
+    UnknownRoot { name: String },
+    #[error(
+        "state.exclude has the invalid pattern {pattern:?}: {problem}; write a pattern such as \
+         \"*.log\" or \"cache/**\""
+    )]
+    Exclude {
+        pattern: String,
+        problem: &'static str,
+    },
+    #[error(
+        "{} is inside the app's state directory {}, where a restore would remove it; move one of \
+         them", inner.display(), root.display()
+    )]
+    Nested { root: PathBuf, inner: PathBuf },
+    #[error(
+        "{from:?} is not part of the app's first state, and cannot be moved to {to:?}: {source}; \
+         free space there, or move it away yourself"
+    )]
+    Displace {
+        from: PathBuf,
+        to: PathBuf,
+        source: io::Error,
+    },
 }

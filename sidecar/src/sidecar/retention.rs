@@ -9,12 +9,22 @@ use tokio::sync::mpsc;
 use super::Foundation;
 use crate::config::StateKind;
 use crate::driver::{Replays, Retained};
+use crate::storage::directory_snapshots::DirectorySnapshots;
 use crate::storage::disk_space::RoomWatch;
 use crate::storage::ledger::Ledger;
-use crate::storage::snapshots::Snapshots;
+use crate::storage::snapshots::{SnapshotError, Snapshots};
 use crate::transfer::{Command, Delivered, Transfer, TransferParts};
 
 impl Foundation {
+    pub(super) fn snapshots(&self) -> Result<Snapshots, SnapshotError> {
+        let snapshots = Snapshots::open(self.config.data.join("snapshots"))?;
+        let Some(settings) = &self.config.directory else {
+            return Ok(snapshots);
+        };
+        let directories = DirectorySnapshots::open(&self.config.data, settings)?;
+        Ok(snapshots.with_directories(Arc::new(directories)))
+    }
+
     pub(super) fn transfer(
         &self,
         ledger: &Arc<Ledger>,
@@ -39,7 +49,7 @@ impl Foundation {
         let state = &self.config.app.state;
         match (state.kind, &state.snapshot_path) {
             (StateKind::None, _) => Replays::Never,
-            (_, Some(_)) => Replays::FromSnapshots,
+            (StateKind::Directory, _) | (_, Some(_)) => Replays::FromSnapshots,
             (_, None) => Replays::All,
         }
     }

@@ -19,6 +19,7 @@ use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
 use tokio::sync::watch;
 
+use super::directory_snapshots::DirectorySnapshots;
 use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
 
@@ -60,6 +61,8 @@ pub struct Snapshots {
     /// From which sequence on the executor needs one that is not here.
     wanted: watch::Sender<Option<Sequence>>,
     changed: watch::Sender<u64>,
+    /// The snapshots of a `Directory` app, which has no others.
+    directories: Option<Arc<DirectorySnapshots>>,
 }
 
 #[derive(Default)]
@@ -79,9 +82,22 @@ impl Snapshots {
             state: Mutex::default(),
             wanted: watch::Sender::new(None),
             changed: watch::Sender::new(0),
+            directories: None,
         };
         snapshots.read()?;
         Ok(snapshots)
+    }
+
+    /// Reports the snapshots of a `Directory` app, and lets its certified ones decide on pruning.
+    #[must_use]
+    pub fn with_directories(mut self, directories: Arc<DirectorySnapshots>) -> Self {
+        self.directories = Some(directories);
+        self
+    }
+
+    /// The snapshots of a `Directory` app.
+    pub const fn directories(&self) -> Option<&Arc<DirectorySnapshots>> {
+        self.directories.as_ref()
     }
 
     fn read(&self) -> Result<(), SnapshotError> {
@@ -134,6 +150,9 @@ impl Snapshots {
     /// The sequence up to which no replay needs bodies: that of the older one of two. The newer one
     /// may be damaged, and peers may not have it yet.
     pub fn covered(&self) -> Option<Sequence> {
+        if let Some(directories) = &self.directories {
+            return directories.covered();
+        }
         let state = lock(&self.state);
         let shown = state.stored.values().filter(|it| it.expected.is_none());
         let covered = shown.rev().nth(KEPT - 1);
@@ -142,6 +161,9 @@ impl Snapshots {
 
     /// The sequence of the newest one that is shown to be right.
     pub fn newest(&self) -> Option<Sequence> {
+        if let Some(directories) = &self.directories {
+            return directories.certified();
+        }
         let state = lock(&self.state);
         let mut shown = state.stored.values().rev();
         let newest = shown.find(|stored| stored.expected.is_none());
@@ -268,7 +290,12 @@ impl Snapshots {
 
     /// What is told of them.
     pub fn report(&self) -> SnapshotReport {
-        lock(&self.state).report.clone()
+        let mut report = lock(&self.state).report.clone();
+        if let Some(directories) = &self.directories {
+            let newest = directories.newest_summary();
+            report.newest = newest.map(|summary| (summary.point.sequence, summary.bytes));
+        }
+        report
     }
 
     /// The app was rebuilt from one.

@@ -1,0 +1,311 @@
+//! Snapshots of the directories of a `Directory` app.
+//!
+//! A snapshot is a [`Listing`] of the changes to each root's base, and the content of the listed
+//! files. `docs/internals/directory-snapshots.md` describes the format and the rules.
+//!
+//! All methods block. `capture` and `restore` may be called only while no app process runs.
+
+mod apply;
+mod base;
+mod catalog;
+mod chunks;
+mod displaced;
+mod download;
+mod exclude;
+mod files;
+mod hashes;
+mod listing;
+mod roots;
+mod scan;
+mod summary;
+#[cfg(test)]
+pub(crate) mod tests;
+mod times;
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use byzantine_consensus::Sequence;
+use byzantine_proof::{Digest, ReplicaId};
+
+use crate::config::StateDirectory;
+use crate::config::limits::CERTIFIED_SNAPSHOTS;
+use crate::error::SnapshotError;
+use crate::runtime::tasks::lock;
+use catalog::Catalog;
+use chunks::Chunks;
+use displaced::Displaced;
+use roots::Roots;
+
+pub(crate) use download::Download;
+pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
+pub use summary::{Offer, RestartPoint, Summary};
+
+/// The name of the store in the data directory.
+const STORE: &str = "directory-snapshots";
+
+/// The directory snapshots of one replica.
+pub struct DirectorySnapshots {
+    /// Locked during a capture, a restore and a garbage collection.
+    roots: Mutex<Roots>,
+    root_names: Vec<String>,
+    displaced: PathBuf,
+    chunks: Arc<Chunks>,
+    catalog: Mutex<Catalog>,
+    /// Not set at startup, so that the chunks of an interrupted transfer stay.
+    has_garbage: AtomicBool,
+}
+
+impl DirectorySnapshots {
+    /// Opens the store in the sidecar's data directory. The roots are not touched yet.
+    pub fn open(data: &Path, settings: &StateDirectory) -> Result<Self, SnapshotError> {
+        let store = data.join(STORE);
+        check_layout(&store, settings)?;
+        Ok(Self {
+            roots: Mutex::new(Roots::new(settings, &store)?),
+            root_names: settings
+                .roots
+                .iter()
+                .map(|root| root.name.clone())
+                .collect(),
+            displaced: settings.displaced.clone(),
+            chunks: Arc::new(Chunks::open(store.join("chunks"))?),
+            catalog: Mutex::new(Catalog::open(store.join("records"))?),
+            has_garbage: AtomicBool::new(false),
+        })
+    }
+
+    /// Takes a snapshot. Even if it cannot be stored, the roots are left as a restore of it would
+    /// leave them: without excluded files, and with agreed times.
+    pub fn capture(&self, point: RestartPoint) -> Result<(), SnapshotError> {
+        let mut roots = lock(&self.roots);
+        roots.prepare(false)?;
+        let captured = self.capture_roots(&mut roots, point);
+        roots.finish();
+        self.has_garbage.store(true, Ordering::Relaxed);
+        captured
+    }
+
+    /// Makes the roots equal to the newest usable snapshot, or to their bases if there is none.
+    pub fn restore(&self) -> Result<Option<RestartPoint>, SnapshotError> {
+        let mut roots = lock(&self.roots);
+        roots.prepare(true)?;
+        let has_snapshots = lock(&self.catalog).all().next().is_some();
+        let mut displaced = Displaced::new(&self.displaced, has_snapshots);
+        let point = self.restore_roots(&mut roots, &mut displaced)?;
+        roots.finish();
+        displaced.finish().map(|()| point)
+    }
+
+    /// The point of the snapshot that a restore would try first.
+    pub fn newest(&self) -> Option<RestartPoint> {
+        self.newest_summary().map(|summary| summary.point)
+    }
+
+    /// Discards the snapshots that no quorum has confirmed, because this replica was outvoted.
+    pub fn discard_uncertified(&self) {
+        lock(&self.catalog).discard_uncertified();
+    }
+
+    /// The usable snapshots, the newest first.
+    pub fn offers(&self) -> Vec<Offer> {
+        lock(&self.catalog).usable().cloned().collect()
+    }
+
+    pub(crate) fn newest_summary(&self) -> Option<Summary> {
+        lock(&self.catalog)
+            .usable()
+            .next()
+            .map(|offer| offer.summary.clone())
+    }
+
+    /// The sequence of the newest certified snapshot.
+    pub(crate) fn certified(&self) -> Option<Sequence> {
+        self.nth_certified(0)
+    }
+
+    /// The sequence up to which no replay needs bodies: that of the oldest certified snapshot kept.
+    pub(crate) fn covered(&self) -> Option<Sequence> {
+        self.nth_certified(CERTIFIED_SNAPSHOTS - 1)
+    }
+
+    /// Records durably that a quorum reported a snapshot, unless it was discarded meanwhile.
+    pub(crate) fn certify(&self, summary: Summary) -> Result<(), SnapshotError> {
+        let mut catalog = lock(&self.catalog);
+        if catalog.usable().any(|offer| offer.summary == summary) {
+            catalog.insert(Offer {
+                summary,
+                certified: true,
+            })?;
+            self.has_garbage.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// A chunk for a peer that fetches `snapshot`, which is kept for as long as the peer goes on.
+    pub(crate) fn serve(
+        &self,
+        peer: ReplicaId,
+        snapshot: Digest,
+        chunk: &Digest,
+    ) -> Option<Vec<u8>> {
+        lock(&self.catalog).lease(peer, snapshot);
+        let read = self.chunks.has(chunk).then(|| self.chunks.read(chunk))?;
+        read.inspect_err(|error| {
+            tracing::warn!(%error, "cannot read a snapshot chunk for a peer");
+            self.has_garbage.store(true, Ordering::Relaxed);
+        })
+        .ok()
+    }
+
+    /// The paths at which a local snapshot differs from a peer's encoded listing: the first `limit`
+    /// as printable text, and how many there are.
+    pub(crate) fn differences(
+        &self,
+        own: &Summary,
+        other: &[u8],
+        limit: usize,
+    ) -> Result<(Vec<String>, usize), SnapshotError> {
+        let (own, other) = (self.listing(own)?, Listing::parse(other)?);
+        let mut all = own.differences(&other);
+        let first: Vec<String> = all.by_ref().take(limit).collect();
+        let count = first.len() + all.count();
+        Ok((first, count))
+    }
+
+    pub(crate) fn has_garbage(&self) -> bool {
+        self.has_garbage.load(Ordering::Relaxed)
+    }
+
+    /// Removes the chunks that no snapshot uses, and notes which snapshots lack chunks. Does nothing
+    /// during a capture or a restore, and must not be called during a download.
+    pub(crate) fn collect_garbage(&self) -> Result<(), SnapshotError> {
+        let Ok(_roots) = self.roots.try_lock() else {
+            return Ok(());
+        };
+        self.has_garbage.store(false, Ordering::Relaxed);
+        let summaries: Vec<Summary> = lock(&self.catalog).all().cloned().collect();
+        let mut used = HashSet::new();
+        for summary in summaries {
+            used.extend(summary.listing.chunks.iter());
+            let complete = match self.listing(&summary) {
+                Ok(listing) => {
+                    let chunks = || listing.contents().flat_map(|content| content.chunks.iter());
+                    used.extend(chunks());
+                    chunks().all(|digest| self.chunks.has(digest))
+                }
+                Err(SnapshotError::Damaged { .. }) => false,
+                Err(error) => return Err(error),
+            };
+            lock(&self.catalog).set_complete(summary.digest(), complete);
+        }
+        self.chunks.retain(&used);
+        Ok(())
+    }
+
+    fn capture_roots(&self, roots: &mut Roots, point: RestartPoint) -> Result<(), SnapshotError> {
+        let mut staging = self.chunks.stage("capture");
+        let mut stored = Ok(());
+        let listing = roots.list(point, &mut |digest, bytes| {
+            if stored.is_ok() {
+                stored = staging.put(digest, bytes);
+            }
+        })?;
+        roots.apply((&listing, Some(point)), &self.chunks, None)?;
+        stored?;
+        roots.stage(&listing, &mut staging)?;
+        let bytes = listing.contents().map(|content| content.bytes).sum();
+        let summary = Summary {
+            point,
+            bytes,
+            listing: staging.put_all(&listing.encode_checked()?)?,
+        };
+        staging.commit()?;
+        self.insert(Offer {
+            summary,
+            certified: false,
+        })
+    }
+
+    fn restore_roots(
+        &self,
+        roots: &mut Roots,
+        displaced: &mut Displaced,
+    ) -> Result<Option<RestartPoint>, SnapshotError> {
+        while let Some(summary) = self.newest_summary() {
+            let point = Some(summary.point);
+            let listing = self.listing(&summary);
+            match listing.and_then(|it| roots.apply((&it, point), &self.chunks, Some(displaced))) {
+                Err(error @ SnapshotError::Damaged { .. }) => {
+                    tracing::warn!(%error, ordinal = summary.point.ordinal, "cannot restore a snapshot");
+                    lock(&self.catalog).set_complete(summary.digest(), false);
+                }
+                restored => return restored.map(|()| point),
+            }
+        }
+        roots.apply((&Listing::default(), None), &self.chunks, Some(displaced))?;
+        Ok(None)
+    }
+
+    fn insert(&self, offer: Offer) -> Result<(), SnapshotError> {
+        self.has_garbage.store(true, Ordering::Relaxed);
+        lock(&self.catalog).insert(offer)
+    }
+
+    /// Reads and checks the listing of a snapshot.
+    fn listing(&self, summary: &Summary) -> Result<Listing, SnapshotError> {
+        let listing = Listing::parse(&self.chunks.read_all(&summary.listing)?)?;
+        match listing
+            .0
+            .keys()
+            .find(|name| !self.root_names.contains(name))
+        {
+            Some(name) => Err(SnapshotError::UnknownRoot { name: name.clone() }),
+            None => Ok(listing),
+        }
+    }
+
+    fn nth_certified(&self, index: usize) -> Option<Sequence> {
+        let catalog = lock(&self.catalog);
+        let offer = catalog.usable().filter(|offer| offer.certified).nth(index);
+        offer.map(|offer| offer.summary.point.sequence)
+    }
+}
+
+impl From<ListingError> for SnapshotError {
+    fn from(error: ListingError) -> Self {
+        Self::Listing {
+            problem: error.to_string(),
+        }
+    }
+}
+
+/// A restore empties a root, so it must contain nothing else that the sidecar uses.
+fn check_layout(store: &Path, settings: &StateDirectory) -> Result<(), SnapshotError> {
+    for (index, root) in settings.roots.iter().enumerate() {
+        let others = settings
+            .roots
+            .iter()
+            .enumerate()
+            .filter(|(other, _)| *other != index);
+        let bases = settings
+            .roots
+            .iter()
+            .filter_map(|root| root.base.as_deref());
+        let own = [store, &settings.displaced, &settings.control];
+        let mut paths = others
+            .map(|(_, other)| other.path.as_path())
+            .chain(bases)
+            .chain(own);
+        let resolved = files::resolve(&root.path);
+        if let Some(inner) = paths.find(|path| files::resolve(path).starts_with(&resolved)) {
+            return Err(SnapshotError::Nested {
+                root: root.path.clone(),
+                inner: inner.to_owned(),
+            });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,168 @@
+//! Records which snapshots exist and which are certified, and decides which are kept.
+//!
+//! A snapshot exists once its record does, which is written after all its chunks are durable.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use byzantine_proof::{Digest, ReplicaId};
+
+use super::files::failed;
+use super::summary::{Offer, Summary};
+use crate::config::limits::{CERTIFIED_SNAPSHOTS, UNCERTIFIED_SNAPSHOTS};
+use crate::error::SnapshotError;
+use crate::runtime::atomic_file;
+
+/// How long a snapshot is kept for a peer after its last request.
+const LEASE: Duration = Duration::from_mins(1);
+
+/// The snapshots of one replica.
+pub(super) struct Catalog {
+    directory: PathBuf,
+    /// The best first: by restart point, then the certified one.
+    records: Vec<Record>,
+    /// The snapshot that each peer is fetching.
+    leases: BTreeMap<ReplicaId, (Digest, Instant)>,
+}
+
+struct Record {
+    digest: Digest,
+    offer: Offer,
+    /// False while a chunk is missing. The record stays, so that a repair finds the other chunks.
+    complete: bool,
+}
+
+impl Catalog {
+    pub(super) fn open(directory: PathBuf) -> Result<Self, SnapshotError> {
+        fs::create_dir_all(&directory).map_err(failed(&directory))?;
+        let mut records = Vec::new();
+        for entry in fs::read_dir(&directory).map_err(failed(&directory))? {
+            let path = entry.map_err(failed(&directory))?.path();
+            match Record::parse(&path, &fs::read(&path).map_err(failed(&path))?) {
+                Some(record) => records.push(record),
+                None => fs::remove_file(&path).map_err(failed(&path))?,
+            }
+        }
+        let mut catalog = Self {
+            directory,
+            records,
+            leases: BTreeMap::new(),
+        };
+        catalog.sort();
+        Ok(catalog)
+    }
+
+    /// The complete snapshots, the best first.
+    pub(super) fn usable(&self) -> impl Iterator<Item = &Offer> {
+        let complete = self.records.iter().filter(|record| record.complete);
+        complete.map(|record| &record.offer)
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Summary> {
+        self.records.iter().map(|record| &record.offer.summary)
+    }
+
+    /// Adds a snapshot whose chunks are durable, or certifies one that is here.
+    pub(super) fn insert(&mut self, mut offer: Offer) -> Result<(), SnapshotError> {
+        let digest = offer.summary.digest();
+        let known = self.records.iter().find(|record| record.digest == digest);
+        offer.certified |= known.is_some_and(|known| known.offer.certified);
+        let body = borsh::to_vec(&offer).map_err(failed(&self.directory))?;
+        let bytes = [Digest::of(&body).as_bytes(), &body[..]].concat();
+        let path = self.directory.join(digest.to_string());
+        atomic_file::write(&path, &bytes).map_err(failed(&path))?;
+        self.records.retain(|record| record.digest != digest);
+        self.records.insert(
+            0,
+            Record {
+                digest,
+                offer,
+                complete: true,
+            },
+        );
+        self.sort();
+        self.evict();
+        Ok(())
+    }
+
+    pub(super) fn set_complete(&mut self, digest: Digest, complete: bool) {
+        for record in self
+            .records
+            .iter_mut()
+            .filter(|record| record.digest == digest)
+        {
+            record.complete = complete;
+        }
+    }
+
+    /// Keeps a snapshot while `peer` fetches it. Each peer can hold one.
+    pub(super) fn lease(&mut self, peer: ReplicaId, digest: Digest) {
+        self.leases.insert(peer, (digest, Instant::now()));
+    }
+
+    pub(super) fn discard_uncertified(&mut self) {
+        self.retain(|record| record.offer.certified);
+    }
+
+    fn sort(&mut self) {
+        self.records.sort_by_key(|Record { offer, .. }| {
+            std::cmp::Reverse((offer.summary.point.ordinal, offer.certified))
+        });
+    }
+
+    /// Keeps the newest certified snapshots, the newest others that are not older, and the leased.
+    fn evict(&mut self) {
+        self.leases.retain(|_, (_, since)| since.elapsed() < LEASE);
+        let leased: Vec<Digest> = self.leases.values().map(|(digest, _)| *digest).collect();
+        let (mut certified, mut uncertified, mut incomplete) = (0, 0, 0);
+        let mut superseded_before = 0;
+        self.retain(|record| {
+            let ordinal = record.offer.summary.point.ordinal;
+            let kept = if !record.complete {
+                incomplete += 1;
+                incomplete == 1 && ordinal >= superseded_before
+            } else if record.offer.certified {
+                certified += 1;
+                superseded_before = superseded_before.max(ordinal);
+                certified <= CERTIFIED_SNAPSHOTS
+            } else {
+                uncertified += 1;
+                uncertified <= UNCERTIFIED_SNAPSHOTS && ordinal >= superseded_before
+            };
+            kept || leased.contains(&record.digest)
+        });
+    }
+
+    fn retain(&mut self, mut keep: impl FnMut(&Record) -> bool) {
+        let before = self.records.len();
+        self.records.retain(|record| {
+            let kept = keep(record);
+            if !kept
+                && let Err(error) = fs::remove_file(self.directory.join(record.digest.to_string()))
+            {
+                tracing::warn!(%error, "cannot remove the record of a snapshot");
+            }
+            kept
+        });
+        if self.records.len() < before {
+            // A record that returns after a power failure is discarded again, or lacks chunks.
+            let _ = fs::File::open(&self.directory).and_then(|directory| directory.sync_all());
+        }
+    }
+}
+
+impl Record {
+    fn parse(path: &Path, bytes: &[u8]) -> Option<Self> {
+        let (checksum, body) = bytes.split_first_chunk::<32>()?;
+        let offer: Offer = borsh::from_slice(body).ok()?;
+        let digest = offer.summary.digest();
+        let intact = Digest::of(body).as_bytes() == checksum && path.ends_with(digest.to_string());
+        intact.then_some(Self {
+            digest,
+            offer,
+            complete: true,
+        })
+    }
+}

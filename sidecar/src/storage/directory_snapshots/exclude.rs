@@ -1,0 +1,131 @@
+//! The patterns of `state.exclude`, with the rules of `.gitignore`.
+
+use glob::{MatchOptions, Pattern};
+
+use crate::error::SnapshotError;
+
+/// Python rewrites these whenever it likes, and they contain absolute paths.
+const ALWAYS: &str = "__pycache__";
+
+const OPTIONS: MatchOptions = MatchOptions {
+    case_sensitive: true,
+    require_literal_separator: true,
+    require_literal_leading_dot: false,
+};
+
+/// Decides which paths are disposable. The last pattern that matches counts.
+pub(super) struct Exclude(Vec<Rule>);
+
+struct Rule {
+    pattern: Pattern,
+    /// Begins with `!`.
+    negated: bool,
+    /// Contains a `/` before its end, so it is matched against the whole path.
+    anchored: bool,
+    /// Ends with `/`.
+    directories_only: bool,
+}
+
+impl Exclude {
+    pub(super) fn new(patterns: &[String]) -> Result<Self, SnapshotError> {
+        let patterns = patterns.iter().map(String::as_str).chain([ALWAYS]);
+        patterns
+            .map(Rule::parse)
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+
+    /// Whether `path` itself matches. The caller skips what is below an excluded directory.
+    pub(super) fn matches(&self, path: &[u8], is_directory: bool) -> bool {
+        let path = String::from_utf8_lossy(path);
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let last = self.0.iter().rfind(|rule| {
+            let subject = if rule.anchored { &path } else { name };
+            (is_directory || !rule.directories_only) && rule.pattern.matches_with(subject, OPTIONS)
+        });
+        last.is_some_and(|rule| !rule.negated)
+    }
+}
+
+impl Rule {
+    fn parse(text: &str) -> Result<Self, SnapshotError> {
+        let invalid = |problem| SnapshotError::Exclude {
+            pattern: text.to_owned(),
+            problem,
+        };
+        let positive = text.strip_prefix('!').unwrap_or(text);
+        let path = positive.strip_suffix('/').unwrap_or(positive);
+        let relative = path
+            .strip_prefix("./")
+            .or_else(|| path.strip_prefix('/'))
+            .unwrap_or(path);
+        if relative
+            .split('/')
+            .any(|name| matches!(name, "" | "." | ".."))
+        {
+            return Err(invalid("it does not name a path inside the directory"));
+        }
+        Ok(Self {
+            pattern: Pattern::new(relative).map_err(|error| invalid(error.msg))?,
+            negated: positive.len() < text.len(),
+            anchored: path.contains('/'),
+            directories_only: path.len() < positive.len(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_follow_gitignore() {
+        let patterns = [
+            "*.log",
+            "!keep.log",
+            "cache/**",
+            "/top.pid",
+            "tmp/",
+            "a/**/z",
+            "./dot",
+        ];
+        let exclude = Exclude::new(&patterns.map(String::from)).unwrap();
+        let file = |path: &str| exclude.matches(path.as_bytes(), false);
+        for path in [
+            "x.log",
+            "d/.x.log",
+            "cache/a",
+            "cache/a/b",
+            "top.pid",
+            "a/z",
+            "a/b/c/z",
+            "dot",
+        ] {
+            assert!(file(path), "{path}");
+        }
+        for path in [
+            "d/keep.log",
+            "x.logs",
+            "cache",
+            "d/cache/a",
+            "d/top.pid",
+            "tmp",
+            "d/dot",
+        ] {
+            assert!(!file(path), "{path}");
+        }
+        assert!(exclude.matches(b"d/tmp", true) && exclude.matches(b"d/__pycache__", true));
+        assert!(exclude.matches(b"\xff.log", false) && !exclude.matches(b"cache", true));
+    }
+
+    #[test]
+    fn an_invalid_pattern_is_named() {
+        for pattern in ["", "/", "../x", "a[", "a**b"] {
+            let error = Exclude::new(&[pattern.to_owned()])
+                .err()
+                .unwrap()
+                .to_string();
+            assert!(error.contains(&format!("{pattern:?}")), "{error}");
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! The app's directories: reads their changes, and puts them into a given state.
+
+use std::collections::HashMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use byzantine_proof::Digest;
+use nix::sys::statfs::{TMPFS_MAGIC, statfs};
+
+use super::apply::Apply;
+use super::base::Base;
+use super::chunks::{Chunks, Staging};
+use super::displaced::Displaced;
+use super::exclude::Exclude;
+use super::files::{self, Unlocked, failed};
+use super::hashes::{Hashes, hash};
+use super::listing::{FileTime, Listing, Node, Tree};
+use super::scan::{describe, walk};
+use super::summary::RestartPoint;
+use super::times::Times;
+use crate::config::StateDirectory;
+use crate::error::SnapshotError;
+
+/// All roots of one app.
+pub(super) struct Roots {
+    roots: Vec<Root>,
+    exclude: Exclude,
+    hashes: Hashes,
+    base_hashes: PathBuf,
+    has_bases: bool,
+    /// The restart point at which the app last started.
+    started_at: Option<RestartPoint>,
+}
+
+struct Root {
+    name: String,
+    path: PathBuf,
+    base_path: Option<PathBuf>,
+    base: Base,
+}
+
+impl Roots {
+    /// The caches of file hashes are kept in `store`.
+    pub(super) fn new(settings: &StateDirectory, store: &Path) -> Result<Self, SnapshotError> {
+        let roots = settings.roots.iter().map(|root| Root {
+            name: root.name.clone(),
+            // With the final dot, a root that is a symbolic link is treated as its target.
+            path: root.path.join("."),
+            base_path: root.base.clone(),
+            base: Base::default(),
+        });
+        Ok(Self {
+            roots: roots.collect(),
+            exclude: Exclude::new(&settings.exclude)?,
+            hashes: Hashes::load(store.join("root-hashes")),
+            base_hashes: store.join("base-hashes"),
+            has_bases: false,
+            started_at: None,
+        })
+    }
+
+    /// Must precede each capture and restore. Reads the bases the first time, or if `reread`.
+    pub(super) fn prepare(&mut self, reread: bool) -> Result<(), SnapshotError> {
+        if reread || !self.has_bases {
+            let mut hashes = Hashes::load(self.base_hashes.clone());
+            for root in &mut self.roots {
+                if let Some(path) = &root.base_path {
+                    root.base = Base::read(path, &mut hashes)?;
+                }
+            }
+            hashes.save();
+            self.has_bases = true;
+        }
+        for Root { path, .. } in &self.roots {
+            let directory = path.components().as_path();
+            fs::create_dir_all(directory).map_err(failed(directory))?;
+            // A write through a memory map need not change any time on tmpfs.
+            if statfs(path).is_ok_and(|about| about.filesystem_type() == TMPFS_MAGIC) {
+                self.hashes.forget_device(files::inspect(path)?.dev());
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists the changes to the bases. `sink` gets the chunks of the files that had to be read,
+    /// unless they may be unchanged files of a base.
+    pub(super) fn list(
+        &mut self,
+        point: RestartPoint,
+        sink: &mut dyn FnMut(Digest, &[u8]),
+    ) -> Result<Listing, SnapshotError> {
+        let times = Times::new(point, self.started_at.replace(point));
+        let mut listing = Listing::default();
+        for root in &self.roots {
+            let found = root.scan(&self.exclude, &times, &mut self.hashes, sink)?;
+            let changes = root.base.changes_in(found, &self.exclude);
+            if !changes.is_empty() {
+                listing.0.insert(root.name.clone(), changes);
+            }
+        }
+        Ok(listing)
+    }
+
+    /// Stages the listed content that the store still lacks.
+    pub(super) fn stage(
+        &self,
+        listing: &Listing,
+        staging: &mut Staging,
+    ) -> Result<(), SnapshotError> {
+        for root in &self.roots {
+            let mut unlocked = Unlocked::default();
+            for (path, node) in listing.0.get(&root.name).into_iter().flatten() {
+                let place = files::join(&root.path, path);
+                if node.is_directory() {
+                    unlocked.unlock(&place, &files::inspect(&place)?)?;
+                }
+                let Some(content) = node.content() else {
+                    continue;
+                };
+                if content.chunks.iter().all(|digest| staging.has(digest)) {
+                    continue;
+                }
+                let mut stored = Ok(());
+                let read = hash(&place, &mut |digest, bytes| {
+                    if stored.is_ok() {
+                        stored = staging.put(digest, bytes);
+                    }
+                });
+                if read.map_err(failed(&place))? != *content {
+                    return Err(SnapshotError::Changing { path: place });
+                }
+                stored?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the roots equal to their bases with the changes of `listing`.
+    pub(super) fn apply(
+        &mut self,
+        (listing, point): (&Listing, Option<RestartPoint>),
+        chunks: &Chunks,
+        mut displaced: Option<&mut Displaced>,
+    ) -> Result<(), SnapshotError> {
+        let time = FileTime::from_millis(point.map_or(0, |point| point.time));
+        self.started_at = point;
+        for root in &self.roots {
+            let apply = Apply {
+                name: &root.name,
+                root: &root.path,
+                base: &root.base,
+                exclude: &self.exclude,
+                chunks,
+                hashes: &mut self.hashes,
+                displaced: displaced.as_deref_mut(),
+            };
+            apply.run(listing.0.get(&root.name).unwrap_or(&Tree::new()), time)?;
+        }
+        Ok(())
+    }
+
+    /// Must follow each capture and restore, before the app starts.
+    pub(super) fn finish(&mut self) {
+        self.hashes.save();
+    }
+}
+
+impl Root {
+    fn scan(
+        &self,
+        exclude: &Exclude,
+        times: &Times,
+        hashes: &mut Hashes,
+        sink: &mut dyn FnMut(Digest, &[u8]),
+    ) -> Result<Tree, SnapshotError> {
+        let (mut tree, mut unlocked) = (Tree::new(), Unlocked::default());
+        let mut linked: HashMap<(u64, u64), Vec<Vec<u8>>> = HashMap::new();
+        unlocked.unlock(&self.path, &files::inspect(&self.path)?)?;
+        walk(&self.path, |path, about| {
+            if exclude.matches(path, about.is_dir()) {
+                return Ok(false);
+            }
+            let (place, mut modified) = (files::join(&self.path, path), files::modified(about));
+            if !self.base.has_time(modified) {
+                modified = times.agreed(modified, files::changed(about));
+            }
+            if about.is_dir() {
+                unlocked.unlock(&place, about)?;
+            } else if about.is_file() && about.nlink() > 1 {
+                linked
+                    .entry((about.dev(), about.ino()))
+                    .or_default()
+                    .push(path.to_vec());
+            }
+            let wanted = !self.base.may_have(path, about.len());
+            let mut sink = |digest, bytes: &[u8]| {
+                if wanted {
+                    sink(digest, bytes);
+                }
+            };
+            let node = describe(&place, about, modified, || {
+                hashes.content(&place, about, &mut sink)
+            })?;
+            tree.extend(node.map(|node| (path.to_vec(), node)));
+            Ok(true)
+        })?;
+        for mut names in linked.into_values() {
+            names.sort_unstable();
+            let target = names.remove(0);
+            let link = Node::HardLink { target };
+            tree.extend(names.into_iter().map(|name| (name, link.clone())));
+        }
+        Ok(tree)
+    }
+}

@@ -1,0 +1,411 @@
+//! Captures and restores real directories.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, symlink};
+use std::os::unix::net::UnixListener;
+
+use super::*;
+use crate::config::limits::DIRECTORY_CHUNK_BYTES;
+
+/// An agreed time in 2026.
+const NOW: u64 = 1_790_000_000_123;
+
+/// One replica's root, base and store.
+pub(crate) struct Replica {
+    pub(crate) home: tempfile::TempDir,
+    pub(crate) store: Arc<DirectorySnapshots>,
+}
+
+pub(crate) fn point(number: u64) -> RestartPoint {
+    RestartPoint {
+        sequence: Sequence(number * 10),
+        ordinal: number * 100,
+        time: NOW + number * 1000,
+    }
+}
+
+fn settings(home: &Path) -> StateDirectory {
+    let settings = serde_json::json!({
+        "roots": [{"name": "data", "path": home.join("root"), "base": home.join("base")}],
+        "control": home.join("control"),
+        "displaced": home.join("displaced"),
+        "exclude": ["*.log"],
+    });
+    serde_json::from_value(settings).unwrap()
+}
+
+impl Replica {
+    pub(crate) fn new() -> Self {
+        Self::with_base(|_| {})
+    }
+
+    fn with_base(fill: impl FnOnce(&Path)) -> Self {
+        let home = tempfile::tempdir().unwrap();
+        let base = home.path().join("base");
+        fs::create_dir(&base).unwrap();
+        fill(&base);
+        let time = FileTime {
+            seconds: 1_780_000_000,
+            nanoseconds: 7,
+        };
+        for path in describe(&base).into_keys() {
+            files::set_times(&base.join(path), time).unwrap();
+        }
+        let store =
+            Arc::new(DirectorySnapshots::open(home.path(), &settings(home.path())).unwrap());
+        assert_eq!(store.restore().unwrap(), None);
+        Self { home, store }
+    }
+
+    pub(crate) fn reopen(&mut self) {
+        let home = self.home.path();
+        self.store = Arc::new(DirectorySnapshots::open(home, &settings(home)).unwrap());
+    }
+
+    pub(crate) fn path(&self, path: &str) -> PathBuf {
+        self.home.path().join("root").join(path)
+    }
+
+    pub(crate) fn write(&self, path: &str, bytes: impl AsRef<[u8]>) {
+        write(&self.path(path), bytes);
+    }
+
+    pub(crate) fn view(&self) -> BTreeMap<PathBuf, String> {
+        describe(&self.path(""))
+    }
+
+    pub(crate) fn capture(&self, number: u64) -> Summary {
+        self.store.capture(point(number)).unwrap();
+        let mut offers = self.store.offers().into_iter();
+        offers
+            .find(|it| it.summary.point == point(number))
+            .unwrap()
+            .summary
+    }
+
+    pub(crate) fn chunk_path(&self, bytes: &[u8]) -> PathBuf {
+        self.home
+            .path()
+            .join(STORE)
+            .join("chunks")
+            .join(Digest::of(bytes).to_string())
+    }
+
+    fn ordinals(&self) -> Vec<u64> {
+        self.store
+            .offers()
+            .iter()
+            .map(|it| it.summary.point.ordinal)
+            .collect()
+    }
+
+    fn wipe(&self) {
+        files::remove(&self.home.path().join("root")).unwrap();
+    }
+}
+
+fn write(path: &Path, bytes: impl AsRef<[u8]>) {
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, bytes).unwrap();
+}
+
+/// Everything that an app can see below `top`.
+fn describe(top: &Path) -> BTreeMap<PathBuf, String> {
+    let (mut all, mut pending) = (BTreeMap::new(), vec![top.to_owned()]);
+    while let Some(path) = pending.pop() {
+        let about = fs::symlink_metadata(&path).unwrap();
+        let content = about
+            .is_file()
+            .then(|| fs::read(&path).map(|it| Digest::of(&it)).ok());
+        let facts = (about.mode(), about.nlink(), files::modified(&about));
+        let text = format!("{facts:?} {content:?} {:?}", fs::read_link(&path).ok());
+        all.insert(path.strip_prefix(top).unwrap().to_owned(), text);
+        if about.is_dir() {
+            pending.extend(
+                fs::read_dir(&path)
+                    .into_iter()
+                    .flatten()
+                    .map(|it| it.unwrap().path()),
+            );
+        }
+    }
+    all
+}
+
+fn modified(path: &Path) -> FileTime {
+    files::modified(&fs::symlink_metadata(path).unwrap())
+}
+
+fn project(base: &Path) {
+    for path in [
+        "app.py",
+        "lib/old.py",
+        "lib/kept.py",
+        "gone/a/b",
+        "lib/__pycache__/kept.pyc",
+    ] {
+        write(&base.join(path), path);
+    }
+}
+
+/// Writes one of everything.
+fn run_app(replica: &Replica) {
+    replica.write("app.py", "edited");
+    replica.write("sealed/inner/secret", "secret");
+    replica.write("big", vec![7; 2 * DIRECTORY_CHUNK_BYTES + 1]);
+    replica.write("empty", "");
+    replica.write("lib/__pycache__/new.pyc", "bytecode");
+    replica.write("sealed/app.log", format!("{:?}", replica.home));
+    write(
+        &replica.path("").join(OsStr::from_bytes(b"\xff\n")),
+        "odd name",
+    );
+    fs::remove_file(replica.path("lib/old.py")).unwrap();
+    fs::remove_dir_all(replica.path("gone")).unwrap();
+    symlink("/etc", replica.path("gone")).unwrap();
+    fs::hard_link(replica.path("big"), replica.path("sealed/link")).unwrap();
+    File::create(replica.path("sparse"))
+        .unwrap()
+        .set_len(3 << 20)
+        .unwrap();
+    nix::unistd::mkfifo(&replica.path("pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
+    UnixListener::bind(replica.path("socket")).unwrap();
+    for (path, mode) in [
+        ("empty", 0o4755),
+        ("sealed/inner/secret", 0),
+        ("sealed/inner", 0),
+        ("sealed", 0o555),
+    ] {
+        files::set_mode(&replica.path(path), mode).unwrap();
+    }
+}
+
+#[test]
+fn a_capture_leaves_what_a_restore_gives_and_replicas_agree() {
+    let (mut one, other) = (Replica::with_base(project), Replica::with_base(project));
+    run_app(&one);
+    let summary = one.capture(1);
+    run_app(&other);
+    assert_eq!(other.capture(1), summary);
+    let view = one.view();
+    assert_eq!(other.view(), view);
+    for gone in [
+        "socket",
+        "sealed/app.log",
+        "lib/__pycache__/new.pyc",
+        "lib/old.py",
+    ] {
+        assert!(!view.contains_key(Path::new(gone)), "{gone}");
+    }
+    assert!(view.contains_key(Path::new("lib/__pycache__/kept.pyc")));
+    assert_eq!(one.path("empty").metadata().unwrap().mode() & 0o7777, 0o755);
+    assert_eq!(one.path("big").metadata().unwrap().nlink(), 2);
+    assert!(!one.chunk_path(b"lib/kept.py").exists());
+    assert_eq!(one.capture(1), summary);
+
+    one.wipe();
+    one.reopen();
+    assert_eq!(one.store.restore().unwrap(), Some(point(1)));
+    assert_eq!(one.view(), view);
+    assert_eq!(one.capture(2), other.capture(2));
+    for replica in [one, other] {
+        replica.store.discard_uncertified();
+        assert_eq!(replica.store.restore().unwrap(), None);
+        assert_eq!(replica.view(), describe(&replica.home.path().join("base")));
+    }
+}
+
+#[test]
+fn agreed_times_stay_and_kernel_times_become_the_points() {
+    let replica = Replica::new();
+    let stamp = FileTime::from_millis(NOW);
+    let old = FileTime {
+        seconds: 1_500_000_000,
+        nanoseconds: 123_456_789,
+    };
+    for name in ["stamped", "old", "kernel", "directory/moved"] {
+        replica.write(name, name);
+    }
+    files::set_times(&replica.path("old"), old).unwrap();
+    // As the library leaves a file: a stamp, and an inode number in the access time.
+    let at = |millis| std::time::UNIX_EPOCH + std::time::Duration::from_millis(millis);
+    let times = fs::FileTimes::new()
+        .set_modified(at(NOW))
+        .set_accessed(at(1000 << 33));
+    File::open(replica.path("stamped"))
+        .unwrap()
+        .set_times(times)
+        .unwrap();
+    fs::rename(replica.path("directory/moved"), replica.path("moved")).unwrap();
+    replica.capture(1);
+    replica.capture(2);
+    let times =
+        ["stamped", "old", "kernel", "moved", "directory"].map(|it| modified(&replica.path(it)));
+    let [first, second] = [1, 2].map(|it| FileTime::from_millis(point(it).time));
+    assert_eq!(times, [stamp, old, first, first, second]);
+    assert!(replica.path("stamped").metadata().unwrap().atime() < 1 << 33);
+}
+
+#[test]
+fn a_write_that_keeps_size_and_time_is_seen_and_an_unchanged_file_is_not_read() {
+    let mut replica = Replica::new();
+    replica.write("db", "one");
+    replica.write("still", "still");
+    replica.capture(1);
+    let time = modified(&replica.path("db"));
+    let file = File::options()
+        .write(true)
+        .open(replica.path("db"))
+        .unwrap();
+    file.write_all_at(b"two", 0).unwrap();
+    files::set_times(&replica.path("db"), time).unwrap();
+    replica.reopen();
+    let mut read = Vec::new();
+    let mut roots = lock(&replica.store.roots);
+    roots.prepare(false).unwrap();
+    roots
+        .list(point(2), &mut |_, bytes| read.push(bytes.to_vec()))
+        .unwrap();
+    let on_tmpfs = nix::sys::statfs::statfs(replica.home.path())
+        .unwrap()
+        .filesystem_type()
+        == nix::sys::statfs::TMPFS_MAGIC;
+    assert!(read.contains(&b"two".to_vec()));
+    assert_eq!(read.len(), if on_tmpfs { 2 } else { 1 });
+}
+
+#[test]
+fn a_restore_rewrites_only_what_differs_and_keeps_the_first_and_latest_displaced_files() {
+    let replica = Replica::new();
+    replica.write("same", "same");
+    replica.write("d/db", "snapshot");
+    replica.write("lost+found/x", "the file system's");
+    replica.capture(1);
+    let (view, same) = (replica.view(), File::open(replica.path("same")).unwrap());
+    for round in ["first", "second", "third"] {
+        replica.write("d/db", round);
+        replica.write(&format!("{round}/new"), round);
+        replica.write("app.log", round);
+        replica.store.restore().unwrap();
+        assert_eq!(replica.view(), view);
+    }
+    assert_eq!(same.metadata().unwrap().nlink(), 1);
+    let displaced = replica.home.path().join("displaced");
+    let kept = describe(&displaced).into_keys().filter_map(|path| {
+        let text = fs::read_to_string(displaced.join(&path)).ok()?;
+        Some(format!("{} {text}", path.display()))
+    });
+    let expected = [
+        "first/data/d/db first",
+        "first/data/first/new first",
+        "latest/data/d/db third",
+        "latest/data/third/new third",
+    ];
+    assert_eq!(kept.collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn a_restore_does_not_write_through_links_that_the_app_made() {
+    let replica = Replica::new();
+    replica.write("d/file", "state");
+    replica.write("linked", "same");
+    replica.capture(1);
+    let (view, outside) = (replica.view(), replica.home.path().join("outside"));
+    write(&outside.join("file"), "same");
+    fs::remove_dir_all(replica.path("d")).unwrap();
+    fs::remove_file(replica.path("linked")).unwrap();
+    symlink(&outside, replica.path("d")).unwrap();
+    let untouched = describe(&outside);
+    fs::hard_link(outside.join("file"), replica.path("linked")).unwrap();
+    replica.store.restore().unwrap();
+    assert_eq!((replica.view(), describe(&outside)), (view, untouched));
+}
+
+#[test]
+fn a_corrupt_snapshot_is_skipped_and_stored_again_by_the_replay() {
+    let replica = Replica::new();
+    replica.write("db", "one");
+    replica.capture(1);
+    let view = replica.view();
+    replica.write("db", "two");
+    let second = replica.capture(2);
+    fs::write(replica.chunk_path(b"two"), "rot").unwrap();
+    replica.wipe();
+    assert_eq!(replica.store.restore().unwrap(), Some(point(1)));
+    assert_eq!(
+        (replica.view(), replica.store.newest()),
+        (view, Some(point(1)))
+    );
+    replica.write("db", "two");
+    assert_eq!(replica.capture(2), second);
+    replica.wipe();
+    assert_eq!(replica.store.restore().unwrap(), Some(point(2)));
+}
+
+#[test]
+fn only_certified_snapshots_allow_pruning_and_unused_content_is_collected() {
+    let mut replica = Replica::new();
+    let mut leased = None;
+    for number in 1..=8 {
+        replica.write("db", number.to_string());
+        let summary = replica.capture(number);
+        assert_eq!(replica.store.covered().is_some(), number > 2);
+        if number == 1 {
+            leased = replica
+                .store
+                .serve(ReplicaId(1), summary.digest(), &Digest::of(b"1"));
+        }
+        if number <= 4 {
+            replica.store.certify(summary).unwrap();
+        }
+    }
+    assert_eq!(leased.unwrap(), b"1");
+    replica.store.collect_garbage().unwrap();
+    let stored = (1..=8).filter(|it| replica.chunk_path(it.to_string().as_bytes()).exists());
+    assert_eq!(stored.collect::<Vec<_>>(), [1, 3, 4, 7, 8]);
+    replica.reopen();
+    assert_eq!(replica.ordinals(), [800, 700, 400, 300, 100]);
+    assert_eq!(replica.store.covered(), Some(point(3).sequence));
+    replica.store.discard_uncertified();
+    assert_eq!(replica.store.restore().unwrap(), Some(point(4)));
+}
+
+#[test]
+fn the_roots_are_normalized_when_the_store_fails() {
+    let (broken, healthy) = (Replica::new(), Replica::new());
+    for replica in [&broken, &healthy] {
+        replica.write("db", "state");
+        replica.write("app.log", "noise");
+    }
+    fs::write(broken.home.path().join(STORE).join("chunks/capture"), "").unwrap();
+    broken.store.capture(point(1)).unwrap_err();
+    healthy.capture(1);
+    assert_eq!(
+        (broken.view(), broken.store.newest()),
+        (healthy.view(), None)
+    );
+    assert_eq!(broken.capture(2), healthy.capture(2));
+}
+
+#[test]
+fn a_path_beyond_the_limits_is_named_and_a_restore_removes_it() {
+    let replica = Replica::new();
+    replica.write(&format!("{}file", "d/".repeat(128)), "");
+    let error = replica.store.capture(point(1)).unwrap_err().to_string();
+    assert!(
+        error.contains("d/file\" is deeper than 128 levels"),
+        "{error}"
+    );
+    replica.store.restore().unwrap();
+    assert_eq!(replica.view().len(), 1);
+}
+
+#[test]
+fn a_root_that_contains_the_sidecars_data_is_refused() {
+    let home = tempfile::tempdir().unwrap();
+    let opened = DirectorySnapshots::open(&home.path().join("root/data"), &settings(home.path()));
+    assert!(matches!(opened, Err(SnapshotError::Nested { .. })));
+}
