@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 20] = [
+const SOURCES: [&str; 21] = [
     "clock.c",
     "directories.c",
     "identity.c",
@@ -11,6 +11,7 @@ const SOURCES: [&str; 20] = [
     "numbered.c",
     "opening.c",
     "owner.c",
+    "page.c",
     "paths.c",
     "polling.c",
     "python.c",

@@ -29,20 +29,6 @@ static struct page *numbering(void) {
     return page && page->files.origin[0] ? page : NULL;
 }
 
-void start_numbering(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2) return;
-    char *origin = page->files.origin;
-    if (kernel(SYS_getcwd, (long)origin, sizeof page->files.origin, 0, 0, 0, 0) < 0 || *origin != '/')
-        memcpy(origin, "/", 2);
-    continue_numbering(page);
-}
-
-void continue_numbering(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2) return;
-    for (int i = 0; i < CREATION_COUNTERS; i++)
-        if (page->files.created[i]) page->files.created[i] = 0;
-}
-
 // ---- Storage ----
 
 static uint64_t stored_number(struct timespec accessed) {

@@ -47,6 +47,15 @@ enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2 };
 _Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 3408, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 
+/// The values of BYZANTINE_START.
+enum { MEMBER = '0', FIRST = '1', OUTSIDER = '2' };
+
+/// Maps the page at `path`, or ends the process with a message.
+struct page *map_page(const char *path);
+
+/// Whether this process belongs to the app. `role` is the value of BYZANTINE_START, or NULL.
+int joins_app(struct page *page, const char *path, char *role);
+
 /// The page, or NULL for a program that has none. Takes it into use at the first call.
 struct page *shared(void);
 

@@ -3,28 +3,14 @@
 #include <sys/uio.h>
 
 #include "files.h"
+#include "marker.h"
 #include "page.h"
 #include "system.h"
 
 // ---- Requests ----
 
-/// What a program does after an answer, such as writing an audit record, still belongs to that
-/// request. So the next one's moment is in force when the program reads its head, not when the
-/// sidecar sends it: the sidecar puts `byzantine-time` first.
-static const char marker[] = "\r\nbyzantine-time:";
-enum { MARKER = sizeof marker - 1 };
-
 /// How many bytes of the marker the last read from each descriptor ended with.
 static _Atomic uint8_t partial[MAX_DESCRIPTORS];
-
-/// Continues a search that has `matched` bytes of the marker, and returns how many it has then.
-static int search(int matched, const char *data, size_t length) {
-    for (size_t i = 0; i < length && matched < MARKER; i++) {
-        char folded = data[i] | 0x20;
-        matched = folded == (marker[matched] | 0x20) ? matched + 1 : folded == (marker[0] | 0x20);
-    }
-    return matched;
-}
 
 /// Looks for the marker in what a call has received. Behavior V1 finds it only within one call and
 /// one stretch of memory.
