@@ -3,9 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 21] = [
+const SOURCES: [&str; 24] = [
     "clock.c",
     "directories.c",
+    "elf.c",
+    "executable.c",
+    "executing.c",
     "identity.c",
     "listing.c",
     "numbered.c",
@@ -28,6 +31,10 @@ const SOURCES: [&str; 21] = [
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[
+    "../library/elf.c",
+    "../library/executable.c",
+    "../library/owner.c",
+    "../library/page.c",
     "base.c",
     "descendants.c",
     "launch.c",
@@ -35,6 +42,17 @@ const LAUNCHER_SOURCES: &[&str] = &[
     "scratch.c",
     "supervise.c",
     "text.c",
+];
+
+/// The launcher's support for Go and static programs.
+const X86_64_SOURCES: &[&str] = &[
+    "go.c",
+    "x86_64/agent.c",
+    "x86_64/agent_clock.c",
+    "x86_64/agent_go.c",
+    "x86_64/getrandom.c",
+    "x86_64/inject.c",
+    "x86_64/provide.c",
 ];
 
 fn main() {
@@ -48,9 +66,15 @@ fn main() {
         // Its functions call each other, also in a program that has others of the same name.
         .arg("-Wl,-Bsymbolic")
         .args(SOURCES.map(|name| Path::new("library").join(name))));
-    let sources = LAUNCHER_SOURCES.iter();
+    let specific = match std::env::var("CARGO_CFG_TARGET_ARCH").as_deref() {
+        Ok("x86_64") => X86_64_SOURCES,
+        _ => &["unsupported.c"],
+    };
+    let sources = LAUNCHER_SOURCES.iter().chain(specific);
     run(compiler(&output.join("byz-launch"))
         .args(["-static-pie", "-ffreestanding", "-Wl,-z,noexecstack"])
+        // Go calls into the launcher's code, and expects the vector registers to be preserved.
+        .arg("-mgeneral-regs-only")
         .args(sources.map(|name| Path::new("launcher").join(name))));
 }
 

@@ -67,6 +67,8 @@ const char *error_text(long result) {
     case ENOENT: return "no such file or directory";
     case ENOEXEC: return "not an executable for this machine";
     case EACCES: return "permission denied";
+    case EBUSY: return "resource busy";
+    case EINVAL: return "invalid argument";
     case ENOTDIR: return "not a directory";
     case EROFS: return "read-only file system";
     case ENAMETOOLONG: return "name too long";

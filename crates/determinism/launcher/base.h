@@ -16,6 +16,10 @@
 /// Exit codes of the launcher itself. The last two are those of a shell.
 enum { EXIT_USAGE = 2, EXIT_SETUP = 78, EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 };
 
+#define USE_HEADERS                                                                                \
+    "Alternatively, take the time and randomness from the request headers Byzantine-Time and " \
+    "Byzantine-Seed, and set determinism to Own."
+
 /// The environment, with room for one more variable.
 extern HIDDEN char **environment;
 

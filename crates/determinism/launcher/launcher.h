@@ -1,10 +1,27 @@
 // The parts of byz-launch.
 #pragma once
+#include "../library/executable.h"
+#include "../library/page.h"
 #include "base.h"
 
-/// launch.c: replaces this process with the command. `is_repeat` omits warnings that an earlier
-/// start has printed.
-_Noreturn void launch(char **command, int is_repeat);
+/// What happens if a program cannot be given the agreed time and randomness.
+enum strictness {
+    STRICT,           // a Go program is refused, and a static one runs after a warning
+    STRICT_AND_QUIET, // the same without the warning, which an earlier start has printed
+    LENIENT,          // either runs after a warning
+};
+
+/// launch.c: replaces this process with a command from PATH, or with the program at `path`.
+_Noreturn void launch(char **command, enum strictness strictness);
+_Noreturn void execute(const char *path, char **arguments, enum strictness strictness);
+
+/// Tries all but executing the program, and prints why it is unsupported. src/launcher.rs reads this.
+enum { CHECK_SUPPORTED = 0, CHECK_NOT_NEEDED = 3, CHECK_UNSUPPORTED = 4 };
+int check(const char *path);
+
+/// x86_64/provide.c: arranges that `program` uses the page when this process executes it. Returns NULL,
+/// or the reason that it will not. Without a page, the process must exit instead.
+const char *provide(struct bytes file, const struct program *program, struct page *page);
 
 /// supervise.c: starts and stops the command as the sidecar at `socket` directs. Returns the exit code.
 int supervise(const char *socket, char **command);

@@ -2,6 +2,11 @@
 #include "launcher.h"
 
 int run(char **arguments) {
+    // These two are for the library and for `byz`.
+    if (arguments[0] && arguments[1]) {
+        if (!strcmp(arguments[0], "--check")) return check(arguments[1]);
+        if (!strcmp(arguments[0], "--exec") && arguments[2]) execute(arguments[1], arguments + 2, LENIENT);
+    }
     const char *socket = NULL;
     if (arguments[0] && arguments[1] && !strcmp(arguments[0], "--control")) {
         socket = arguments[1];
@@ -10,5 +15,5 @@ int run(char **arguments) {
     if (!arguments[0] || strcmp(arguments[0], "--") || !arguments[1])
         FAIL(EXIT_USAGE, "usage: byz-launch [--control SOCKET] -- COMMAND [ARGUMENT...]");
     if (socket) return supervise(socket, arguments + 1);
-    launch(arguments + 1, 0);
+    launch(arguments + 1, STRICT);
 }

@@ -107,7 +107,7 @@ static void start(struct supervisor *self, char **command, uint64_t blocked, int
     if (SYSTEM(getppid) != parent) quit(EXIT_SETUP);
     SYSTEM(close, self->connection);
     block_signals(blocked);
-    launch(command, is_repeat);
+    launch(command, is_repeat ? STRICT_AND_QUIET : STRICT);
 }
 
 static void terminate_all(struct supervisor *self) {

@@ -7,17 +7,19 @@
 #include "page.h"
 #include "system.h"
 
-static int is_node;
+static int is_node, is_go;
 
-__attribute__((constructor)) static void detect_node(void) {
+__attribute__((constructor)) static void detect_runtime(void) {
     is_node = find_anywhere("node_module_register") != NULL;
+    is_go = find_anywhere("_cgo_topofstack") != NULL;
 }
 
 /// Behavior V2: secondary threads share a second stream, so that what the main thread draws does not
 /// depend on their timing. During a request this holds for Node.js only: in other runtimes the main
 /// thread may be one of several that take turns to handle requests.
+/// In Go it never holds, because a goroutine moves between threads.
 static int uses_side_stream(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2 || !(page->starting || is_node)) return 0;
+    if (page->behavior < BEHAVIOR_V2 || is_go || !(page->starting || is_node)) return 0;
     return kernel(SYS_gettid, 0, 0, 0, 0, 0, 0) != kernel(SYS_getpid, 0, 0, 0, 0, 0, 0);
 }
 

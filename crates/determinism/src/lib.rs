@@ -11,7 +11,7 @@ mod library;
 mod page;
 mod secret;
 
-pub use launcher::install_launcher;
+pub use launcher::{LauncherSupport, install_launcher, launcher_support};
 pub use library::{environment, install, is_static};
 pub use page::{Behavior, Page, Start, expect_start};
 pub use secret::{Key, Secret, SecretError};

@@ -1,0 +1,157 @@
+// Reads a Go program's version, and finds functions of its runtime in its function table (pclntab).
+#include "go.h"
+
+#include <string.h>
+
+/// The start of `Syscall6`, through which all of a Go program's own system calls pass.
+static const uint8_t SYSCALL_CODE[] = {
+    0x49, 0x89, 0xf2,                   // mov %rsi, %r10
+    0x48, 0x89, 0xfa,                   // mov %rdi, %rdx
+    0x48, 0x89, 0xce,                   // mov %rcx, %rsi
+    0x48, 0x89, 0xdf,                   // mov %rbx, %rdi
+    0x0f, 0x05,                         // syscall
+    0x48, 0x3d, 0x01, 0xf0, 0xff, 0xff, // cmp $-4095, %rax
+};
+
+/// The start of the function table since Go 1.20, with the instruction and pointer sizes of x86-64.
+static const uint8_t TABLE_MAGIC[] = {0xf1, 0xff, 0xff, 0xff, 0, 0, 1, 8};
+
+struct table_header {
+    uint64_t magic, functions, files, text, names, units, file_names, lines, entries;
+};
+
+/// Offsets of a function's code from the first function, and of its record from the first entry.
+struct table_entry {
+    uint32_t code, record;
+};
+
+/// The bytes from the first occurrence of `wanted` on, or nothing.
+static struct bytes find_bytes(struct bytes within, const void *wanted, size_t length) {
+    for (size_t at = 0; at + length <= within.length; at++)
+        if (within.start[at] == *(const uint8_t *)wanted && !memcmp(within.start + at, wanted, length))
+            return slice(within, at, within.length - at);
+    return (struct bytes){0};
+}
+
+static struct bytes from(struct bytes whole, uint64_t offset) {
+    return slice(whole, offset, whole.length - offset);
+}
+
+static int has_prefix(struct bytes text, const char *prefix, size_t length) {
+    return length <= text.length && !memcmp(text.start, prefix, length);
+}
+
+#define STARTS(name, literal) has_prefix(name, literal, sizeof literal - 1)
+#define IS(name, literal) has_prefix(name, literal, sizeof literal)
+
+/// Returns the minor version, or 0. Since Go 1.18 the version follows a header, with its length first.
+static int read_version(struct bytes file, char version[32]) {
+    enum { FLAGS = 15, INLINE_STRINGS = 2, HEADER = 32 };
+    struct bytes info = find_section(file, ".go.buildinfo").content;
+    uint8_t flags, length;
+    if (!STARTS(info, "\xff Go buildinf:") || !READ_AT(info, FLAGS, &flags) ||
+        !(flags & INLINE_STRINGS) || !READ_AT(info, HEADER, &length))
+        return 0;
+    struct bytes text = slice(info, HEADER + 1, length & 0x7f);
+    for (size_t i = 0; i < text.length && i < 31 && text.start[i] > ' ' && text.start[i] < 0x7f; i++)
+        version[i] = text.start[i];
+    if (memcmp(version, "go1.", 4)) return 0;
+    int minor = 0;
+    for (int i = 4; i < 8 && version[i] >= '0' && version[i] <= '9'; i++)
+        minor = minor * 10 + version[i] - '0';
+    return minor;
+}
+
+/// Position-independent programs before Go 1.26 have the table among their relocated data.
+static struct bytes find_table(struct bytes file) {
+    struct bytes within = find_section(file, ".gopclntab").content;
+    if (!within.length) within = find_section(file, ".data.rel.ro.gopclntab").content;
+    if (!within.length) within = find_section(file, ".data.rel.ro").content;
+    return find_bytes(within, TABLE_MAGIC, sizeof TABLE_MAGIC);
+}
+
+static enum purpose purpose_of(struct bytes name) {
+    if (STARTS(name, "math/rand.") || STARTS(name, "math/rand/v2.")) return FOR_MATH;
+    if (IS(name, "runtime.mrandinit")) return FOR_THREAD;
+    if (IS(name, "internal/runtime/maps.(*Iter).Init") || IS(name, "runtime.mapiterinit"))
+        return FOR_MAP_ORDER;
+    if (STARTS(name, "internal/runtime/maps.") || STARTS(name, "runtime.map") ||
+        STARTS(name, "runtime.makemap") || STARTS(name, "runtime.(*hmap)") ||
+        STARTS(name, "internal/sync.(*HashTrieMap") || STARTS(name, "internal/concurrent."))
+        return FOR_MAP_SEED;
+    return FOR_OTHER;
+}
+
+/// Adjacent functions of one purpose share a range. Returns 0 if there is no room.
+static int add_caller(struct go_program *go, struct range code, enum purpose purpose) {
+    int last = go->caller_count - 1;
+    if (last >= 0 && go->callers[last].purpose == purpose && go->callers[last].code.end == code.start) {
+        go->callers[last].code.end = code.end;
+        return 1;
+    }
+    if (go->caller_count == MAX_CALLERS) return 0;
+    go->callers[go->caller_count].code = code;
+    go->callers[go->caller_count++].purpose = purpose;
+    return 1;
+}
+
+/// Notes one function by its offsets. No function that is replaced is the first, so 0 means none.
+static enum go_result note(struct go_program *go, struct bytes name, struct range code, int minor) {
+    if (IS(name, "cmd/go/internal/run.runRun")) return GO_COMMAND;
+    // The runtime of a Go library in a C program starts before the program's entry point.
+    if (IS(name, "_rt0_amd64_linux_lib")) return GO_UNRECOGNIZED;
+    if (IS(name, "runtime.main")) go->main = code;
+    uint64_t *replaced = NULL;
+    if (IS(name, "runtime/internal/syscall.Syscall6") || IS(name, "internal/runtime/syscall.Syscall6") ||
+        IS(name, "internal/runtime/syscall/linux.Syscall6"))
+        replaced = &go->syscall;
+    if (IS(name, "runtime.rand")) replaced = &go->rand;
+    if (IS(name, "internal/runtime/maps.rand")) replaced = &go->map_rand;
+    // Before Go 1.24 this lets the scheduler decide whether key generation skips a random byte.
+    if (IS(name, "crypto/internal/randutil.MaybeReadByte") && minor < 24) replaced = &go->maybe_read_byte;
+    if (replaced) {
+        if (*replaced || code.end - code.start < JUMP_LENGTH) return GO_UNRECOGNIZED;
+        *replaced = code.start;
+    }
+    enum purpose purpose = purpose_of(name);
+    return purpose == FOR_OTHER || add_caller(go, code, purpose) ? GO_SUPPORTED : GO_UNRECOGNIZED;
+}
+
+/// Turns offsets into addresses. C code may precede the first Go function, and where the table states
+/// that address depends on the version and the linker, so it is derived from the code of `Syscall6`.
+static int locate(struct bytes file, struct go_program *go, uint64_t code_length) {
+    struct section text = find_section(file, ".text");
+    struct bytes found = find_bytes(text.content, SYSCALL_CODE, sizeof SYSCALL_CODE);
+    if (!found.start || !go->syscall || !go->rand || !go->main.end) return 0;
+    uint64_t first = (uint64_t)(found.start - text.content.start) - go->syscall;
+    if (!slice(text.content, first, code_length).start) return 0;
+    first += text.address;
+    go->syscall += first, go->rand += first, go->main.start += first, go->main.end += first;
+    if (go->map_rand) go->map_rand += first;
+    if (go->maybe_read_byte) go->maybe_read_byte += first;
+    for (int i = 0; i < go->caller_count; i++)
+        go->callers[i].code.start += first, go->callers[i].code.end += first;
+    return 1;
+}
+
+enum go_result inspect_go(struct bytes file, struct go_program *go) {
+    memset(go, 0, sizeof *go);
+    go->uses_libc = find_bytes(find_section(file, ".dynstr").content, "libc.", 5).start != NULL;
+    int minor = read_version(file, go->version);
+    if (minor < GO_OLDEST || minor > GO_NEWEST) return GO_UNTESTED;
+    struct bytes table = find_table(file);
+    struct table_header header;
+    if (!READ_AT(table, 0, &header)) return GO_UNRECOGNIZED;
+    struct bytes entries = from(table, header.entries), names = from(table, header.names);
+    struct table_entry entry, next = {0};
+    for (uint64_t at = 0, left = header.functions; left; at += sizeof entry, left--) {
+        uint32_t name;
+        // The last entry has only the offset, which is the end of the code.
+        if (!READ_AT(entries, at, &entry) || !READ_AT(entries, at + sizeof entry, &next.code) ||
+            next.code < entry.code || !READ_AT(entries, (uint64_t)entry.record + 4, &name))
+            return GO_UNRECOGNIZED;
+        enum go_result result = note(go, from(names, name), (struct range){entry.code, next.code}, minor);
+        if (result != GO_SUPPORTED) return result;
+    }
+    return locate(file, go, next.code) ? GO_SUPPORTED : GO_UNRECOGNIZED;
+}

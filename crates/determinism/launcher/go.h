@@ -1,0 +1,43 @@
+// What the launcher must know about a Go program for x86-64.
+#pragma once
+#include "../library/executable.h"
+
+/// The tested releases are Go 1.22 to 1.27.
+#define GO_OLDEST 22
+#define GO_NEWEST 27
+
+/// What a caller of `runtime.rand` uses the number for.
+enum purpose {
+    FOR_OTHER,     // temporary file names, hash/maphash, maps on the stack
+    FOR_MATH,      // math/rand and math/rand/v2
+    FOR_THREAD,    // a new thread's scheduling decisions
+    FOR_MAP_SEED,  // the hash function of a map
+    FOR_MAP_ORDER, // where an iteration over a map starts
+    PURPOSES,
+};
+
+/// Addresses are those in the file, before a position-independent program is moved.
+struct range {
+    uint64_t start, end;
+};
+
+enum { MAX_CALLERS = 96, JUMP_LENGTH = 14 };
+
+struct go_program {
+    char version[32];
+    int uses_libc;
+    /// The functions that are replaced. The last two are 0 where they do not apply.
+    uint64_t syscall, rand, map_rand, maybe_read_byte;
+    struct range main;
+    /// The callers of `runtime.rand` that are not FOR_OTHER.
+    int caller_count;
+    struct {
+        struct range code;
+        enum purpose purpose;
+    } callers[MAX_CALLERS];
+};
+
+enum go_result { GO_SUPPORTED, GO_UNTESTED, GO_UNRECOGNIZED, GO_COMMAND };
+
+/// Accepts any bytes. Stripped programs work, because the Go runtime needs the table that this reads.
+enum go_result inspect_go(struct bytes file, struct go_program *out);

@@ -1,0 +1,58 @@
+// Runs in the app before its entry point: after the loader, if any, and before the Go runtime.
+#include "agent.h"
+
+#include <elf.h>
+#include <sys/wait.h>
+
+#include "../../library/identity.h"
+
+struct agent agent;
+
+// The entry point expects the stack as the kernel made it, and the loader's finalizer in %rdx.
+__asm__(".text\n.globl agent_entry\n.hidden agent_entry\nagent_entry:\n"
+        "mov %rdx, %rbx\n mov %rsp, %rbp\n mov %rsp, %rdi\n and $-16, %rsp\n"
+        "call prepare_app\n"
+        "mov %rbp, %rsp\n mov %rbx, %rdx\n xor %ebp, %ebp\n jmp *%rax\n");
+
+/// Returns the program's entry point.
+__attribute__((used)) uintptr_t prepare_app(long *stack) {
+    if (agent.tracer) SYSTEM(wait4, agent.tracer, NULL, __WALL);
+    char **word = environment = (char **)(stack + stack[0] + 2);
+    for (; *word; word++)
+        if (agent.hides_preload && **word == HIDDEN_INITIAL && after(*word + 1, "D_PRELOAD="))
+            **word = 'L';
+    agent.page = map_page(variable("BYZANTINE_PAGE"));
+    // The loader leaves gaps where it removes variables.
+    while (!*word) word++;
+    for (Elf64_auxv_t *pair = (void *)word; pair->a_type != AT_NULL; pair++) {
+        uint64_t *value = &pair->a_un.a_val;
+        if (pair->a_type == AT_ENTRY) *value = agent.entry;
+        if (pair->a_type == AT_SYSINFO_EHDR) *value = replace_vdso(*value);
+        // Go derives its hash keys from these bytes. C uses them for stack canaries only.
+        if (pair->a_type == AT_RANDOM && agent.is_go)
+            memcpy((void *)*value, agent.startup_seed, sizeof agent.startup_seed);
+    }
+    return agent.entry;
+}
+
+/// The counter's high bits name the moment, so that it starts again without a separate reset.
+uint64_t count_in_moment(_Atomic uint64_t *counter) {
+    enum { COUNT_BITS = 38 };
+    uint64_t first = (agent.page->running * 2 + agent.page->starting) << COUNT_BITS;
+    uint64_t seen = *counter, count;
+    do count = (seen ^ first) >> COUNT_BITS ? 0 : seen - first;
+    while (!__atomic_compare_exchange_n((uint64_t *)counter, &seen, first + count + 1, 1,
+                                        __ATOMIC_RELAXED, __ATOMIC_RELAXED));
+    return count;
+}
+
+void enter_request(struct page *page, uint64_t request) {
+    continue_numbering(page);
+    page->running = request;
+    page->starting = 0;
+}
+
+void follow_sidecar(struct page *page) {
+    uint64_t sent = page->sent;
+    if (page->running != sent) enter_request(page, sent);
+}

@@ -1,0 +1,128 @@
+// Replaces two functions of the Go runtime: `Syscall6` and `runtime.rand`.
+//
+// This code runs on a goroutine's stack, of which Go guarantees only about 600 bytes here. A test
+// checks the frame sizes. It must also leave the vector registers alone, and build.rs sees to that.
+#include <sys/stat.h>
+
+#include "../../library/chacha.h"
+#include "../../library/marker.h"
+#include "agent.h"
+
+/// The start of a goroutine's descriptor in the runtime.
+struct goroutine {
+    uintptr_t stack_start, stack_end;
+};
+
+static _Atomic uintptr_t handler, main_goroutine;
+static _Atomic uint64_t handled; // the number of the request that `handler` read
+
+static int contains(struct range code, uintptr_t address) {
+    return address - agent.bias >= code.start && address - agent.bias < code.end;
+}
+
+static int has_request(void) { return !agent.page->starting && handled == agent.page->running; }
+
+int is_handler(uintptr_t goroutine) { return has_request() && goroutine == handler; }
+
+/// Follows the frame pointers to see whether `runtime.main` is among the callers.
+static int is_main(const struct goroutine *self, const uintptr_t *frame) {
+    uintptr_t lowest = self->stack_start;
+    while (!main_goroutine && (uintptr_t)frame >= lowest && (uintptr_t)(frame + 2) <= self->stack_end) {
+        if (contains(agent.go.main, frame[1])) main_goroutine = (uintptr_t)self;
+        lowest = (uintptr_t)(frame + 2);
+        frame = (const uintptr_t *)frame[0];
+    }
+    return main_goroutine == (uintptr_t)self;
+}
+
+/// One goroutine has streams to itself, so that background work cannot shift what it draws: the one
+/// that read the request, or else the main goroutine. All others share the side streams.
+static int uses_side_streams(const struct goroutine *self, const uintptr_t *frame) {
+    return has_request() ? (uintptr_t)self != handler : !is_main(self, frame);
+}
+
+// ---- runtime.rand ----
+
+__asm__(".text\n.globl agent_rand\n.hidden agent_rand\nagent_rand:\n"
+        "mov %r14, %rdi\n mov %rbp, %rsi\n mov (%rsp), %rdx\n jmp go_rand\n");
+
+static enum purpose purpose_at(uintptr_t caller) {
+    for (int i = 0; i < agent.go.caller_count; i++)
+        if (contains(agent.go.callers[i].code, caller)) return agent.go.callers[i].purpose;
+    return FOR_OTHER;
+}
+
+/// Maps are created and iterated all the time, also in the background, so they take nothing from a
+/// stream: the seed is one secret number for the process, and the order is one for each request.
+__attribute__((used)) uint64_t go_rand(const struct goroutine *self, const uintptr_t *frame,
+                                       uintptr_t caller) {
+    static _Atomic uint64_t drawn[PURPOSES][2];
+    enum purpose purpose = purpose_at(caller);
+    if (purpose == FOR_MAP_SEED) return agent.map_seed;
+    // From the top: 2 bits that no other use of the key sets together, purpose, side, process, count.
+    uint64_t counter = SIDE_STREAM | DERIVED | (uint64_t)purpose << 59;
+    if (purpose != FOR_MAP_ORDER) {
+        uint64_t is_side = uses_side_streams(self, frame);
+        counter |= is_side << 58 | agent.process << 38 | count_in_moment(&drawn[purpose][is_side]);
+    }
+    uint32_t words[16];
+    block(present(agent.page)->key, counter, words);
+    return (uint64_t)words[0] << 32 | words[1];
+}
+
+// ---- Syscall6 ----
+
+// Go passes the number and arguments in %rax, %rbx, %rcx, %rdi, %rsi, %r8 and %r9, and expects two
+// results and the error in %rax, %rbx and %rcx.
+__asm__(".text\n.globl agent_syscall\n.hidden agent_syscall\nagent_syscall:\n"
+        "push %r9\n push %r8\n push %rsi\n push %rdi\n push %rcx\n push %rbx\n push %rax\n"
+        "mov %r14, %rdi\n mov %rbp, %rsi\n mov %rsp, %rdx\n call go_syscall\n add $56, %rsp\n"
+        "xor %ebx, %ebx\n xor %ecx, %ecx\n cmp $-4095, %rax\n jb 1f\n"
+        "sub %rax, %rcx\n mov $-1, %rax\n"
+        "1: ret\n");
+
+enum { MAX_DESCRIPTORS = 65536 };
+
+/// For each descriptor: how much of the marker its last read ended with, and whether it was opened
+/// in /dev. The second is only a hint, because closing is not tracked.
+static _Atomic uint8_t partial[MAX_DESCRIPTORS], maybe_device[MAX_DESCRIPTORS];
+
+__attribute__((noinline)) static int is_random_device(unsigned file) {
+    enum { RANDOM = 0x108, URANDOM = 0x109 };
+    struct stat about;
+    return !SYSTEM(fstat, file, &about) && S_ISCHR(about.st_mode) &&
+           (about.st_rdev == RANDOM || about.st_rdev == URANDOM);
+}
+
+__attribute__((noinline)) static void fill(void *buffer, size_t length, int is_side) {
+    take_bytes(present(agent.page), is_side, buffer, length);
+}
+
+/// A request's moment comes into force when its head is read, as with the library.
+static void look_for_request(const struct goroutine *self, unsigned file, const char *data, size_t length) {
+    uint64_t sent = agent.page->sent;
+    if (handled == sent) return;
+    int matched = search(file < MAX_DESCRIPTORS ? partial[file] : 0, data, length);
+    if (file < MAX_DESCRIPTORS) partial[file] = matched % MARKER;
+    if (matched < MARKER) return;
+    handler = (uintptr_t)self;
+    handled = sent;
+    enter_request(agent.page, sent);
+}
+
+/// `call` has the number and the arguments. The kernel makes every call, and so validates it.
+__attribute__((used)) long go_syscall(const struct goroutine *self, const uintptr_t *frame,
+                                      const long call[7]) {
+    long result = kernel(call[0], call[1], call[2], call[3], call[4], call[5], call[6]);
+    unsigned file = call[1];
+    if (call[0] == SYS_openat && result >= 0 && result < MAX_DESCRIPTORS)
+        maybe_device[result] = after((const char *)call[2], "/dev/") != NULL;
+    if (result <= 0) return result;
+    if (call[0] == SYS_getrandom) fill((void *)call[1], result, uses_side_streams(self, frame));
+    if (call[0] != SYS_read) return result;
+    if (file < MAX_DESCRIPTORS && maybe_device[file] && is_random_device(file))
+        fill((void *)call[2], result, uses_side_streams(self, frame));
+    else
+        look_for_request(self, file, (const char *)call[2], result);
+    return result;
+}

@@ -1,0 +1,106 @@
+// Answers each command on standard input with a line. Other lines are ignored.
+package main
+
+import (
+	"bufio"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	secure "crypto/rand"
+	"fmt"
+	"hash/maphash"
+	"io"
+	older "math/rand"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"runtime/pprof"
+	"strings"
+	"sync"
+	"time"
+)
+
+var kept = map[int]bool{}
+
+func token(source io.Reader) string {
+	bytes := make([]byte, 16)
+	if _, err := io.ReadFull(source, bytes); err != nil {
+		panic(err)
+	}
+	return fmt.Sprintf("%x", bytes)
+}
+
+func order() string {
+	var keys strings.Builder
+	for range 30 {
+		kept[len(kept)] = true
+	}
+	for key := range kept {
+		fmt.Fprint(&keys, key, ",")
+	}
+	return keys.String()
+}
+
+// One word for each source of randomness.
+func draw() string {
+	device, _ := os.Open("/dev/urandom")
+	defer device.Close()
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), secure.Reader)
+	name, _ := os.MkdirTemp(".", "")
+	os.Remove(name)
+	return fmt.Sprintf("%s %s %d %d %x %d%s %s", token(secure.Reader), token(device), older.Int63(),
+		rand.Uint64(), key.D, maphash.String(maphash.MakeSeed(), "text"), name, order())
+}
+
+// Calls into the agent at every stack depth, while the profiler and the collector interrupt.
+func descend(depth int) {
+	var padding [8]byte
+	secure.Read(padding[:])
+	rand.Uint64()
+	time.Now()
+	if depth > 0 {
+		descend(depth - 1)
+	}
+}
+
+func stress() {
+	pprof.StartCPUProfile(io.Discard)
+	defer pprof.StopCPUProfile()
+	var group sync.WaitGroup
+	for range 100 {
+		group.Add(1)
+		go func() { descend(500); runtime.GC(); group.Done() }()
+	}
+	group.Wait()
+}
+
+func main() {
+	fmt.Println(time.Now().UnixMilli(), draw())
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		switch lines.Text() {
+		case "time":
+			fmt.Println(time.Now().UnixMilli())
+		case "draw":
+			fmt.Println(draw())
+		case "draw after background work":
+			done := make(chan string)
+			go func() { done <- fmt.Sprint(token(secure.Reader), rand.Uint64(), map[int]int{1: 1}) }()
+			<-done
+			fmt.Println(draw())
+		case "sleep":
+			start := time.Now()
+			time.Sleep(30 * time.Millisecond)
+			fmt.Println(time.Since(start).Milliseconds(), time.Now().UnixMilli())
+		case "spin":
+			start := time.Now().UnixMilli()
+			for time.Now().UnixMilli() == start {
+			}
+			fmt.Println(time.Now().UnixMilli() - start)
+		case "stress":
+			stress()
+			fmt.Println("done")
+		case "process":
+			path, _ := os.Executable()
+			fmt.Println(os.Getpid(), path, os.Getenv("LD_PRELOAD"))
+		}
+	}
+}

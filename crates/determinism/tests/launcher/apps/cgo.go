@@ -1,0 +1,7 @@
+package main
+
+// #include <time.h>
+import "C"
+
+// Links the app with the C library.
+var _ = C.time(nil)

@@ -1,0 +1,129 @@
+// Tests the ELF and Go parsers. Usage: parsers SEED ROUNDS
+//
+// Each round generates a Go program, checks that the parsers find what was put there, and then damages
+// it. LLVMFuzzerTestOneInput is also the fuzz target: compile with -DFUZZ and link libFuzzer.
+#include <assert.h>
+#include <elf.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "../../../launcher/go.c"
+#include "../../../library/elf.c"
+
+/// Whatever the input, nothing outside it is read, and only code in the file would be replaced.
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length) {
+    struct bytes file = {data, length};
+    struct go_program go;
+    inspect_program(file);
+    enum go_result result = inspect_go(file, &go);
+    assert(go.caller_count <= MAX_CALLERS && !go.version[sizeof go.version - 1]);
+    if (result != GO_SUPPORTED) return 0;
+    struct section text = find_section(file, ".text");
+    uint64_t replaced[] = {go.syscall, go.rand, go.map_rand, go.maybe_read_byte};
+    for (int i = 0; i < 4; i++)
+        assert(!replaced[i] || slice(text.content, replaced[i] - text.address, JUMP_LENGTH).start);
+    assert(!memcmp(text.content.start + (go.syscall - text.address), SYSCALL_CODE, sizeof SYSCALL_CODE));
+    return 0;
+}
+
+#ifndef FUZZ
+enum { FUNCTIONS = 8, SYSCALL = 1, RAND = 2, MAIN = 3, MATH = 5 };
+
+static const char NAMES[FUNCTIONS][40] = {
+    "first", "internal/runtime/syscall.Syscall6", "runtime.rand", "runtime.main",
+    "runtime.random", "math/rand.(*Rand).Int", "math/rand/v2.Int", "math/random.Int",
+};
+static const char SECTION_NAMES[5][24] = {"", ".shstrtab", ".text", ".go.buildinfo", ".gopclntab"};
+
+struct table {
+    struct table_header header;
+    struct table_entry entries[FUNCTIONS + 1];
+    uint32_t records[FUNCTIONS][2];
+    char names[FUNCTIONS][40];
+};
+
+struct sample {
+    Elf64_Ehdr header;
+    Elf64_Phdr segment;
+    Elf64_Shdr sections[5];
+    char section_names[5][24], info[48];
+    struct table table;
+    uint8_t text[640];
+};
+
+#define AT(field) offsetof(struct sample, field)
+#define SECTION(index, field) \
+    (Elf64_Shdr){.sh_name = 24 * index, .sh_offset = AT(field), .sh_size = sizeof out->field}
+
+/// Returns the address of the first function.
+static uint64_t generate(struct sample *out, int minor) {
+    *out = (struct sample){
+        .header = {.e_ident = ELFMAG "\2\1", .e_type = ET_EXEC, .e_phoff = AT(segment), .e_phnum = 1,
+                   .e_shoff = AT(sections), .e_shnum = 5, .e_shstrndx = 1},
+        .segment.p_type = rand() % 2 ? PT_INTERP : PT_DYNAMIC,
+        .sections = {{0}, SECTION(1, section_names), SECTION(2, text), SECTION(3, info), SECTION(4, table)},
+        .info = "\xff Go buildinf:\x08\x02",
+        .table.header = {.functions = FUNCTIONS, .names = offsetof(struct table, names),
+                         .entries = offsetof(struct table, entries)},
+    };
+    memcpy(out->section_names, SECTION_NAMES, sizeof SECTION_NAMES);
+    if (rand() % 2) strcpy(out->section_names[4], ".data.rel.ro");
+    out->info[32] = sprintf(out->info + 33, "go1.%d.%d", minor, rand() % 20);
+    memcpy(&out->table.header.magic, TABLE_MAGIC, sizeof TABLE_MAGIC);
+    memcpy(out->table.names, NAMES, sizeof NAMES);
+    struct table_entry *entries = out->table.entries;
+    for (int i = 0; i < FUNCTIONS; i++) {
+        entries[i].record = sizeof out->table.entries + 8 * i;
+        entries[i + 1].code = entries[i].code + 32 + rand() % 32;
+        out->table.records[i][1] = 40 * i;
+    }
+    int c_code = rand() % 128;
+    memcpy(out->text + c_code + entries[SYSCALL].code, SYSCALL_CODE, sizeof SYSCALL_CODE);
+    return (out->sections[2].sh_addr = rand()) + c_code;
+}
+
+static void check_intact(const struct sample *sample, int minor, uint64_t first) {
+    struct bytes file = {(const uint8_t *)sample, sizeof *sample};
+    struct program program = inspect_program(file);
+    assert(program.kind == PROGRAM_GO && program.has_loader == (sample->segment.p_type == PT_INTERP));
+    struct go_program go;
+    int is_tested = minor >= GO_OLDEST && minor <= GO_NEWEST;
+    assert(inspect_go(file, &go) == (is_tested ? GO_SUPPORTED : GO_UNTESTED));
+    assert(!strcmp(go.version, sample->info + 33));
+    if (!is_tested) return;
+    const struct table_entry *entries = sample->table.entries;
+    assert(go.syscall == first + entries[SYSCALL].code && go.rand == first + entries[RAND].code);
+    assert(go.main.start == first + entries[MAIN].code && !go.map_rand);
+    assert(go.caller_count == 1 && go.callers[0].purpose == FOR_MATH);
+    assert(go.callers[0].code.start == first + entries[MATH].code);
+    assert(go.callers[0].code.end == first + entries[MATH + 2].code);
+}
+
+/// The copy has exactly its length, so that the sanitizer sees any read beyond it.
+static void check_damaged(const struct sample *sample) {
+    size_t length = rand() % 8 ? sizeof *sample : 8 + rand() % (sizeof *sample - 8);
+    uint8_t *copy = memcpy(malloc(length), sample, length);
+    for (int changes = 1 + rand() % 4; changes; changes--) {
+        uint64_t values[] = {0, -1ULL, -8ULL, 1ULL << 63, length - rand() % 16, rand() % 256, rand()};
+        size_t at = rand() % (length - 7) / 4 * 4 % AT(text);
+        memcpy(copy + at, &values[rand() % 7], 1 << rand() % 4);
+    }
+    LLVMFuzzerTestOneInput(copy, length);
+    free(copy);
+}
+
+/// With a third argument, also writes a valid sample there, for the fuzzer to start from.
+int main(int count, char **arguments) {
+    struct sample sample;
+    srand(atoi(arguments[1]));
+    for (int rounds = atoi(arguments[2]); rounds; rounds--) {
+        int minor = GO_OLDEST - 1 + rand() % (GO_NEWEST - GO_OLDEST + 3);
+        check_intact(&sample, minor, generate(&sample, minor));
+        check_damaged(&sample);
+    }
+    if (count < 4) return 0;
+    generate(&sample, GO_OLDEST);
+    FILE *file = fopen(arguments[3], "w");
+    return !file || fwrite(&sample, sizeof sample, 1, file) != 1 || fclose(file);
+}
+#endif

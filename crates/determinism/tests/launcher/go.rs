@@ -1,0 +1,195 @@
+//! Go programs under the launcher. `BYZANTINE_GO` lists the releases to test, such as
+//! `go1.22.12 go1.23.12`, which the `go` command downloads. The default is the installed one.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::net::UnixListener;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::LazyLock;
+
+use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
+
+use crate::replica::{Process, Replica, START, numbers};
+use crate::support::{self, build, confined, launched, launcher, outcome};
+
+/// A name, the options of `go build`, and whether it uses cgo.
+type Linkage = (&'static str, &'static [&'static str], bool);
+
+const STATIC: Linkage = ("static", &["-ldflags=-s -w"], false);
+const OTHER_LINKAGES: [Linkage; 3] = [
+    ("cgo", &["-ldflags=-s -w"], true),
+    ("pie", &["-buildmode=pie", "-ldflags=-s -w"], false),
+    ("cgo-pie", &["-buildmode=pie", "-ldflags=-s -w"], true),
+];
+
+/// The static build of each release.
+static APPS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| compile(STATIC));
+
+fn compile((name, options, uses_cgo): Linkage) -> Vec<PathBuf> {
+    let releases = std::env::var("BYZANTINE_GO").unwrap_or_else(|_| "local".to_owned());
+    let builds = releases.split_whitespace().map(|release| {
+        let mut go = Command::new("go");
+        go.arg("build").args(options).env("GOTOOLCHAIN", release);
+        go.env("CGO_ENABLED", if uses_cgo { "1" } else { "0" });
+        let sources = &["app.go", "cgo.go"][..=usize::from(uses_cgo)];
+        build(go, &format!("{release}-{name}"), sources)
+    });
+    let builds: Vec<_> = builds.collect();
+    assert!(!builds.is_empty(), "BYZANTINE_GO names no release");
+    builds
+}
+
+/// What an app draws at its start and in three requests. The times are checked.
+fn run(start: impl Fn(&Replica) -> Command, command: &str) -> Vec<String> {
+    let mut replica = Replica::new(Behavior::V2);
+    let mut app = Process::start(&mut start(&replica));
+    let (time, drawn) = app.greeting.split_once(' ').unwrap();
+    assert_eq!(numbers(time), [START]);
+    let mut lines = vec![drawn.to_owned()];
+    for _ in 0..3 {
+        lines.push(replica.request(&mut app, command));
+        assert_eq!(numbers(&app.ask("time")), [replica.time()]);
+    }
+    lines
+}
+
+fn check_agreement(start: impl Fn(&Replica) -> Command) {
+    let first = run(&start, "draw");
+    assert_eq!(first, run(&start, "draw after background work"));
+    let mut words: Vec<&str> = first.iter().flat_map(|line| line.split(' ')).collect();
+    words.sort_unstable();
+    words.dedup();
+    assert_eq!(words.len(), 4 * 7, "a value repeats: {first:?}");
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn replicas_agree_although_one_works_in_the_background() {
+    for app in &*APPS {
+        check_agreement(|replica| launched(replica, app));
+        check_agreement(|replica| confined(replica, "restricted", app));
+    }
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn dynamic_and_position_independent_programs_agree() {
+    for app in OTHER_LINKAGES.into_iter().flat_map(compile) {
+        check_agreement(|replica| launched(replica, &app));
+        check_agreement(|replica| {
+            let mut command = launched(replica, "sh");
+            command.args(["-c", "exec \"$0\""]).arg(&app);
+            command
+        });
+        let replica = Replica::new(Behavior::V2);
+        let process = Process::start(&mut launched(&replica, &app)).ask("process");
+        let library = replica.path("library.so");
+        let expected = format!(" {} {}", app.display(), library.display());
+        assert!(process.ends_with(&expected), "{process}");
+    }
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn the_clock_changes_when_a_request_is_read_and_timers_stay_real() {
+    for app in &*APPS {
+        let mut replica = Replica::new(Behavior::V2);
+        let mut app = Process::start(&mut launched(&replica, app));
+        let time = replica.announce();
+        assert_eq!(numbers(&app.ask("time")), [START]);
+        // The header straddles the end of the app's buffer.
+        let long = format!("{}\r\nByzantine-Time: 1\r\ntime", "x".repeat(4083));
+        assert_eq!(numbers(&app.ask(&long)), [time]);
+        let slept = numbers(&replica.request(&mut app, "sleep"));
+        assert!(slept[0] >= 30 && slept[1] == replica.time(), "{slept:?}");
+        assert_eq!(replica.request(&mut app, "spin"), "1");
+        assert_eq!(replica.request(&mut app, "stress"), "done");
+    }
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn every_value_depends_on_the_secret() {
+    use byzantine_determinism::{Page, Secret, Start};
+    let with_secret = |byte| {
+        let replica = Replica::new(Behavior::V2);
+        let (time, key) = (START, Secret::new([byte; 32]).start_key());
+        let (start, stands) = (Start::Agreed { time, key }, support::PATIENCE);
+        Page::open_with(&replica.path("page"), &start, stands, Behavior::V2).unwrap();
+        let app = Process::start(&mut launched(&replica, &APPS[0]));
+        app.greeting.clone()
+    };
+    let (one, other) = (with_secret(1), with_secret(2));
+    let pairs = one.split(' ').zip(other.split(' ')).skip(1);
+    assert_eq!(pairs.filter(|(one, other)| one != other).count(), 7);
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn each_supervised_start_begins_with_the_start_state() {
+    let mut replica = Replica::new(Behavior::V2);
+    let listener = UnixListener::bind(replica.path("control")).unwrap();
+    let mut command = replica.command(launcher());
+    command.args(["--control", "control", "--"]).arg(&APPS[0]);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut supervisor = support::Process(command.spawn().unwrap());
+    let mut lines = BufReader::new(supervisor.0.stdout.take().unwrap()).lines();
+    let greetings = [(); 2].map(|()| {
+        let (mut stream, _) = listener.accept().unwrap();
+        stream.write_all(b"S").unwrap();
+        let greeting = lines.next().unwrap().unwrap();
+        let time = replica.announce();
+        let input = supervisor.0.stdin.as_mut().unwrap();
+        input.write_all(b"\r\nbyzantine-time:\ntime\n").unwrap();
+        assert_eq!(numbers(&lines.next().unwrap().unwrap()), [time]);
+        greeting
+    });
+    assert_eq!(greetings[0], greetings[1]);
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn behavior_1_keeps_the_real_clock_and_randomness() {
+    let greetings = [(); 2].map(|()| {
+        let replica = Replica::new(Behavior::V1);
+        let app = Process::start(&mut launched(&replica, &APPS[0]));
+        app.greeting
+            .split(' ')
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    });
+    assert!(numbers(&greetings[0][0])[0] > START + 1_000_000_000);
+    assert_ne!(greetings[0][1], greetings[1][1]);
+}
+
+/// A copy of the app that claims another release.
+fn relabel(app: &Path, copy: &Path, release: &[u8]) {
+    let mut bytes = fs::read(app).unwrap();
+    let magic = b"\xff Go buildinf:";
+    let header = bytes.windows(magic.len()).rposition(|some| some == magic);
+    bytes[header.unwrap() + 33..][..release.len()].copy_from_slice(release);
+    fs::write(copy, bytes).unwrap();
+    fs::set_permissions(copy, fs::metadata(app).unwrap().permissions()).unwrap();
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn an_unsupported_program_is_refused_with_the_reason_and_the_alternative() {
+    let replica = Replica::new(Behavior::V2);
+    let future = replica.path("future");
+    relabel(&APPS[0], &future, b"go1.99");
+    let cases = [
+        (launched(&replica, &future), "built with go1.99"),
+        (confined(&replica, "no-ptrace", &APPS[0]), "ptrace is not"),
+    ];
+    for (mut command, reason) in cases {
+        let (code, stderr) = outcome(&mut command);
+        assert_eq!((code, stderr.lines().count()), (Some(78), 1), "{stderr}");
+        for part in [reason, "Byzantine-Time", "Byzantine-Seed"] {
+            assert!(stderr.contains(part), "{stderr}");
+        }
+    }
+    let support = launcher_support(launcher(), &future).unwrap();
+    assert!(matches!(support, LauncherSupport::Unsupported(why) if why.contains("go1.99")));
+}

@@ -1,0 +1,108 @@
+//! Statically linked C programs under the launcher.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+
+use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
+
+use crate::replica::{Process, Replica, START, numbers};
+use crate::support::{build, confined, launched, launcher, outcome};
+
+static APP: LazyLock<PathBuf> = LazyLock::new(|| compile("cc", "-static"));
+
+fn compile(compiler: &str, linkage: &str) -> PathBuf {
+    let mut command = Command::new(compiler);
+    command.args(["-w", "-fPIE", linkage]);
+    build(command, &format!("{compiler}{linkage}"), &["static.c"])
+}
+
+/// Checks the times of a short run, and returns its random numbers.
+fn run(start: impl Fn(&Replica) -> Command) -> Vec<u64> {
+    let mut replica = Replica::new(Behavior::V2);
+    let mut app = Process::start(&mut start(&replica));
+    let mut lines = vec![(START, app.greeting.clone())];
+    for _ in 0..2 {
+        let line = replica.request(&mut app, "draw");
+        lines.push((replica.time(), line));
+    }
+    assert_eq!(app.ask("describe"), "child=0 blocked=0 fault=1");
+    let drawn = lines.iter().map(|(time, line)| {
+        assert_eq!(numbers(line)[..3], [*time, *time, time / 1000]);
+        numbers(line)[3]
+    });
+    drawn.collect()
+}
+
+fn check_agreement(start: impl Fn(&Replica) -> Command) {
+    let first = run(&start);
+    assert_eq!(first, run(&start));
+    assert!(first[0] != first[1] && first[1] != first[2], "{first:?}");
+}
+
+#[test]
+fn time_and_getrandom_are_agreed() {
+    check_agreement(|replica| launched(replica, &*APP));
+    let pie = compile("cc", "-static-pie");
+    check_agreement(|replica| launched(replica, &pie));
+}
+
+#[test]
+#[ignore = "needs musl-gcc; `cargo xtask ci` runs it"]
+fn musl_is_served_too() {
+    let app = compile("musl-gcc", "-static");
+    check_agreement(|replica| launched(replica, &app));
+}
+
+#[test]
+fn a_restricted_pod_is_enough() {
+    check_agreement(|replica| confined(replica, "restricted", &APP));
+}
+
+#[test]
+fn a_program_behind_a_script_is_reached() {
+    for script in ["exec \"$0\"", "\"$0\"; exit", "exec env \"$0\""] {
+        check_agreement(|replica| {
+            let mut command = launched(replica, "sh");
+            command.args(["-c", script]).arg(&*APP);
+            command
+        });
+    }
+}
+
+#[test]
+fn without_ptrace_it_runs_after_a_warning() {
+    let replica = Replica::new(Behavior::V2);
+    let (code, stderr) = outcome(&mut confined(&replica, "no-ptrace", &APP));
+    assert_eq!((code, stderr.lines().count()), (Some(0), 1), "{stderr}");
+    for part in ["warning", "ptrace is not allowed", "Byzantine-Seed"] {
+        assert!(stderr.contains(part), "{stderr}");
+    }
+}
+
+#[test]
+fn a_second_process_in_the_container_keeps_the_real_clock() {
+    let replica = Replica::new(Behavior::V2);
+    let _app = Process::start(&mut launched(&replica, &*APP));
+    let second = Process::start(&mut launched(&replica, &*APP));
+    assert!(numbers(&second.greeting)[0] > START + 1_000_000_000);
+}
+
+#[test]
+fn behavior_1_sees_no_launcher() {
+    let replica = Replica::new(Behavior::V1);
+    let app = Process::start(&mut launched(&replica, &*APP));
+    assert!(numbers(&app.greeting)[0] > START + 1_000_000_000);
+    let variables = |mut command: Command| command.output().unwrap().stdout;
+    let direct = variables(replica.command("env"));
+    assert_eq!(variables(launched(&replica, "env")), direct);
+}
+
+#[test]
+fn programs_are_classified_without_running() {
+    let support = |program: &Path| launcher_support(launcher(), program).unwrap();
+    assert_eq!(support(&APP), LauncherSupport::Supported);
+    for other in ["/bin/sh", "/lib64/ld-linux-x86-64.so.2", "/", "/absent"] {
+        assert_eq!(support(other.as_ref()), LauncherSupport::NotNeeded);
+    }
+}
