@@ -13,7 +13,7 @@
 #include "launcher.h"
 
 enum { RETRY_MS = 50, GRACE_MS = 10000, KILL_AGAIN_MS = 20, COMPLAIN_MS = 30000, FOREVER = -1 };
-enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
+enum { START = 'S', TERMINATE = 'T', DONE = 'D', NOTHING = -1, CLOSED = -2 };
 
 #define BIT(signal) (1ULL << ((signal) - 1))
 static const uint64_t ENDING = BIT(SIGTERM) | BIT(SIGINT) | BIT(SIGQUIT);
@@ -24,6 +24,7 @@ struct supervisor {
     long connection; // negative if there is none
     long app;        // its first process; 0 once that has exited
     int code;        // the exit code of that process
+    int was_killed;  // whether SIGKILL ended that process
     int is_ending;   // a signal has asked the container to stop
 };
 
@@ -34,6 +35,7 @@ static int reap(struct supervisor *self) {
     while ((id = SYSTEM(wait4, -1, &status, WNOHANG | __WALL)) > 0) {
         if (id != self->app) continue;
         self->app = 0;
+        self->was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
         self->code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
     }
     return id == 0;
@@ -133,8 +135,12 @@ static int watch(struct supervisor *self) {
         reap(self);
     } while (self->app && event != TERMINATE && event != CLOSED);
     int was_stopped = self->app != 0;
-    if (was_stopped && event == TERMINATE) terminate_all(self);
+    int is_orderly = was_stopped && event == TERMINATE;
+    if (is_orderly) terminate_all(self);
+    // A SIGKILL from elsewhere, such as the OOM killer, may have left the app's files incomplete.
+    if (!self->app && self->was_killed) is_orderly = 0;
     kill_all(self);
+    if (is_orderly) SYSTEM(sendto, self->connection, &(char){DONE}, 1, MSG_NOSIGNAL);
     disconnect(self);
     return was_stopped;
 }

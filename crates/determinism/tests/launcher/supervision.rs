@@ -67,8 +67,11 @@ fn exists(process: &str) -> bool {
     Path::new("/proc").join(process).exists()
 }
 
-fn await_close(mut stream: UnixStream) {
-    assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+/// What the supervisor writes before it closes the connection.
+fn last_words(mut stream: UnixStream) -> String {
+    let mut words = String::new();
+    stream.read_to_string(&mut words).unwrap();
+    words
 }
 
 #[test]
@@ -82,7 +85,7 @@ fn a_stop_ends_every_process_before_the_next_connection() {
         let processes = [pod.take("app"), pod.take("daemon")];
         assert!(processes.iter().all(|id| exists(id)));
         stream.write_all(b"T").unwrap();
-        await_close(stream);
+        assert_eq!(last_words(stream), "D");
         assert!(!processes.iter().any(|id| exists(id)));
         assert_eq!(pod.take("stopped"), "clean");
     }
@@ -91,10 +94,10 @@ fn a_stop_ends_every_process_before_the_next_connection() {
 #[test]
 fn a_lost_sidecar_kills_an_app_that_ignores_sigterm() {
     let pod = Pod::new(&format!("trap '' TERM; {DAEMON}; echo $$ > app; sleep 600"));
-    for last_words in ["", "T"] {
+    for sent in ["", "T"] {
         let mut stream = pod.start();
         let processes = [pod.take("app"), pod.take("daemon")];
-        stream.write_all(last_words.as_bytes()).unwrap();
+        stream.write_all(sent.as_bytes()).unwrap();
         drop(stream);
         drop(pod.accept());
         assert!(!processes.iter().any(|id| exists(id)));
@@ -107,8 +110,18 @@ fn an_app_that_ignores_a_stop_is_killed_after_the_grace_period() {
     let mut stream = pod.start();
     let app = pod.take("app");
     stream.write_all(b"T").unwrap();
-    await_close(stream);
+    assert_eq!(last_words(stream), "D");
     assert!(!exists(&app));
+}
+
+#[test]
+fn a_kill_from_elsewhere_during_a_stop_is_not_reported_as_done() {
+    let pod = Pod::new("trap 'kill -KILL $$' TERM; sleep 600 & echo $$ > app; wait");
+    let mut stream = pod.start();
+    pod.take("app");
+    stream.write_all(b"T").unwrap();
+    assert_eq!(last_words(stream), "");
+    pod.accept();
 }
 
 #[test]
@@ -116,7 +129,7 @@ fn a_crash_ends_the_remaining_processes_and_the_supervisor() {
     for (ending, code) in [("exit 7", 7), ("kill -KILL $$", 137)] {
         let wait = "until [ -s daemon ]; do sleep 0.01; done";
         let mut pod = Pod::new(&format!("{DAEMON}; {wait}; {ending}"));
-        await_close(pod.start());
+        assert_eq!(last_words(pod.start()), "");
         assert!(!exists(&pod.take("daemon")));
         assert_eq!(pod.supervisor.exit_code(), Some(code));
     }
