@@ -371,6 +371,16 @@ impl Config {
         self.check_durations()
     }
 
+    /// Checks that a service of this behavior version can use the settings.
+    pub(crate) fn check_behavior(&self, behavior: Behavior) -> Result<(), ConfigError> {
+        if self.app.state.kind == StateKind::Directory && behavior < Behavior::V2 {
+            let rule = "it needs behavior version 2; for a new service, write 2 to the file \
+                        `behavior` beside app.secret";
+            return Err(refused("app.state.type", &"Directory", rule));
+        }
+        Ok(())
+    }
+
     fn check_app(&self) -> Result<(), ConfigError> {
         let state = &self.app.state;
         if state.kind == StateKind::Durable && state.applied_path.is_none() {

@@ -105,6 +105,12 @@ pub enum SidecarError {
         purpose: &'static str,
         source: std::io::Error,
     },
+    #[error("cannot listen on {} for the app's launcher: {source}; `directory.control` must be in \
+        a writable directory, on a file system that supports Unix sockets", path.display())]
+    ControlSocket {
+        path: PathBuf,
+        source: std::io::Error,
+    },
     /// The journal cannot be read or written. Nothing may be sent without it.
     #[error("the journal in {} failed: {source}; check the disk's health and free space, then \
         start again", path.display())]

@@ -13,6 +13,7 @@ mod client;
 pub mod determinism;
 mod failure;
 mod health;
+mod history_notice;
 mod instance;
 mod listening;
 mod outcome_log;
@@ -20,12 +21,14 @@ mod probe;
 mod recovery;
 mod replay;
 mod replay_check;
+mod restart_points;
 mod skipped_calls;
 mod snapshot_io;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod stamp;
 mod stream;
+mod supervisor;
 mod unread_body;
 
 use std::io;
@@ -52,6 +55,7 @@ use client::AppClient;
 use determinism::Inputs;
 use failure::CallFailure;
 use health::Health;
+use history_notice::HistoryNotice;
 use instance::{Instance, Instances};
 use outcome_log::OutcomeLog;
 use recovery::Recovery;
@@ -62,7 +66,9 @@ use snapshot_schedule::SnapshotSchedule;
 use stamp::ordinal;
 
 pub use caller::LATE_TIMEOUT;
+pub(crate) use restart_points::RestartPoints;
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
+pub use supervisor::{APP_TERMINATED, START_APP, TERMINATE_APP};
 
 /// What an executor is made of.
 pub struct ExecutorParts {
@@ -111,6 +117,7 @@ pub struct Executor {
     app: Caller,
     recovery: Recovery,
     snapshots: SnapshotSchedule,
+    history_notice: HistoryNotice,
     blobs: Arc<BlobStore>,
     interposer: Arc<dyn Interposer>,
     outcome_log: PathBuf,
@@ -138,6 +145,7 @@ impl Executor {
             behavior,
             parts.app.timeout,
         );
+        let history_notice = HistoryNotice::new(&parts.app);
         let app = Caller::new(CallerParts {
             instances: Instances::of(&parts.app, parts.instance_record),
             app: parts.app,
@@ -158,6 +166,7 @@ impl Executor {
                 parts.room,
                 parts.checkpoint_interval,
             ),
+            history_notice,
             blobs: parts.blobs,
             interposer: parts.interposer,
             outcome_log: parts.outcome_log,
@@ -177,6 +186,16 @@ impl Executor {
     #[must_use]
     pub fn with_last_call(mut self, due: u64) -> Self {
         self.recovery.set_due(due);
+        self.history_notice.note(due);
+        self
+    }
+
+    /// Lets the executor stop and start a `Directory` app, which needs this.
+    #[must_use]
+    pub(crate) fn with_restart_points(mut self, points: Option<RestartPoints>) -> Self {
+        if let Some(points) = points {
+            self.recovery.set_restart_points(points);
+        }
         self
     }
 
@@ -239,6 +258,7 @@ impl Executor {
         }
         if let Some(ordinal) = last_call {
             self.recovery.set_due(ordinal);
+            self.history_notice.note(ordinal);
         }
         match outcomes {
             Some(outcomes) => Ok(self.port.outcomes.send(sequence, outcomes).await),

@@ -7,3 +7,4 @@ pub mod listeners;
 pub(crate) mod process;
 pub mod shutdown;
 pub(crate) mod tasks;
+pub mod unix_socket;

@@ -28,7 +28,7 @@ use crate::driver::{self, CallHistory, DriverParts, Inbox, JournalLog, Snapshot,
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
-use crate::executor::{self, Executor, ExecutorParts};
+use crate::executor::{self, Executor, ExecutorParts, RestartPoints};
 use crate::gateway::{Gateway, GatewayParts};
 use crate::message::request::{Hosts, RequestRules};
 use crate::message::response::Responder;
@@ -197,6 +197,7 @@ impl Foundation {
         }
         check_keys(&config, &membership, &keys)?;
         let rules = request_rules(&config, behavior, &membership)?;
+        config.check_behavior(behavior)?;
         behavior.pin(&config.keys)?;
         Ok(Self {
             behavior,
@@ -228,11 +229,13 @@ impl Foundation {
         let switches = (snapshot, stop);
         // Before the driver adds to it: it hands over the batches from here on.
         let tip = stores.ledger.tip();
+        let restart_points = self.restart_points(&stores)?;
         let ends = self.drive(stores.clone(), journal, listeners.peer, seam(), switches)?;
         let executor = self.executor(stores.clone(), ends.port, inputs, health, seam());
         let executor = executor
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
+            .with_restart_points(restart_points)
             .checking_replays(self.config.replay);
         Ok(Running {
             gateway: self
@@ -402,6 +405,16 @@ impl Foundation {
             self.rules.clone(),
             dropped,
         )
+    }
+
+    fn restart_points(&self, stores: &Stores) -> Result<Option<RestartPoints>, SidecarError> {
+        let (Some(settings), Some(store)) =
+            (&self.config.directory, stores.snapshots.directories())
+        else {
+            return Ok(None);
+        };
+        let snapshots = (Arc::clone(store), Arc::clone(&stores.snapshots));
+        RestartPoints::open(settings, snapshots, Arc::clone(&stores.telemetry)).map(Some)
     }
 
     fn executor(

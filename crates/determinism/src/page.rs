@@ -20,6 +20,8 @@ const START_STANDS: Duration = Duration::from_mins(10);
 const SENT: u64 = 8;
 const INITIAL: u64 = 16;
 const REQUESTS: [u64; 2] = [INITIAL + MOMENT as u64, INITIAL + 2 * MOMENT as u64];
+const RUNNING: u64 = REQUESTS[1] + MOMENT as u64;
+const STARTING: u64 = RUNNING + 8;
 const LENGTH: usize = 320;
 
 /// A page of behavior V2 continues with the version and the state of `library/identity.c`. That of
@@ -112,16 +114,38 @@ impl Page {
             stands,
             behavior,
         };
-        let start_stands = match behavior {
-            Behavior::V1 => stands,
-            Behavior::V2 => stands.max(START_STANDS),
+        page.set_start(start)?;
+        Ok(page)
+    }
+
+    /// Sets what the program finds at its next start.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn set_start(&self, start: &Start) -> io::Result<()> {
+        let stands = match self.behavior {
+            Behavior::V1 => self.stands,
+            Behavior::V2 => self.stands.max(START_STANDS),
         };
         let said = match start {
-            Start::Agreed { time, key } => moment(*time, key, start_stands),
+            Start::Agreed { time, key } => moment(*time, key, stands),
             Start::Fresh => [0; MOMENT],
         };
-        page.file.write_all_at(&said[..SAID], INITIAL)?;
-        Ok(page)
+        self.file.write_all_at(&said[..SAID], INITIAL)
+    }
+
+    /// Puts a time and a key into force at once, without a request, as before a shutdown signal.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn interrupt(&mut self, time: u64, key: &Key) -> io::Result<()> {
+        // The place of the running request is in use if the program never read the last one sent.
+        if number(&self.file, RUNNING)? % 2 != self.sent % 2 {
+            self.sent += 1;
+        }
+        self.begin(time, key)?;
+        self.file.write_all_at(&self.sent.to_ne_bytes(), RUNNING)?;
+        self.file.write_all_at(&0_u64.to_ne_bytes(), STARTING)
     }
 
     /// Says what the next request finds. It is sent after that, when the last has been answered.
@@ -143,7 +167,7 @@ impl Page {
     /// # Errors
     /// What the system says.
     pub fn is_request_read(&self) -> io::Result<bool> {
-        Ok(number(&self.file, REQUESTS[1] + MOMENT as u64)? == self.sent)
+        Ok(number(&self.file, RUNNING)? == self.sent)
     }
 
     /// How many blocks of random bytes the program has drawn since the last request began.

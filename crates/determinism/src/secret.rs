@@ -83,6 +83,22 @@ impl Secret {
         Key(Zeroizing::new(self.derive(b"byzantine-start", &[0; 32])))
     }
 
+    /// The same, for what an app draws when it starts at the restart point after this many calls.
+    pub fn restart_key(&self, calls: u64) -> Key {
+        self.numbered(b"byzantine-restart", calls)
+    }
+
+    /// The same, for what an app draws when it shuts down at that restart point.
+    pub fn stop_key(&self, calls: u64) -> Key {
+        self.numbered(b"byzantine-stop", calls)
+    }
+
+    fn numbered(&self, purpose: &[u8], number: u64) -> Key {
+        let mut public = [0; 32];
+        public[24..].copy_from_slice(&number.to_be_bytes());
+        Key(Zeroizing::new(self.derive(purpose, &public)))
+    }
+
     /// HMAC-SHA-256. An app that is given a seed learns no key: the purposes differ.
     fn derive(&self, purpose: &[u8], public: &[u8; 32]) -> [u8; 32] {
         let mac = Hmac::<Sha256>::new_from_slice(&*self.0).expect("HMAC takes a key of any length");

@@ -131,6 +131,14 @@ impl Caller {
         &self.instances
     }
 
+    pub(super) fn shared_instances(&self) -> Arc<Instances> {
+        Arc::clone(&self.instances)
+    }
+
+    pub(super) const fn inputs(&mut self) -> &mut Inputs {
+        &mut self.inputs
+    }
+
     pub(super) const fn prober(&self) -> &Prober {
         &self.prober
     }

@@ -12,6 +12,7 @@ use byzantine_proof::Digest;
 use crate::config::Behavior;
 use crate::config::{App, Config, StateKind};
 use crate::error::SidecarError;
+use crate::storage::directory_snapshots::RestartPoint;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::inputs";
@@ -22,6 +23,8 @@ pub struct Inputs {
     secret: Secret,
     /// Absent where the app reads the headers.
     page: Option<Page>,
+    /// The agreed time of the app's first start.
+    first_start: u64,
 }
 
 impl Inputs {
@@ -41,14 +44,23 @@ impl Inputs {
         let secret = Secret::read(&app.secret)?;
         let page = prepare(app, &secret, behavior);
         let page = page.map_err(|source| SidecarError::Page { source })?;
-        Ok(Self { secret, page })
+        let first_start = app.determinism.as_ref().map_or(0, |it| it.start);
+        Ok(Self {
+            secret,
+            page,
+            first_start,
+        })
     }
 
     /// Those of an app that reads the headers, with a secret that everybody knows.
     #[cfg(test)]
     pub(crate) fn headers_alone() -> Self {
         let secret = Secret::new([0; 32]);
-        Self { secret, page: None }
+        Self {
+            secret,
+            page: None,
+            first_start: 0,
+        }
     }
 
     /// What the header `Byzantine-Seed` says.
@@ -65,8 +77,27 @@ impl Inputs {
     /// Tells an unmodified app what the next request finds.
     pub(crate) fn begin(&mut self, time: u64, public: &Digest) {
         let key = self.secret.key(public.as_bytes());
-        let begun = self.page.as_mut().map(|page| page.begin(time, &key));
-        if let Some(Err(error)) = begun {
+        self.write(|page| page.begin(time, &key));
+    }
+
+    /// Sets what the app finds while it shuts down at a restart point. The clock of the last request
+    /// has run on since, differently on each replica.
+    pub(super) fn stop_at(&mut self, point: RestartPoint) {
+        let key = self.secret.stop_key(point.ordinal);
+        self.write(|page| page.interrupt(point.time, &key));
+    }
+
+    /// Sets what the app finds when it starts at a restart point, or at the first base.
+    pub(super) fn start_at(&mut self, point: Option<RestartPoint>) {
+        let (time, key) = match point {
+            Some(point) => (point.time, self.secret.restart_key(point.ordinal)),
+            None => (self.first_start, self.secret.start_key()),
+        };
+        self.write(|page| page.set_start(&Start::Agreed { time, key }));
+    }
+
+    fn write(&mut self, change: impl FnOnce(&mut Page) -> io::Result<()>) {
+        if let Some(Err(error)) = self.page.as_mut().map(change) {
             tracing::error!(target: LOG_TARGET, %error, "cannot set the app's time and randomness, so its response may differ \
                         from the other replicas'; check the free space at \
                         `app.determinism.page`");

@@ -61,6 +61,8 @@ pub(super) enum Setback {
     Call(#[from] CallFailure),
     #[error("the ledger could not be read: {0}")]
     History(#[from] LedgerError),
+    #[error("the ledger does not have call {0}")]
+    MissingCall(u64),
     /// A replayed write gave another response than the certified one.
     #[error("{0}")]
     Mismatch(String),

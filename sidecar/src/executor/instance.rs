@@ -1,7 +1,7 @@
 //! Which start of the app process answers.
 //!
 //! `byz run` writes a fresh number to the instance file before each start; in a pod the inode of
-//! the listening socket tells. A connection that was made while that stayed the same leads to that
+//! the listening socket tells; the starts of a `Directory` app are counted. A connection that was made while that stayed the same leads to that
 //! start of the app and to no later one.
 
 use std::io::Read as _;
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use super::listening::ListeningSockets;
-use crate::config::App;
+use crate::config::{App, StateKind};
 use crate::runtime::tasks::lock;
 
 /// The longest instance number in bytes.
@@ -38,6 +38,8 @@ pub(super) enum Instance {
     Named(Vec<u8>),
     /// Where neither can be known: how often the app was seen to be down.
     Downtimes(u64),
+    /// How many starts and exits the supervisor has carried out.
+    Supervised(u64),
 }
 
 /// Tells instances apart.
@@ -46,6 +48,7 @@ pub(super) struct Instances {
     sign: Sign,
     record: PathBuf,
     downtimes: AtomicU64,
+    supervised: AtomicU64,
     last: Mutex<Option<(Instant, Option<Instance>)>>,
 }
 
@@ -55,12 +58,15 @@ enum Sign {
     InstanceFile(PathBuf),
     Listening(ListeningSockets),
     Downtimes,
+    /// The sidecar starts the app itself, and learns when it exits.
+    Supervised,
 }
 
 impl Instances {
     /// `record` is a file of the sidecar's own that names the last instance used.
     pub(super) fn of(app: &App, record: PathBuf) -> Self {
         let sign = match (&app.instance_file, ListeningSockets::of(&app.address)) {
+            _ if app.state.kind == StateKind::Directory => Sign::Supervised,
             (Some(file), _) => Sign::InstanceFile(file.clone()),
             (None, Some(sockets)) => Sign::Listening(sockets),
             (None, None) => Sign::Downtimes,
@@ -73,6 +79,7 @@ impl Instances {
             sign,
             record,
             downtimes: AtomicU64::new(0),
+            supervised: AtomicU64::new(0),
             last: Mutex::default(),
         }
     }
@@ -83,6 +90,9 @@ impl Instances {
             Sign::InstanceFile(file) => named_in(file),
             Sign::Listening(sockets) => self.seen_twice(|| sockets.identity().map(Instance::Named)),
             Sign::Downtimes => Some(Instance::Downtimes(self.downtimes.load(Ordering::Acquire))),
+            Sign::Supervised => Some(Instance::Supervised(
+                self.supervised.load(Ordering::Acquire),
+            )),
         };
         *lock(&self.last) = Some((Instant::now(), instance.clone()));
         instance
@@ -123,7 +133,7 @@ impl Instances {
     pub(super) fn check_interval(&self) -> Duration {
         match self.sign {
             Sign::Listening(_) => TABLES_INTERVAL,
-            Sign::InstanceFile(_) | Sign::Downtimes => CHECK_INTERVAL,
+            Sign::InstanceFile(_) | Sign::Downtimes | Sign::Supervised => CHECK_INTERVAL,
         }
     }
 
@@ -131,13 +141,27 @@ impl Instances {
     pub(super) fn unknown(&self) -> &'static str {
         match self.sign {
             Sign::InstanceFile(_) => "The file app.instanceFile cannot be read.",
-            Sign::Listening(_) | Sign::Downtimes => "No socket is listening on the app's port.",
+            Sign::Listening(_) | Sign::Downtimes | Sign::Supervised => {
+                "No socket is listening on the app's port."
+            }
         }
     }
 
     /// Nothing listened: where instances have no other sign, the next answer is a new one's.
     pub(super) fn note_down(&self) {
         self.downtimes.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// The supervisor starts the app: returns the new instance.
+    pub(super) fn advance(&self) -> Instance {
+        Instance::Supervised(self.supervised.fetch_add(1, Ordering::AcqRel) + 1)
+    }
+
+    /// This supervised instance has exited.
+    pub(super) fn retire(&self, instance: &Instance) {
+        if let Instance::Supervised(number) = instance {
+            self.supervised.fetch_max(number + 1, Ordering::AcqRel);
+        }
     }
 
     /// Whether an earlier run of this sidecar may have sent calls to this instance.
@@ -147,6 +171,7 @@ impl Instances {
                 std::fs::read(&self.record).is_ok_and(|used| used == *content)
             }
             Instance::Downtimes(downtimes) => *downtimes == 0 && self.record.exists(),
+            Instance::Supervised(_) => false,
         }
     }
 
@@ -154,7 +179,7 @@ impl Instances {
     pub(super) fn mark_used(&self, instance: &Instance) {
         let content: &[u8] = match instance {
             Instance::Named(content) => content,
-            Instance::Downtimes(_) => b"-",
+            Instance::Downtimes(_) | Instance::Supervised(_) => b"-",
         };
         if let Err(error) = std::fs::write(&self.record, content) {
             let file = self.record.display();

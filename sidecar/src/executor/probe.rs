@@ -1,7 +1,7 @@
 //! Requests outside the agreed order: whether the app is up, and what a durable app has applied.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 
@@ -16,6 +16,9 @@ const FIRST_PAUSE: Duration = Duration::from_millis(25);
 
 /// The longest such pause.
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// The shortest pause between probes of an app whose start requests are waiting for.
+const START_PAUSE: Duration = Duration::from_millis(5);
 
 /// What a durable app serves at `appliedPath`.
 #[derive(Deserialize)]
@@ -57,19 +60,11 @@ impl Prober {
         let mut pause = FIRST_PAUSE;
         loop {
             let before = self.instances.current();
-            let up = if self.uses_http {
-                self.check_health().await
-            } else {
-                self.port_health(self.client.accepts().await)
-            };
-            let detail = match (up, before) {
+            let detail = match (self.check_start().await, before) {
                 (Ok(()), Some(instance))
                     if self.instances.current().as_ref() == Some(&instance) =>
                 {
-                    let path = self.health_path.as_deref().unwrap_or("/");
-                    if self.uses_http {
-                        self.client.try_leftovers(&instance, path).await;
-                    }
+                    self.try_leftovers(&instance).await;
                     return instance;
                 }
                 (Ok(()), Some(_)) => "The app has just restarted.".to_owned(),
@@ -79,6 +74,45 @@ impl Prober {
             health.unhealthy(&detail);
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    /// Waits until a supervised instance is up; false if it exits first. The replica's health stays
+    /// as it is for `silent_for`.
+    pub(super) async fn wait_for_start(
+        &self,
+        instance: &Instance,
+        health: &Health,
+        silent_for: Duration,
+    ) -> bool {
+        let began = Instant::now();
+        while self.instances.current().as_ref() == Some(instance) {
+            match self.check_start().await {
+                Ok(()) => {
+                    self.try_leftovers(instance).await;
+                    return true;
+                }
+                Err(detail) if began.elapsed() >= silent_for => health.unhealthy(&detail),
+                Err(_) => {}
+            }
+            // Probing adds at most a twentieth to the start.
+            tokio::time::sleep((began.elapsed() / 20).clamp(START_PAUSE, LONGEST_PAUSE)).await;
+        }
+        false
+    }
+
+    async fn check_start(&self) -> Result<(), String> {
+        if self.uses_http {
+            self.check_health().await
+        } else {
+            self.port_health(self.client.accepts().await)
+        }
+    }
+
+    async fn try_leftovers(&self, instance: &Instance) {
+        if self.uses_http {
+            let path = self.health_path.as_deref().unwrap_or("/");
+            self.client.try_leftovers(instance, path).await;
         }
     }
 

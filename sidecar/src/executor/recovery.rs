@@ -3,7 +3,11 @@
 //! `None` needs nothing. `Memory` is rebuilt in a fresh process, from the newest snapshot if there
 //! is one, by replaying the later calls; a process whose state is in doubt is never used again.
 //! `Durable` reports what it applied and continues there, after a snapshot if it has lost its data.
+//! `Directory` is in [`directory`].
 
+mod directory;
+
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,6 +20,7 @@ use super::health::Health;
 use super::instance::Instance;
 use super::probe::LONGEST_PAUSE;
 use super::replay::{Replay, Replayer};
+use super::restart_points::RestartPoints;
 use super::snapshot_restore::restore;
 use crate::config::{ReplayCheck, StateKind};
 use crate::error::LedgerError;
@@ -34,6 +39,8 @@ pub(super) struct Recovery {
     health: Health,
     replayer: Replayer,
     snapshots: Arc<Snapshots>,
+    /// Present for a `Directory` app.
+    restart_points: Option<RestartPoints>,
     /// The batch being executed, or else the last one that was.
     executing: Sequence,
     /// The last call of the finished batches; the app is ready once it has executed that one.
@@ -54,6 +61,7 @@ impl Recovery {
             health,
             replayer,
             snapshots,
+            restart_points: None,
             executing: Sequence(0),
             due: 0,
             starting: true,
@@ -138,7 +146,11 @@ impl Recovery {
         }
     }
 
-    async fn wait_after(&self, app: &Caller, failure: &CallFailure) {
+    async fn wait_after(&mut self, app: &Caller, failure: &CallFailure) {
+        if self.restart_points.is_some() {
+            // Nobody else restarts it.
+            return self.forget_state();
+        }
         app.prober().note_down(failure);
         app.prober().wait_until_up(&self.health).await;
     }
@@ -175,13 +187,19 @@ impl Recovery {
                 AppState::Current { instance, applied } if Some(instance) == present.as_ref() => {
                     let (instance, applied) = (instance.clone(), *applied);
                     let sent_again = app.kind() == StateKind::Durable && applied == ordinal;
+                    if applied + 1 == ordinal && self.needs_restart_before(ordinal) {
+                        self.pass_restart_point(app, &instance).await;
+                        continue;
+                    }
                     if app.kind() == StateKind::None || applied + 1 == ordinal || sent_again {
                         self.health.healthy();
                         return Some(instance);
                     }
                     if applied >= ordinal {
                         // An earlier sidecar process executed it, and the answer was lost with it.
-                        self.refuse_if_foreign(instance, applied, ordinal);
+                        if self.restart_points.is_none() {
+                            self.refuse_if_foreign(instance, applied, ordinal);
+                        }
                         return None;
                     }
                     self.replay(app, &instance, applied + 1, ordinal).await;
@@ -235,6 +253,10 @@ impl Recovery {
     /// From any state to `Current`, with the calls before `end` executed, or to `Invalid`.
     async fn reconcile(&mut self, app: &mut Caller, end: u64) {
         self.withdraw_restart_request();
+        if self.restart_points.is_some() {
+            self.reconcile_directory(app, end).await;
+            return self.announce_if_up_to_date(app);
+        }
         let instance = app.prober().wait_until_up(&self.health).await;
         self.replayer.suspect(app.take_dropped());
         match app.kind() {
@@ -323,12 +345,21 @@ impl Recovery {
 
     /// Replays the calls `first..end`, and handles a failure.
     async fn replay(&mut self, app: &mut Caller, instance: &Instance, first: u64, end: u64) {
+        match self.restart_points {
+            Some(_) => self.replay_directory(app, end).await,
+            None => self.replay_calls(app, instance, first..end).await,
+        }
+    }
+
+    /// The same for calls that all go to one instance.
+    async fn replay_calls(&mut self, app: &mut Caller, instance: &Instance, calls: Range<u64>) {
+        let end = calls.end;
         let replay = Replay {
             app,
             instance,
             state: &mut self.state,
             health: &mut self.health,
-            calls: first..end,
+            calls,
             last_batch: self.executing,
             due: self.due,
         };
@@ -340,11 +371,21 @@ impl Recovery {
                     *applied = (*applied).max(end - 1);
                 }
             }
-            Err(Setback::History(LedgerError::Pruned { first, .. })) => {
-                self.await_snapshot(app, instance, Sequence(first)).await;
-            }
-            Err(Setback::Mismatch(detail)) => self.halt(instance.clone(), detail),
-            Err(setback) => self.replay_failed(app, instance.clone(), &setback).await,
+            Err(setback) => self.handle_setback(app, instance, setback).await,
+        }
+    }
+
+    async fn handle_setback(&mut self, app: &Caller, instance: &Instance, setback: Setback) {
+        if self.falls_back_after(&setback).await {
+            return;
+        }
+        match setback {
+            Setback::History(LedgerError::Pruned { first, .. }) => match self.restart_points {
+                Some(_) => self.await_directory_snapshot(Sequence(first)).await,
+                None => self.await_snapshot(app, instance, Sequence(first)).await,
+            },
+            Setback::Mismatch(detail) => self.halt(instance.clone(), detail),
+            setback => self.replay_failed(app, instance.clone(), &setback).await,
         }
     }
 
@@ -424,6 +465,7 @@ impl Recovery {
                 }
                 self.health_checked = Instant::now();
             }
+            _ if self.restart_points.is_some() => self.reconcile(app, u64::MAX).await,
             _ => {
                 self.withdraw_restart_request();
                 match app.prober().check_health().await {
@@ -449,6 +491,9 @@ impl Recovery {
                     "A response of this app differed from the one that the other replicas \
                      agreed on. Restart the app: it is rebuilt by replay.",
                 );
+            }
+            (StateKind::Directory, AppState::Current { .. }) if sequence >= self.rebuilt_from => {
+                self.directory_diverged(app).await;
             }
             (StateKind::Durable, _) => {
                 self.snapshots.give_up();

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Place, Sequence};
 
 use super::app_state::AppState;
 use super::caller::{CallResult, Caller, LateResult};
@@ -292,6 +292,19 @@ impl Replayer {
         items
             .and_then(|mut items| items.find_map(ordinal))
             .unwrap_or(1)
+    }
+
+    /// Where a call was ordered.
+    pub(super) async fn place_of(&self, call: u64) -> Result<Place, Setback> {
+        let mut sequence = self.batch_of(call).await?;
+        while let Some(batch) = self.read_history(sequence, 1).await?.pop() {
+            let mut items = batch.items.iter();
+            if let Some(item) = items.find(|item| ordinal(item) >= Some(call)) {
+                return Ok(item.place);
+            }
+            sequence = batch.sequence.next();
+        }
+        Err(Setback::MissingCall(call))
     }
 
     async fn read_history(&self, from: Sequence, limit: usize) -> Result<Vec<Execution>, Setback> {

@@ -43,6 +43,7 @@ pub struct Metrics {
     journal_fsync: Histogram,
     http_requests: HistogramVec,
     app_roundtrip: Histogram,
+    restart_point: HistogramVec,
     pub(crate) batch_size: Histogram,
     pub(crate) queue_depth: IntGaugeVec,
 }
@@ -114,6 +115,11 @@ impl Metrics {
             )?,
             app_roundtrip: make
                 .seconds("app_roundtrip_seconds", "Duration of requests to the app.")?,
+            restart_point: make.histograms(
+                "restart_point_seconds",
+                "Duration of the phases of a Directory app's restart points: stop, snapshot and start.",
+                "phase",
+            )?,
             batch_size: make.histogram(
                 "batch_size",
                 "Number of requests in each proposed batch.",
@@ -164,6 +170,14 @@ impl Metrics {
     /// The app answered, or did not in time.
     pub fn app_roundtrip(&self, duration: Duration) {
         self.app_roundtrip.observe(duration.as_secs_f64());
+    }
+
+    /// A `Directory` app has passed a restart point, with these phases.
+    pub(crate) fn restart_point(&self, stop: Duration, snapshot: Duration, start: Duration) {
+        for (phase, took) in [("stop", stop), ("snapshot", snapshot), ("start", start)] {
+            let histogram = self.restart_point.with_label_values(&[phase]);
+            histogram.observe(took.as_secs_f64());
+        }
     }
 
     /// Where the journal's syncs are timed.

@@ -1,0 +1,160 @@
+//! Stops a `Directory` app, takes or restores a snapshot of its files, and starts it again.
+//!
+//! A process holds caches and random numbers drawn in advance, so one that was restarted alone would
+//! differ from the others. Every replica therefore restarts its app after the same calls, the
+//! multiples of `restartEvery`, and a replay begins at such a point with the same time and key.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::caller::Caller;
+use super::health::Health;
+use super::instance::Instance;
+use super::supervisor::{Stopped, Supervisor};
+use crate::config::StateDirectory;
+use crate::error::SidecarError;
+use crate::runtime::tasks::beside;
+use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
+use crate::storage::snapshots::Snapshots;
+use crate::telemetry::Telemetry;
+
+/// How long a replica stays ready while its app starts at a restart point. All replicas pause
+/// together, and a load balancer must keep sending them requests, which wait.
+const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
+
+/// The pause before a failed restore is tried again.
+const RESTORE_PAUSE: Duration = Duration::from_secs(2);
+
+/// The restart points of one replica's app.
+pub(crate) struct RestartPoints {
+    supervisor: Supervisor,
+    store: Arc<DirectorySnapshots>,
+    report: Arc<Snapshots>,
+    telemetry: Arc<Telemetry>,
+    interval: u64,
+    /// The last call before the start of the running app.
+    started_after: u64,
+}
+
+impl RestartPoints {
+    /// Listens for the app's supervisor.
+    pub(crate) fn open(
+        config: &StateDirectory,
+        (store, report): (Arc<DirectorySnapshots>, Arc<Snapshots>),
+        telemetry: Arc<Telemetry>,
+    ) -> Result<Self, SidecarError> {
+        let supervisor = Supervisor::listen(&config.control).map_err(|source| {
+            let path = config.control.clone();
+            SidecarError::ControlSocket { path, source }
+        })?;
+        Ok(Self {
+            supervisor,
+            store,
+            report,
+            telemetry,
+            interval: config.restart_every,
+            started_after: 0,
+        })
+    }
+
+    /// The last call that the running app may be sent.
+    pub(super) const fn last_call(&self) -> u64 {
+        self.started_after.saturating_add(self.interval)
+    }
+
+    /// The last call in the newest snapshot.
+    pub(super) fn newest(&self) -> Option<u64> {
+        self.store.newest().map(|point| point.ordinal)
+    }
+
+    /// Discards the snapshots that no quorum has confirmed; true if there were any.
+    pub(super) async fn discard_uncertified(&self) -> bool {
+        let store = Arc::clone(&self.store);
+        beside(move || {
+            let before = store.newest();
+            store.discard_uncertified();
+            store.newest() != before
+        })
+        .await
+    }
+
+    /// Passes a restart point. Returns the new instance, or `None` if the app crashed.
+    pub(super) async fn pass(
+        &mut self,
+        point: RestartPoint,
+        app: &mut Caller,
+        health: &Health,
+    ) -> Option<Instance> {
+        let began = Instant::now();
+        app.inputs().stop_at(point);
+        let stopped = self.supervisor.terminate().await?;
+        let stop = began.elapsed();
+        let store = Arc::clone(&self.store);
+        if let Err(error) = beside(move || store.capture(point)).await {
+            tracing::warn!(%error, "cannot store a snapshot of the app's files");
+            self.report.note_trouble(&error.to_string());
+        }
+        let snapshot = began.elapsed().saturating_sub(stop);
+        let started = (stopped, Some(point));
+        let instance = self
+            .start(started, app, health, READY_WHILE_STARTING)
+            .await?;
+        let pause = began.elapsed();
+        let start = pause.saturating_sub(stop + snapshot);
+        self.telemetry
+            .metrics()
+            .restart_point(stop, snapshot, start);
+        let ordinal = point.ordinal;
+        tracing::info!(ordinal, ?pause, ?start, "passed a restart point");
+        Some(instance)
+    }
+
+    /// Replaces the app by one that starts from the newest snapshot, or from the first base.
+    /// Returns it, with the last call that it has executed.
+    pub(super) async fn restore(&mut self, app: &mut Caller, health: &Health) -> (Instance, u64) {
+        loop {
+            health.unhealthy("The app is not running. Waiting for its launcher to connect.");
+            let stopped = self.supervisor.kill().await;
+            let point = self.restore_files(health).await;
+            health.rebuilding("The app is starting.");
+            let started = self.start((stopped, point), app, health, Duration::ZERO);
+            if let Some(instance) = started.await {
+                return (instance, self.started_after);
+            }
+        }
+    }
+
+    async fn restore_files(&self, health: &Health) -> Option<RestartPoint> {
+        health.rebuilding("Restoring the app's files.");
+        loop {
+            let store = Arc::clone(&self.store);
+            match beside(move || store.restore()).await {
+                Ok(point) => {
+                    if let Some(point) = point {
+                        self.report.note_restored(point.sequence);
+                    }
+                    return point;
+                }
+                Err(error) => {
+                    tracing::error!(%error, "cannot restore the app's files; retrying");
+                    health.unhealthy(&format!("Restoring the app's files failed: {error}."));
+                    tokio::time::sleep(RESTORE_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    async fn start(
+        &mut self,
+        (stopped, point): (Stopped, Option<RestartPoint>),
+        app: &mut Caller,
+        health: &Health,
+        silent_for: Duration,
+    ) -> Option<Instance> {
+        self.started_after = point.map_or(0, |point| point.ordinal);
+        app.inputs().start_at(point);
+        let instance = self.supervisor.start(stopped, app.shared_instances()).await;
+        let up = app.prober().wait_for_start(&instance, health, silent_for);
+        up.await.then_some(instance)
+    }
+}

@@ -1,0 +1,104 @@
+//! Starts and stops a `Directory` app through its supervisor: the launcher in a pod, or `byz run`.
+//!
+//! The supervisor connects only while no process of the app is alive, and each connection serves
+//! one start. So the app's files may be read and replaced exactly while an unused connection is
+//! held. If the sidecar dies, its connection closes and the supervisor kills the app.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::unix::OwnedWriteHalf;
+use tokio::net::{UnixListener, UnixStream};
+use tokio::task::JoinHandle;
+
+use super::instance::{Instance, Instances};
+use crate::runtime::unix_socket;
+
+/// Tells the supervisor to start the app.
+pub const START_APP: u8 = b'S';
+
+/// Tells the supervisor to send the app SIGTERM, and SIGKILL if it does not exit.
+pub const TERMINATE_APP: u8 = b'T';
+
+/// The supervisor's reply when the app has shut down. It is not sent if something else killed the
+/// app meanwhile, because the files may then lack what the app had acknowledged.
+pub const APP_TERMINATED: u8 = b'D';
+
+/// The pause after a connection could not be accepted.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
+
+/// The sidecar's end of the control socket.
+pub(super) struct Supervisor {
+    listener: UnixListener,
+    running: Option<Running>,
+}
+
+/// Evidence that no process of the app is alive.
+pub(super) struct Stopped(UnixStream);
+
+/// The connection of a started app. Dropping it kills the app.
+struct Running {
+    commands: OwnedWriteHalf,
+    /// Ends with the connection; true if the app shut down as asked.
+    exit: JoinHandle<bool>,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.exit.abort();
+    }
+}
+
+impl Supervisor {
+    pub(super) fn listen(path: &Path) -> io::Result<Self> {
+        Ok(Self {
+            listener: unix_socket::listen(path)?,
+            running: None,
+        })
+    }
+
+    /// Lets the app shut down, and waits until it has. `None` if it crashed instead.
+    pub(super) async fn terminate(&mut self) -> Option<Stopped> {
+        let mut running = self.running.take()?;
+        running.commands.write_u8(TERMINATE_APP).await.ok()?;
+        let terminated = (&mut running.exit).await.unwrap_or(false);
+        if terminated {
+            Some(self.kill().await)
+        } else {
+            None
+        }
+    }
+
+    /// Kills the app if it runs, and waits for a supervisor.
+    pub(super) async fn kill(&mut self) -> Stopped {
+        self.running = None;
+        loop {
+            match self.listener.accept().await {
+                Ok((stream, _)) => return Stopped(stream),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot accept the app's supervisor; retrying");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    /// Starts the app. The returned instance is the current one until the app exits.
+    pub(super) async fn start(&mut self, stopped: Stopped, instances: Arc<Instances>) -> Instance {
+        let (mut events, mut commands) = stopped.0.into_split();
+        let instance = instances.advance();
+        // If the supervisor is gone, the read below ends at once.
+        let _ = commands.write_u8(START_APP).await;
+        let started = instance.clone();
+        let exit = tokio::spawn(async move {
+            let reply = events.read_u8().await;
+            instances.retire(&started);
+            reply.is_ok_and(|reply| reply == APP_TERMINATED)
+        });
+        self.running = Some(Running { commands, exit });
+        instance
+    }
+}
