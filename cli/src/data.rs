@@ -29,6 +29,9 @@ pub(crate) struct Identity {
     pub(crate) fault_tolerance: usize,
     pub(crate) reply_quorum: u32,
     pub(crate) state: String,
+    /// Where a `Directory` app restarts decides which random numbers it draws.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) restart_every: Option<u64>,
     /// Apps with another clock would answer a replay differently.
     pub(crate) determinism: Determinism,
     /// `spec.http`, which decides what requests and answers are.

@@ -10,6 +10,7 @@ mod child;
 mod command;
 mod configuration;
 mod console;
+mod control;
 mod creation;
 mod directory;
 mod exposure;
@@ -51,7 +52,7 @@ pub(crate) use instance::Instance;
 pub(crate) use plan::own_program_directory;
 pub(crate) use shared_files::SharedFiles;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
-pub(crate) use view::{Base, ProjectArguments, View, remove};
+pub(crate) use view::{Base, ProjectArguments, View, digest_of, remove};
 
 /// Arguments of `byz run`.
 #[derive(Debug, Args)]
@@ -64,11 +65,12 @@ with the environment variables PORT and BYZANTINE_REPLICA. In the command, {port
 {data} (a private directory) are replaced. The program is looked up next to byz, then on PATH.
 
 A run with the same data directory resumes the service. With --state memory, the app's files are
-reset and the stored requests are replayed.
+reset and the stored requests are replayed. With --state directory, they are restored from the last
+snapshot, and only the later requests are replayed.
 
 Examples:
   byz run -- npm start
-  byz run -- python manage.py runserver {port}
+  byz run --state directory -- python manage.py runserver {port}
   byz run -- python3 -m http.server {port} --bind 127.0.0.1 --directory /usr/share/doc
   byz run -f byzantineservice.yaml
   byz run -f byzantineservice.yaml --fault 2=wrong-answer
@@ -102,8 +104,16 @@ pub(crate) struct RunArguments {
     /// Where the app keeps its state; not with -f [default: memory]
     #[arg(long, value_enum)]
     state: Option<StateOption>,
-    /// The source of the app's time and random numbers [default: provided with --state memory,
-    /// otherwise own]
+    /// With --state directory: the number of requests between two snapshots, for each of which the
+    /// app is restarted; cannot be changed later [default: 5000]
+    #[arg(long, value_name = "N")]
+    restart_every: Option<u64>,
+    /// With --state directory: a pattern of disposable files, such as '*.log', which are left out of
+    /// snapshots and deleted at every start; may be repeated
+    #[arg(long = "state-exclude", value_name = "PATTERN")]
+    state_exclude: Vec<String>,
+    /// The source of the app's time and random numbers [default: provided with --state memory
+    /// or directory, otherwise own]
     #[arg(long, value_enum)]
     determinism: Option<DeterminismOption>,
     /// The path at which a durable app reports the last request it stored; ignored with -f
@@ -146,6 +156,8 @@ enum StateOption {
     None,
     /// In memory: requests are replayed to a restarted app
     Memory,
+    /// In files, such as SQLite: a restarted app gets the last snapshot and the later requests
+    Directory,
     /// On disk, together with the number of the last request
     Durable,
 }

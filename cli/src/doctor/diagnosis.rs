@@ -27,6 +27,8 @@ pub(super) struct Diagnosis {
     pub(super) warnings: Vec<Warning>,
     /// What the app left in its private directory.
     pub(super) files: Vec<PathBuf>,
+    /// Files that differ between replicas, and keep a directory's snapshots from being certified.
+    pub(super) differing_files: Vec<PathBuf>,
 }
 
 impl Diagnosis {
@@ -70,6 +72,7 @@ impl Diagnosis {
             findings,
             warnings: warnings(settings, examination),
             files: pair.written.clone(),
+            differing_files: pair.differing.clone(),
         }
     }
 }

@@ -14,7 +14,7 @@ use byzantine_resource::Determinism;
 use super::call::Outcome;
 use super::finding::Kind;
 use super::host::{self, Rejection};
-use super::instances::{Pace, Series, Subject};
+use super::instances::{Pace, Series, Subject, differing};
 use super::linkage::Unreached;
 use super::outside::Outside;
 use super::settings::Settings;
@@ -48,6 +48,8 @@ pub(super) struct Pair {
     pub(super) left_outside: Vec<PathBuf>,
     /// Files that the first wrote in its private directory.
     pub(super) written: Vec<PathBuf>,
+    /// Written files whose content differs between the two.
+    pub(super) differing: Vec<PathBuf>,
     /// By index of the request.
     pub(super) rejections: BTreeMap<usize, Rejection>,
     pub(super) unreached: Option<Unreached>,
@@ -129,12 +131,15 @@ async fn pair(
         (Ok(ours), Ok(theirs)) => inspect(settings, determinism, &mut first, [ours, theirs]).await,
         (Err(error), _) | (_, Err(error)) => Err(error),
     };
+    let mut written = BTreeSet::from_iter(first.written());
     first.stop().await;
     if let Some(second) = second {
+        written.extend(second.written());
         second.stop().await;
     }
     Ok(Pair {
         shared,
+        differing: differing(views, written),
         left_outside: after.changed_since(&before),
         ..pair?
     })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Seek as _, SeekFrom};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,7 +16,10 @@ use super::exchange::Exchange;
 use super::settings::Settings;
 use super::written::Listing;
 use crate::error::CliError;
-use crate::run::{Instance, View};
+use crate::run::{Instance, View, digest_of};
+
+/// How reports name the app's data directory.
+const DATA_PREFIX: &str = "{data}";
 
 /// Every request is sent so often to each instance: what is random may be equal once.
 pub(super) const ROUNDS: usize = 3;
@@ -221,9 +224,19 @@ fn listing(view: &View) -> Listing {
     let mut listing = Listing::default();
     listing.add(&working, "");
     if data != working {
-        listing.add(&data, "{data}");
+        listing.add(&data, DATA_PREFIX);
     }
     listing
+}
+
+/// Those of the `written` files whose content differs between two stopped instances.
+pub(super) fn differing(views: &[View; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    let digest = |view: &View, name: &Path| match name.strip_prefix(DATA_PREFIX) {
+        Ok(inside) => digest_of(&view.data_directory().join(inside)).ok(),
+        Err(_) => digest_of(&view.working_directory().join(name)).ok(),
+    };
+    let differs = |name: &PathBuf| digest(&views[0], name) != digest(&views[1], name);
+    written.into_iter().filter(differs).collect()
 }
 
 fn runtime(source: std::io::Error) -> CliError {

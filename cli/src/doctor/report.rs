@@ -1,5 +1,7 @@
 //! A diagnosis as text on one screen, or as JSON.
 
+use std::path::PathBuf;
+
 use serde_json::{Value, json};
 
 use super::diagnosis::Diagnosis;
@@ -23,7 +25,8 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
         "statuses": statuses.collect::<Value>(),
         "replayed": diagnosis.replayed.as_deref().map(findings),
         "warnings": diagnosis.warnings,
-        "files": files(diagnosis),
+        "files": names(&diagnosis.files),
+        "differingFiles": names(&diagnosis.differing_files),
     })
 }
 
@@ -53,9 +56,16 @@ pub(super) fn text(diagnosis: &Diagnosis) -> String {
         lines.push("           (responses that reject the host were not compared)".to_owned());
     }
     if !diagnosis.files.is_empty() {
-        let files = in_a_line(&files(diagnosis));
+        let files = in_a_line(&names(&diagnosis.files));
         lines.push(format!(
             "wrote      {files} (private to each replica, reset at a restart)"
+        ));
+    }
+    if !diagnosis.differing_files.is_empty() {
+        let files = in_a_line(&names(&diagnosis.differing_files));
+        lines.push(format!(
+            "differing  {files} (with --state directory, the history is then never pruned; name \
+             disposable files with --state-exclude)"
         ));
     }
     let findings = diagnosis.findings.iter();
@@ -73,8 +83,8 @@ fn requests(diagnosis: &Diagnosis) -> Vec<&str> {
     statuses.map(|(request, _)| request.as_str()).collect()
 }
 
-fn files(diagnosis: &Diagnosis) -> Vec<String> {
-    let files = diagnosis.files.iter();
+fn names(files: &[PathBuf]) -> Vec<String> {
+    let files = files.iter();
     files.map(|path| path.display().to_string()).collect()
 }
 

@@ -9,6 +9,7 @@ use byzantine_resource::Determinism;
 use super::child::Launch;
 use super::command::{Template, Values};
 use super::console::Label;
+use super::control::Control;
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
@@ -51,6 +52,13 @@ pub(super) fn app(
             guarded_in(&view, &plan.command, &values, &provided)?
         }
     };
+    if plan.has_directory_state() {
+        let mut lock = Control::of(&directory).lock().as_os_str().to_owned();
+        if let Some(view) = run.view(replica) {
+            lock = view.translate_path(Path::new(&lock));
+        }
+        launch.arguments.splice(1..1, ["--lock".into(), lock]);
+    }
     launch.what = format!("the app of replica {replica}");
     // Later variables win: the manifest's over inherited ones, and ours over the manifest's.
     let ours = launch.environment.len() - OWN_VARIABLES;

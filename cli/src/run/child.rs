@@ -133,6 +133,12 @@ impl Process {
         lock(&self.sink).transcript.clone()
     }
 
+    /// Sends SIGTERM to its whole group.
+    pub(super) fn terminate_group(&self) {
+        // It may have ended already.
+        let _ = killpg(self.group, Signal::SIGTERM);
+    }
+
     /// Asks it to end, by SIGTERM or the end of its input, and waits for `timeout`.
     pub(super) async fn stop(
         mut self,
@@ -159,6 +165,14 @@ impl Process {
 pub(super) enum Ending {
     Signal,
     Input,
+}
+
+/// Whether a process, or the app that it guards, was ended by SIGKILL.
+pub(super) fn was_killed(status: &io::Result<ExitStatus>) -> bool {
+    let kill = Signal::SIGKILL as i32;
+    let killed =
+        |status: &ExitStatus| status.signal() == Some(kill) || status.code() == Some(128 + kill);
+    status.as_ref().is_ok_and(killed)
 }
 
 /// How a process ended, in words.

@@ -5,6 +5,7 @@ use byzantine_sidecar::Config;
 use byzantine_sidecar::inputs::Inputs;
 use serde_json::{Value, json};
 
+use super::control::Control;
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
@@ -18,7 +19,13 @@ use crate::files;
 /// [`CliError::Write`], or what the sidecar would refuse.
 pub(super) fn write(plan: &Plan, run: &RunDirectory, ports: &Ports) -> Result<(), CliError> {
     for (replica, app_port) in ports.apps.iter().enumerate() {
-        let config = configuration(plan, run, replica, *app_port);
+        let mut config = configuration(plan, run, replica, *app_port);
+        if let Some(view) = run.view(replica).filter(|_| plan.has_directory_state()) {
+            let (replica, section) = (run.replica(replica), &mut config["directory"]);
+            section["roots"] = json!(view.prepare_roots()?);
+            section["control"] = json!(Control::of(&replica).socket());
+            section["displaced"] = json!(replica.0.join("displaced"));
+        }
         let text = serde_json::to_vec_pretty(&config).expect("it is JSON already");
         let read: Config = serde_json::from_value(config).expect("a manifest's settings are known");
         read.check()

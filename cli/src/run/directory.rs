@@ -9,6 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
+use byzantine_resource::State;
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::keystore::Keystore;
 
@@ -255,6 +256,7 @@ impl Library {
 
 fn identity(plan: &Plan) -> Identity {
     let (service, spec) = (&plan.service, &plan.service.spec);
+    let interval = spec.app.state.restart_every;
     Identity {
         name: service.metadata.name.clone(),
         namespace: service.namespace().to_owned(),
@@ -263,6 +265,9 @@ fn identity(plan: &Plan) -> Identity {
         fault_tolerance: plan.faults_tolerated(),
         reply_quorum: spec.reply_quorum(),
         state: spec.app.state.kind.as_str().to_owned(),
+        restart_every: plan
+            .has_directory_state()
+            .then(|| interval.unwrap_or(State::DEFAULT_RESTART_EVERY)),
         determinism: spec.app.determinism(),
         http: serde_json::to_string(&spec.http).unwrap_or_default(),
         command: plan.command.words().to_vec(),

@@ -30,6 +30,15 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
     };
     let (given, state) = (&problem.given, &spec.app.state);
     let unchanged = |option| error(option, given, &problem.why, &problem.next_step);
+    let directory_only = |option| match state.kind {
+        StateType::Directory => unchanged(option),
+        _ => error(
+            option,
+            given,
+            "only an app whose state is a directory has this setting",
+            "add --state directory, or remove the option",
+        ),
+    };
     Some(match problem.path.as_str() {
         "metadata.name" => unchanged("--name"),
         "spec.faultTolerance" => unchanged("--faults"),
@@ -49,6 +58,8 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
             "add --state durable, or remove the option",
         ),
         "spec.app.state.appliedPath" => unchanged("--applied-path"),
+        "spec.app.state.restartEvery" => directory_only("--restart-every"),
+        path if path.starts_with("spec.app.state.exclude") => directory_only("--state-exclude"),
         "spec.app.state.replay" => error(
             "--replay",
             &given.to_lowercase(),
@@ -87,6 +98,7 @@ pub(super) fn changed([field, earlier, now]: [String; 3]) -> [String; 3] {
         "replicas" => "--replicas",
         "faultTolerance" => "--faults",
         "state" => "--state",
+        "restartEvery" => "--restart-every",
         "determinism" => "--determinism",
         "http.maxBodyBytes" => "--max-body-bytes",
         "http.hosts (--host)" => "--host",

@@ -16,7 +16,9 @@ use std::time::Duration;
 use clap::Args;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgrp};
+use tokio::signal::unix::{SignalKind, signal};
 
+use super::control;
 use super::view::Mounts;
 use crate::error::CliError;
 use crate::files;
@@ -37,6 +39,9 @@ pub(crate) struct GuardArguments {
     /// The parts of the app's mount namespace, as JSON
     #[arg(long = "mount")]
     mounts: Vec<String>,
+    /// A file that stays locked while a process of the app is alive
+    #[arg(long)]
+    lock: Option<PathBuf>,
     /// Only try the mounts, and print why they fail
     #[arg(long)]
     probe: bool,
@@ -84,6 +89,14 @@ pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> 
 fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
     let mut command = Command::new(&arguments.command[0]);
     command.args(&arguments.command[1..]).stdin(Stdio::null());
+    if let Some(lock) = &arguments.lock {
+        let input = control::locked_input(lock).map_err(|source| CliError::Write {
+            path: lock.clone(),
+            source,
+        })?;
+        command.stdin(input);
+        outlive_termination().map_err(|source| CliError::Runtime { source })?;
+    }
     let variables = arguments.variables.iter();
     command.envs(variables.filter_map(|variable| variable.split_once('=')));
     // The app of a `byz run` that was killed may still be shutting down.
@@ -96,6 +109,19 @@ fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
     command
         .spawn()
         .map_err(|source| CliError::Spawn { what, source })
+}
+
+/// At a restart point the whole group gets SIGTERM, and the guard must report how the app ended.
+/// Tokio's handler stays installed for the life of the process, and is not inherited by the app.
+fn outlive_termination() -> std::io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_io()
+        .build()?;
+    let entered = runtime.enter();
+    let handler = signal(SignalKind::terminate()).map(drop);
+    drop(entered);
+    runtime.shutdown_background();
+    handler
 }
 
 fn watch_app(mut app: Child, events: mpsc::Sender<Event>) {

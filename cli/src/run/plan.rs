@@ -87,6 +87,11 @@ impl Plan {
         usize::try_from(self.service.spec.fault_tolerance).unwrap_or(usize::MAX)
     }
 
+    /// Whether the sidecars start the apps, and take snapshots of their files.
+    pub(super) fn has_directory_state(&self) -> bool {
+        self.service.spec.app.state.kind == StateType::Directory
+    }
+
     /// The gateway's port of a replica; +1 is its peers', +2 its administration's.
     pub(super) fn port_of(&self, replica: usize) -> u16 {
         gateway_port(self.port, replica)
@@ -192,6 +197,7 @@ fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<Strin
     app.state.kind = match arguments.state {
         Some(StateOption::None) => StateType::None,
         Some(StateOption::Durable) => StateType::Durable,
+        Some(StateOption::Directory) => StateType::Directory,
         Some(StateOption::Memory) | None => StateType::Memory,
     };
     if app.state.kind == StateType::Durable {
@@ -248,6 +254,9 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
             ReplayOption::Report => Replay::Report,
         });
     }
+    let state = &mut spec.app.state;
+    state.restart_every = arguments.restart_every.or(state.restart_every);
+    state.exclude.extend_from_slice(&arguments.state_exclude);
     if !arguments.hosts.is_empty() {
         let hosts = arguments.hosts.iter();
         spec.http.hosts = hosts.map(|host| host.to_ascii_lowercase()).collect();

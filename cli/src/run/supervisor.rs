@@ -16,8 +16,9 @@ use tokio::time::timeout;
 
 use super::app;
 use super::backoff::Backoff;
-use super::child::{Echo, Ending, Launch, Process, in_words};
+use super::child::{Echo, Ending, Launch, Process, in_words, was_killed};
 use super::console::{Console, summary};
+use super::control::{Control, Session, Stop};
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::ports::Ports;
@@ -153,11 +154,14 @@ struct AppSide {
     status: Uri,
     view: Option<View>,
     state: StateType,
+    /// Present if the sidecar decides when the app starts and stops.
+    control: Option<Control>,
 }
 
 enum End {
     Phase,
     Restart(Wanted),
+    Stop(Stop),
     Crash(std::io::Result<std::process::ExitStatus>),
 }
 
@@ -186,6 +190,9 @@ impl Keeper {
                 status,
                 view: run.view(replica),
                 state: plan.service.spec.app.state.kind,
+                control: plan
+                    .has_directory_state()
+                    .then(|| Control::of(&run.replica(replica))),
             }),
         })
     }
@@ -206,6 +213,11 @@ impl Keeper {
     async fn keep(mut self) -> Result<(), CliError> {
         let mut phase = self.shared.phase.subscribe();
         loop {
+            let mut session = tokio::select! {
+                biased;
+                session = self.wait_for_start() => session,
+                _ = phase.wait_for(|phase| *phase >= self.until) => return Ok(()),
+            };
             if let Err(error) = self.prepare().await {
                 return self.give_up(error.to_string(), error).await;
             }
@@ -214,7 +226,7 @@ impl Keeper {
                 _ => Echo::Immediately,
             };
             let mut process = Process::start(&self.launch, &self.shared.console, echo)?;
-            let end = self.watch(&mut process, &mut echo).await;
+            let end = self.watch(&mut process, &mut echo, session.as_mut()).await;
             match end {
                 End::Phase => {
                     if self.shared.given_up.load(Ordering::Relaxed) == 0 {
@@ -235,7 +247,9 @@ impl Keeper {
                         self.shared.console.announce(text).await;
                     }
                 }
+                End::Stop(how) => self.stop_for_sidecar(how, process, session).await,
                 End::Crash(status) => {
+                    drop(session);
                     let (how, output) = (in_words(&status), process.bury().await);
                     let Some(pause) = self.crashed(&how, &output, echo).await? else {
                         return Ok(());
@@ -249,8 +263,62 @@ impl Keeper {
         }
     }
 
+    fn control(&self) -> Option<&Control> {
+        self.app.as_ref()?.control.as_ref()
+    }
+
+    /// Returns at once, unless a sidecar decides when the process starts.
+    async fn wait_for_start(&self) -> Option<Session> {
+        Some(self.control()?.wait_for_start().await)
+    }
+
+    /// Ends an app as its sidecar asks.
+    async fn stop_for_sidecar(&self, how: Stop, mut process: Process, session: Option<Session>) {
+        let (Stop::Terminate, Some(control), Some(mut session)) = (how, self.control(), session)
+        else {
+            process.bury().await;
+            return;
+        };
+        process.terminate_group();
+        let exit = timeout(APP_STOP_TIMEOUT, async {
+            let status = process.ended().await;
+            if !was_killed(&status) {
+                control.wait_for_exit().await;
+            }
+            status
+        });
+        let exit = tokio::select! {
+            exit = exit => Some(exit),
+            _ = session.stop_wanted() => None,
+        };
+        process.bury().await;
+        let what = &self.launch.what;
+        match exit {
+            Some(Ok(status)) if was_killed(&status) => {
+                let text = format!("{what} was killed while it shut down; restarting it");
+                self.shared.console.announce(text).await;
+            }
+            Some(Ok(_)) => session.confirm_termination().await,
+            Some(Err(_)) => {
+                let limit = humantime::format_duration(APP_STOP_TIMEOUT);
+                let text = format!(
+                    "{what} did not exit within {limit} of SIGTERM and was killed, which delays \
+                     every restart point\n  next: make the app exit on SIGTERM"
+                );
+                self.shared.console.warn(text).await;
+                session.confirm_termination().await;
+            }
+            None => {}
+        }
+    }
+
     /// Waits until the process exits or is to be stopped, and shows its output when that is due.
-    async fn watch(&self, process: &mut Process, echo: &mut Echo) -> End {
+    async fn watch(
+        &self,
+        process: &mut Process,
+        echo: &mut Echo,
+        session: Option<&mut Session>,
+    ) -> End {
         let (mut phase, mut ready) = (self.shared.phase.subscribe(), self.shared.ready.clone());
         let mut started = pin!(timeout(WITHHOLD_OUTPUT, async {
             // The sender is dropped when the run stops, which is no reason to show anything.
@@ -258,12 +326,12 @@ impl Keeper {
                 std::future::pending::<()>().await;
             }
         }));
-        let mut restart = pin!(self.restart_wanted());
+        let mut wanted = pin!(self.end_wanted(session));
         loop {
             tokio::select! {
                 status = process.ended() => return End::Crash(status),
                 _ = phase.wait_for(|phase| *phase >= self.until) => return End::Phase,
-                wanted = &mut restart => return End::Restart(wanted),
+                end = &mut wanted => return end,
                 _ = &mut started, if *echo == Echo::OnRequest => {
                     process.show_output();
                     *echo = Echo::Immediately;
@@ -283,6 +351,10 @@ impl Keeper {
                 block_in_place(|| view.reset())?;
                 Vec::new()
             }
+            Some(view) if app.state == StateType::Directory => {
+                block_in_place(|| view.discard_layers())?;
+                Vec::new()
+            }
             Some(view) => block_in_place(|| view.update())?,
         };
         if !conflicts.is_empty() {
@@ -294,10 +366,12 @@ impl Keeper {
         app::renew_instance(&app.instance)
     }
 
-    async fn restart_wanted(&self) -> Wanted {
-        match &self.app {
-            Some(app) => wants_restart(&app.status).await,
-            None => std::future::pending().await,
+    /// Waits until the sidecar of an app wants it stopped or restarted.
+    async fn end_wanted(&self, session: Option<&mut Session>) -> End {
+        match (session, &self.app) {
+            (Some(session), _) => End::Stop(session.stop_wanted().await),
+            (None, Some(app)) => End::Restart(wants_restart(&app.status).await),
+            (None, None) => std::future::pending().await,
         }
     }
 

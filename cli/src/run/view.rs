@@ -21,6 +21,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use serde::Serialize;
+
 use crate::error::CliError;
 use crate::files;
 use disk::{is_empty, write_error};
@@ -33,6 +35,7 @@ pub(crate) use base::Base;
 pub(crate) use disk::remove;
 pub(super) use mounts::Mounts;
 pub(crate) use project::ProjectArguments;
+pub(crate) use store::digest_of;
 
 /// What `{data}` names, and the working directory of a command without `{data}`.
 const DATA: &str = "app";
@@ -42,6 +45,17 @@ const PROJECT: &str = "project";
 
 /// Holds what the app wrote to linked directories.
 const LAYERS: &str = "layers";
+
+/// Holds unchanged copies of the app's directories, against which snapshots are taken.
+const PRISTINE: &str = "pristine";
+
+/// A directory of which the sidecar takes snapshots, as its configuration names it.
+#[derive(Serialize)]
+pub(super) struct Root {
+    name: &'static str,
+    path: PathBuf,
+    base: PathBuf,
+}
 
 /// The files that [`View::update`] last put in the working directory.
 const APPLIED: &str = "applied.json";
@@ -68,10 +82,30 @@ impl View {
     /// # Errors
     /// [`CliError::Write`], or [`CliError::DamagedData`] if a copy does not match its digest.
     pub(crate) fn reset(&self) -> Result<(), CliError> {
-        remove(&self.directory.join(LAYERS))?;
+        self.discard_layers()?;
         self.displace(DATA)?;
         self.displace(PROJECT)?;
         self.fill_empty_directories()
+    }
+
+    /// Removes what the app wrote to linked directories, such as `node_modules`.
+    pub(super) fn discard_layers(&self) -> Result<(), CliError> {
+        remove(&self.directory.join(LAYERS))
+    }
+
+    /// Writes the base beside each of the app's directories, which the sidecar restores from it.
+    pub(super) fn prepare_roots(&self) -> Result<Vec<Root>, CliError> {
+        let pristine = self.directory.join(PRISTINE);
+        remove(&pristine)?;
+        let root = |(name, tree): (&'static str, &Tree)| {
+            let (path, base) = (self.directory.join(name), pristine.join(name));
+            fs::create_dir_all(&path).map_err(write_error(&path))?;
+            self.base
+                .store()
+                .check_out(tree, &self.placement(&path), &base)?;
+            Ok(Root { name, path, base })
+        };
+        self.trees().map(root).collect()
     }
 
     /// Brings edited project files into the view and keeps all that the app wrote. Returns the
@@ -183,15 +217,22 @@ impl View {
     }
 
     fn fill_empty_directories(&self) -> Result<(), CliError> {
-        let working = (self.working_directory(), self.base.working_tree());
-        let data = self.base.data_tree();
-        let data = data.map(|tree| (self.data_directory(), tree));
-        for (root, tree) in std::iter::once(working).chain(data) {
+        for (name, tree) in self.trees() {
+            let root = self.directory.join(name);
             if is_empty(&root) {
-                self.base.store().check_out(tree, &self.placement(&root))?;
+                self.base
+                    .store()
+                    .check_out(tree, &self.placement(&root), &root)?;
             }
         }
         Ok(())
+    }
+
+    /// The names of the app's directories, with their content in the base.
+    fn trees(&self) -> impl Iterator<Item = (&'static str, &Tree)> {
+        let data = self.base.data_tree().map(|tree| (DATA, tree));
+        let working = if data.is_some() { PROJECT } else { DATA };
+        std::iter::once((working, self.base.working_tree())).chain(data)
     }
 
     fn displace(&self, name: &str) -> Result<(), CliError> {

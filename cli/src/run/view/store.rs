@@ -70,10 +70,15 @@ impl Store {
             .try_for_each(|file| remove(&file.path()))
     }
 
-    /// Writes `tree` in place of a missing or empty directory, whole or not at all. Entries are
+    /// Writes `tree` to `root`, a missing or empty directory, whole or not at all. Entries are
     /// created in one order, since some file systems list them in the order of creation.
-    pub(super) fn check_out(&self, tree: &Tree, placement: &Placement<'_>) -> Result<(), CliError> {
-        let (root, staging) = (placement.root, placement.root.with_extension("new"));
+    pub(super) fn check_out(
+        &self,
+        tree: &Tree,
+        placement: &Placement<'_>,
+        root: &Path,
+    ) -> Result<(), CliError> {
+        let staging = root.with_extension("new");
         remove(&staging)?;
         fs::create_dir_all(&staging).map_err(write_error(&staging))?;
         let task = format!("preparing {}", root.display());
@@ -206,7 +211,7 @@ fn digests(tree: &Tree) -> impl Iterator<Item = &str> {
 }
 
 /// The SHA-256 of a file, in hexadecimal.
-pub(super) fn digest_of(path: &Path) -> io::Result<String> {
+pub(crate) fn digest_of(path: &Path) -> io::Result<String> {
     let mut reader = BufReader::with_capacity(64 << 10, File::open(path)?);
     let mut hasher = Sha256::new();
     loop {

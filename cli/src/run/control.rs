@@ -1,0 +1,147 @@
+//! The supervisor's end of a sidecar's control socket, through which a `Directory` app is started
+//! and stopped.
+//!
+//! A connection tells the sidecar that no process of the app is alive, so that it may replace the
+//! app's files. To know that, every process of the app inherits one locked file as its standard
+//! input. This also finds the processes that an earlier, killed `byz run` left behind.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use byzantine_sidecar::executor::{APP_TERMINATED, START_APP, TERMINATE_APP};
+use byzantine_sidecar::runtime::unix_socket;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+use tokio::time::sleep;
+
+use crate::data::ReplicaDirectory;
+
+/// The pause between attempts to reach the sidecar.
+const CONNECT_PAUSE: Duration = Duration::from_millis(50);
+
+/// The pause between checks for the end of the app's processes.
+const EXIT_PAUSE: Duration = Duration::from_millis(5);
+
+/// The control socket and the lock of one replica's app.
+pub(super) struct Control {
+    socket: PathBuf,
+    lock: PathBuf,
+}
+
+/// The connection for one start of the app.
+pub(super) struct Session(UnixStream);
+
+/// How the sidecar wants the app to end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stop {
+    Terminate,
+    Kill,
+}
+
+impl Control {
+    pub(super) fn of(replica: &ReplicaDirectory) -> Self {
+        Self {
+            socket: replica.0.join("control.sock"),
+            lock: replica.0.join("app.lock"),
+        }
+    }
+
+    pub(super) fn socket(&self) -> &Path {
+        &self.socket
+    }
+
+    pub(super) fn lock(&self) -> &Path {
+        &self.lock
+    }
+
+    /// Ends what is left of the app, and waits until the sidecar asks for a start.
+    pub(super) async fn wait_for_start(&self) -> Session {
+        while self.is_app_alive() {
+            self.kill_lock_holders();
+            sleep(EXIT_PAUSE).await;
+        }
+        loop {
+            if let Ok(mut stream) = unix_socket::connect(&self.socket).await
+                && stream.read_u8().await.is_ok_and(|byte| byte == START_APP)
+            {
+                return Session(stream);
+            }
+            sleep(CONNECT_PAUSE).await;
+        }
+    }
+
+    /// Waits until all processes of the app have exited.
+    pub(super) async fn wait_for_exit(&self) {
+        while self.is_app_alive() {
+            sleep(EXIT_PAUSE).await;
+        }
+    }
+
+    fn is_app_alive(&self) -> bool {
+        let Ok(file) = File::open(&self.lock) else {
+            return false;
+        };
+        let alive = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+        // A child that another thread is starting holds a copy of the descriptor for a moment.
+        let _ = file.unlock();
+        alive
+    }
+
+    fn kill_lock_holders(&self) {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+        let Some(lock) = identity(&self.lock) else {
+            return;
+        };
+        for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
+            let id = process.file_name().to_str().and_then(|id| id.parse().ok());
+            let Some(id) = id.map(Pid::from_raw).filter(|id| *id != Pid::this()) else {
+                continue;
+            };
+            // A runtime may have moved its standard input to another descriptor.
+            let table = fs::read_dir(process.path().join("fdinfo"));
+            let holds = table.into_iter().flatten().flatten().any(|descriptor| {
+                let link = process.path().join("fd").join(descriptor.file_name());
+                let names_lock = |target: PathBuf| target.file_name() == self.lock.file_name();
+                fs::read_link(&link).is_ok_and(names_lock)
+                    && identity(&link) == Some(lock)
+                    && fs::read_to_string(descriptor.path())
+                        .is_ok_and(|info| info.contains("lock:"))
+            });
+            if holds {
+                // It may have exited in this moment.
+                let _ = kill(id, Signal::SIGKILL);
+            }
+        }
+    }
+}
+
+impl Session {
+    /// Waits until the sidecar wants the app to end. Dropping this future changes nothing.
+    pub(super) async fn stop_wanted(&mut self) -> Stop {
+        match self.0.read_u8().await {
+            Ok(TERMINATE_APP) => Stop::Terminate,
+            _ => Stop::Kill,
+        }
+    }
+
+    /// Tells the sidecar that the app has shut down as asked, so that its files are complete.
+    pub(super) async fn confirm_termination(mut self) {
+        // Without a sidecar there is nobody to take a snapshot.
+        let _ = self.0.write_u8(APP_TERMINATED).await;
+    }
+}
+
+/// Opens the empty file that becomes the app's standard input, and locks it.
+pub(super) fn locked_input(lock: &Path) -> io::Result<File> {
+    if !lock.exists() {
+        File::create(lock)?;
+    }
+    let file = File::open(lock)?;
+    file.lock_shared()?;
+    Ok(file)
+}
