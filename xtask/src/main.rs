@@ -33,6 +33,7 @@ Usage: cargo xtask TASK
   releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
                                  (--programs DIR: use its byz and wallet from there)
   ingress [OPTIONS]              benchmark: thousands of connections from one address
+  restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
   e2e [WORD]                     the e2e tests on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
   kind up|load|down              a kind cluster with the images
@@ -58,6 +59,7 @@ fn main() -> ExitCode {
         Some("abuse") => demo::abuse(&rest),
         Some("releases") => releases::run(&rest),
         Some("ingress") => ingress::run(&rest),
+        Some("restarts") => demo::restarts(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest),
         Some("kind") => cluster::kind(&rest),

@@ -6,8 +6,10 @@
 
 mod catalog;
 mod proxy;
+mod restarts;
 mod stages;
 mod workspace;
 
 pub use catalog::{SERVERS, Server};
+pub use restarts::{Restart, RestartReport};
 pub use stages::{Outcome, ROUNDS, STAGES};

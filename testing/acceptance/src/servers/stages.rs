@@ -99,7 +99,7 @@ impl Server {
     }
 }
 
-async fn play_stage(
+pub(super) async fn play_stage(
     workspace: &Workspace,
     service: &mut Service,
     proxy: &Proxy,
@@ -121,7 +121,7 @@ fn play(workspace: &Workspace, url: &str) {
 }
 
 /// Waits until a replica is ready and has replayed at least `calls`; returns how many it replayed.
-async fn await_app(service: &Service, replica: u8, calls: u64) -> u64 {
+pub(super) async fn await_app(service: &Service, replica: u8, calls: u64) -> u64 {
     let what = format!("replica {replica} is ready, with {calls} or more calls replayed");
     within(START_DEADLINE, &what, async || {
         let status = service.status(replica).await?;

@@ -7,6 +7,7 @@ mod commands;
 mod crashes;
 mod damage;
 mod differential;
+mod directory;
 mod doctor;
 mod failover;
 mod faults;
