@@ -1,4 +1,4 @@
-"""Runs the commands of the README and the quickstart as they are written, and checks the output."""
+"""Runs the commands of the README and the tutorials as they are written, and checks the output."""
 
 import argparse
 import os
@@ -14,7 +14,7 @@ from elsewhere import check_kubernetes, check_steps
 from session import Session
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-PAGES = ["README.md", "docs/guides/quickstart.md"]
+PAGES = ["README.md", "docs/guides/quickstart.md", "docs/guides/package-index.md"]
 LINKED = ["examples", "helm"]
 """The directories of a clone that commands read. Commands run in a scratch directory."""
 
