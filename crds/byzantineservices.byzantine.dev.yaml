@@ -309,8 +309,8 @@ spec:
                           maxLength: 256
                           type: string
                           x-kubernetes-validations:
-                          - message: a file pattern must be relative to the state directory and have no dot segments or control characters; write a pattern such as `*.log` or `cache/**`
-                            rule: self.matches('^[^/\\x00-\\x1f][^\\x00-\\x1f]*$') && !self.matches('(^|/)[.][.]?(/|$)')
+                          - message: a file pattern must name a path inside the state directory, close each `[`, and use `**` only as a whole segment; write a pattern such as `*.log` or `cache/**`
+                            rule: self.matches('^([^\\[\\x00-\\x1f]|\\[[^/\\]]+\\])+$') && !self.matches('^!?[.]?/?$|//|(^!?|/)[.][.](/|$)|/[.](/|$)|([^/!]|.!)[*][*]|[*][*][^/]|\\[!\\]')
                         maxItems: 64
                         type: array
                         x-kubernetes-list-type: atomic
@@ -1532,7 +1532,8 @@ spec:
               conditions:
                 description: |-
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
-                  `RepliesAgree` and `FaultsIndependent`. `Stalled` is present only while the API server
+                  `RepliesAgree` and `FaultsIndependent`, and `DirectoriesAgree` with `Directory` state.
+                  `Stalled` is present only while the API server
                   rejects a write.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.

@@ -5,6 +5,7 @@
 
 mod conditions;
 mod degraded;
+mod directories;
 mod independence;
 mod keys;
 mod members;
@@ -16,7 +17,7 @@ mod replay;
 mod stalled;
 mod verdict;
 
-use byzantine_resource::{ByzantineService as Manifest, Problem};
+use byzantine_resource::{ByzantineService as Manifest, Problem, StateType};
 use kube::ResourceExt as _;
 
 use crate::crd::status::{AppVersionStatus, Member, MemberState, Phase};
@@ -127,6 +128,9 @@ pub fn status(
     conditions.set("Degraded", &degraded::degraded(&picture));
     conditions.set("KeysPinned", &keys::pinned(&picture));
     conditions.set("RepliesAgree", &degraded::replies_agree(&picture));
+    if situation.observed.service.spec.app.state.kind == StateType::Directory {
+        conditions.set("DirectoriesAgree", &directories::agree(&picture));
+    }
     conditions.set("FaultsIndependent", &independence::independent(&picture));
     status.conditions = conditions.done();
     status.phase = Some(phase(&picture, &status));

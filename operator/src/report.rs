@@ -20,6 +20,8 @@ pub struct Report {
     pub behavior: u32,
     /// Its app.
     pub app: AppReport,
+    /// The snapshots of its `Directory` app.
+    pub directory: Option<DirectoryReport>,
     /// Its view.
     pub view: u64,
     /// The primary of that view.
@@ -64,6 +66,24 @@ pub struct AppReport {
     pub replay_mismatch: bool,
     /// Differences in the latest replay that did not stop it.
     pub replay_differences: Option<ReplayDifferences>,
+}
+
+/// What a sidecar reports about the snapshots of a `Directory` app.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct DirectoryReport {
+    /// How its latest snapshot differs from a peer's, if it does.
+    pub difference: Option<DirectoryDifference>,
+}
+
+/// How two snapshots of a directory differ.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct DirectoryDifference {
+    /// The first paths that differ, each with the kind of difference.
+    pub files: Vec<String>,
 }
 
 /// The progress of a replay, in calls.

@@ -10,7 +10,7 @@ use byzantine_operator::assess::Reason;
 use byzantine_operator::enrolment;
 
 /// The sections of the runbook that are Conditions.
-const CONDITIONS: [&str; 8] = [
+const CONDITIONS: [&str; 9] = [
     "Ready",
     "QuorumAvailable",
     "Progressing",
@@ -18,6 +18,7 @@ const CONDITIONS: [&str; 8] = [
     "Degraded",
     "KeysPinned",
     "RepliesAgree",
+    "DirectoriesAgree",
     "FaultsIndependent",
 ];
 

@@ -115,10 +115,13 @@ static FORMATS: [Format; 11] = [
     Format {
         name: "pattern",
         longest: 256,
-        pattern: r"^[^/\x00-\x1f][^\x00-\x1f]*$",
-        except: Some("(^|/)[.][.]?(/|$)"),
-        why: "a file pattern must be relative to the state directory and have no dot segments or \
-            control characters",
+        pattern: r"^([^\[\x00-\x1f]|\[[^/\]]+\])+$",
+        // Segments that are empty, `.` or `..`; `**` inside a segment; an empty class.
+        except: Some(
+            r"^!?[.]?/?$|//|(^!?|/)[.][.](/|$)|/[.](/|$)|([^/!]|.!)[*][*]|[*][*][^/]|\[!\]",
+        ),
+        why: "a file pattern must name a path inside the state directory, close each `[`, and use \
+            `**` only as a whole segment",
         next_step: "write a pattern such as `*.log` or `cache/**`",
     },
     Format {
@@ -209,4 +212,31 @@ fn list(format: &str, kind: &str) -> Schema {
         "items": {"type": "string", "format": format},
         "x-kubernetes-list-type": kind,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_patterns_are_those_of_gitignore() {
+        let format = Format::named("pattern").unwrap();
+        for valid in [
+            "*.log",
+            "!keep.log",
+            "/top.pid",
+            "./a",
+            "tmp/",
+            "a/**/z",
+            "!**/[a-c]?",
+            "é b",
+        ] {
+            assert!(format.fits(valid), "{valid}");
+        }
+        for invalid in [
+            "", "!", "/", ".", "../a", "a/./b", "a//b", "[a", "[!]", "**.log", "a**", "a\n",
+        ] {
+            assert!(!format.fits(invalid), "{invalid}");
+        }
+    }
 }

@@ -95,4 +95,8 @@ reasons! {
     ReplayDiffers,
     /// The launcher cannot start the app.
     LauncherFailed,
+    /// No replica reports differing files.
+    NoDifferingFiles,
+    /// The apps' files differed at the last restart point.
+    DirectoriesDiffer,
 }

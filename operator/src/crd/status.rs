@@ -52,7 +52,8 @@ pub struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replacing: Option<Replacement>,
     /// The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
-    /// `RepliesAgree` and `FaultsIndependent`. `Stalled` is present only while the API server
+    /// `RepliesAgree` and `FaultsIndependent`, and `DirectoriesAgree` with `Directory` state.
+    /// `Stalled` is present only while the API server
     /// rejects a write.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]

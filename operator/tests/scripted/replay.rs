@@ -92,6 +92,28 @@ fn a_launcher_that_gives_up_is_quoted_without_the_apps_log() {
 }
 
 #[test]
+fn differing_files_of_a_directory_app_are_named() {
+    let mut observed = serving();
+    let conditions = status(&observed).conditions;
+    assert!(conditions.iter().all(|it| it.type_ != "DirectoriesAgree"));
+    let app = &mut observed.service.spec.0.app;
+    app.command = vec!["/app".to_owned()];
+    app.state = serde_json::from_value(json!({"type": "Directory", "path": "/data"})).unwrap();
+    assert_eq!(
+        condition(&status(&observed), "DirectoriesAgree").0,
+        "NoDifferingFiles"
+    );
+
+    let directory = json!({"difference": {"files": vec!["data/app.log\u{1b}"; 1000]}});
+    observed.reports.get_mut(&2).unwrap().directory = serde_json::from_value(directory).unwrap();
+    let status = status(&observed);
+    let (reason, message) = condition(&status, "DirectoriesAgree");
+    assert_eq!(reason, "DirectoriesDiffer");
+    assert_eq!(message.matches("data/app.log ").count(), 5, "{message}");
+    assert_eq!(condition(&status, "Ready").0, "Serving");
+}
+
+#[test]
 fn a_nearly_full_disk_is_reported() {
     let mut observed = serving();
     let reason = "the disk is nearly full, so new requests are rejected; free disk space";

@@ -1,0 +1,33 @@
+//! The condition `DirectoriesAgree`, which only services with `Directory` state have.
+//!
+//! Each sidecar compares its own snapshots with its peers', so a report counts for that replica alone.
+
+use super::{Picture, Reason, Verdict};
+use crate::report::quoted;
+
+/// The most files that a message names.
+const NAMED_FILES: usize = 5;
+
+/// Whether the apps have equal files at restart points.
+pub(super) fn agree(picture: &Picture<'_>) -> Verdict {
+    let reports = picture.situation.observed.reports.iter();
+    let differing: Vec<_> = reports
+        .filter_map(|(ordinal, report)| {
+            let difference = report.directory.as_ref()?.difference.as_ref()?;
+            Some((ordinal, &difference.files))
+        })
+        .collect();
+    let Some((ordinal, files)) = differing.first() else {
+        let message = "no replica reports files that differ from the others'";
+        return Verdict::yes(Reason::NoDifferingFiles, message);
+    };
+    let ordinals: Vec<String> = differing.iter().map(|(it, _)| it.to_string()).collect();
+    let message = format!(
+        "the files of replicas {} differed from the others' at the last restart point; unless a \
+         quorum has equal files, the ledger is not pruned. Replica {ordinal} reports: {}. Next: \
+         add disposable files to spec.app.state.exclude",
+        ordinals.join(", "),
+        quoted(&files[..files.len().min(NAMED_FILES)].join(", "))
+    );
+    Verdict::no(Reason::DirectoriesDiffer, message)
+}

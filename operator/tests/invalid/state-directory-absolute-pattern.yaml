@@ -1,7 +1,0 @@
-# a file pattern must be relative
-apiVersion: byzantine.dev/v1alpha1
-kind: ByzantineService
-metadata:
-  name: refused
-spec:
-  app: {image: wallet:1, command: [/wallet], state: {type: Directory, path: /data, exclude: [/data/*.log]}}

@@ -1,0 +1,7 @@
+# a file pattern must name a path inside
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, command: [/wallet], state: {type: Directory, path: /data, exclude: ["**.log"]}}
