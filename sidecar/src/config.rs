@@ -25,8 +25,8 @@ pub use state_directory::{StateDirectory, StateRoot};
 /// The number of a replica that was not told its number; no membership is so large.
 const UNNUMBERED: u8 = u8::MAX;
 
-/// The largest body limit, in bytes; a request with its head must fit into the core's limit.
-pub const MAX_BODY_LIMIT: usize = 8 * 1024 * 1024;
+/// The largest body limit, in bytes.
+pub const MAX_BODY_LIMIT: usize = byzantine_consensus::limits::BODY_BYTES;
 
 /// Everything one replica needs to know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -360,7 +360,7 @@ impl Config {
         self.check_directory()?;
         let body = self.http.max_body_bytes;
         if !(1..=MAX_BODY_LIMIT).contains(&body) {
-            let rule = "1 byte to 8 MiB are supported";
+            let rule = "1 byte to 1 GiB are supported";
             return Err(refused("http.maxBodyBytes", &body, rule));
         }
         let interval = self.consensus.checkpoint_interval;

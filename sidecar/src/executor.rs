@@ -21,6 +21,7 @@ mod probe;
 mod recovery;
 mod replay;
 mod replay_check;
+mod response_body;
 mod restart_points;
 mod skipped_calls;
 mod snapshot_io;
@@ -43,7 +44,7 @@ use tokio::sync::watch;
 
 use crate::config::{App, Behavior, ReplayCheck};
 use crate::message::request::is_safe;
-use crate::message::response::{AppBody, AppResponse, Responder};
+use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::runtime::interposer::Interposer;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::RoomWatch;
@@ -92,7 +93,7 @@ pub struct ExecutorParts {
     pub inputs: Inputs,
     /// What the app sees as `Host`: `<name>.<namespace>`.
     pub host: String,
-    /// The largest response body in bytes.
+    /// The largest response body in bytes; the responder's rules have the same value.
     pub max_body_bytes: usize,
     /// A file of the executor's own, in the sidecar's data directory: which start of the app was
     /// used last.
@@ -141,8 +142,7 @@ impl Executor {
         let client = AppClient::new(
             parts.app.address.clone(),
             parts.host,
-            parts.max_body_bytes,
-            behavior,
+            parts.responder.clone(),
             parts.app.timeout,
         );
         let history_notice = HistoryNotice::new(&parts.app);
@@ -379,7 +379,10 @@ impl Executor {
         ordinal: u64,
         result: CallResult,
     ) -> Option<Outcome> {
-        let result = result.map(|response| self.interposed(response));
+        let result = result.map(|it| Received {
+            response: self.interposed(it.response),
+            ..it
+        });
         match self.app.answer((item, base), ordinal, result) {
             Ok(answer) => {
                 self.recovery.set_applied(instance, ordinal);
@@ -387,6 +390,10 @@ impl Executor {
             }
             Err(failure) => {
                 tracing::warn!(ordinal, %failure, "a call to the app failed");
+                if matches!(failure, CallFailure::Unstored(_)) {
+                    self.recovery.set_applied(instance, ordinal);
+                    return Some(None);
+                }
                 if matches!(failure, CallFailure::Late) {
                     return Some(None);
                 }

@@ -8,6 +8,7 @@ mod body;
 mod budget;
 mod cors;
 mod digests;
+mod download;
 mod http1;
 mod http2;
 mod http2_body;
@@ -26,31 +27,37 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_consensus::Request;
 use byzantine_consensus::limits::INLINE_BYTES;
+use byzantine_consensus::{Blob, Body, Request};
 use byzantine_proof::{IdempotencyKey, ReplicaId};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Version, header};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::Incoming;
+use sha2::{Digest as _, Sha512};
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use crate::config::ProofTransport;
-use crate::config::limits::REQUEST_OVERHEAD;
+use crate::config::limits::{REQUEST_OVERHEAD, TRANSFER_BYTES, buffered_bytes};
 use crate::message::idempotency::check_end;
 use crate::message::problem::{Problem, ProblemKind};
-use crate::message::request::RequestRules;
+use crate::message::request::{RequestRules, check_sha512, names_sha512};
+use crate::peers::BodyLinks;
 use crate::runtime::connection_limit::{Visitor, Work};
 use crate::runtime::interposer::Interposer;
+use crate::runtime::tasks::beside;
+use crate::storage::blobs::{BlobReader, NoSpace};
 use crate::submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use crate::telemetry::Telemetry;
 
 use admission::{Admission, Pools, overloaded, until_sent};
+use body::{Stored, Upload};
 use budget::Charge;
 use cors::Cors;
 use digests::WantedDigests;
+use download::Download;
 pub use origin_check::Pages;
 use reply::{Asked, Reply};
 use strict_http1::{Framing, REFUSED_METHOD, Violation};
@@ -109,6 +116,7 @@ pub struct Gateway {
     telemetry: Arc<Telemetry>,
     about: Arc<About>,
     unordered: Option<Unordered>,
+    bodies: Option<Arc<BodyLinks>>,
     memory: Pools,
     lookups: Semaphore,
     stopping: AtomicBool,
@@ -118,14 +126,16 @@ pub struct Gateway {
 /// The body of an HTTP/1.1 or an HTTP/2 request.
 type RequestBody = Either<Incoming, http2_body::Http2Body>;
 
-/// A body of our own, or one that is streamed from the app.
+/// A body of our own, or one that is streamed from the app or the store.
 type ReplyBody = Either<Full<Bytes>, StreamedBody>;
 
-type StreamedBody = UnsyncBoxBody<Bytes, hyper::Error>;
+type StreamedBody = UnsyncBoxBody<Bytes, std::io::Error>;
 
 /// What becomes of a request.
 enum Served {
     Whole(Reply),
+    /// A reply with the first chunk of its body, and the other chunks.
+    Stored(Reply, Box<BlobReader>, Charge),
     Streamed(http::Response<Incoming>, (Work, Charge)),
 }
 
@@ -134,7 +144,7 @@ impl Gateway {
     pub fn new(parts: GatewayParts) -> Self {
         let hosts = parts.rules.hosts().cloned();
         let max_body_bytes = parts.rules.max_body_bytes();
-        let memory = Pools::new(parts.rules.max_body_bytes());
+        let memory = Pools::new(buffered_bytes(max_body_bytes));
         Self {
             driver: parts.driver,
             rules: parts.rules,
@@ -151,6 +161,7 @@ impl Gateway {
             interposer: parts.interposer,
             telemetry: parts.telemetry,
             unordered: None,
+            bodies: None,
             health: None,
             memory,
             lookups: Semaphore::new(LOOKUPS),
@@ -164,6 +175,12 @@ impl Gateway {
     pub fn passing(self, paths: BTreeSet<String>, address: String, host: String) -> Self {
         let unordered = (!paths.is_empty()).then(|| Unordered::new(address, host, paths));
         Self { unordered, ..self }
+    }
+
+    /// Copies streamed bodies to the other replicas before their requests are ordered.
+    #[must_use]
+    pub(crate) fn copying_bodies(self, bodies: Option<Arc<BodyLinks>>) -> Self {
+        Self { bodies, ..self }
     }
 
     /// Refuses requests while the app has a replay mismatch. Usually all apps have it, so a request
@@ -217,6 +234,14 @@ impl Gateway {
                 let kept = (admission, charge);
                 reply.map(|content| Either::Left(Full::new(until_sent(content, kept))))
             }
+            Served::Stored(mut reply, rest, buffers) => {
+                self.add_fields(&head, reply.headers_mut());
+                self.interposer.client_response(reply).map(|first| {
+                    let download =
+                        Download::new((first, *rest), visitor, (admission, charge, buffers));
+                    Either::Right(download.boxed_unsync())
+                })
+            }
             Served::Streamed(mut response, kept) => {
                 admission.release();
                 self.add_fields(&head, response.headers_mut());
@@ -258,8 +283,8 @@ impl Gateway {
             return Served::Whole(self.well_known(head).await);
         }
         let mut upload = self.memory.bodies.open(visitor);
-        let request = match self.accept(head, body, &mut upload).await {
-            Ok(request) => request,
+        let (request, stored) = match self.accept(head, body, visitor, &mut upload).await {
+            Ok(accepted) => accepted,
             Err(problem) => return Served::Whole(reply::problem(&problem)),
         };
         let work = visitor.work();
@@ -272,7 +297,10 @@ impl Gateway {
                 Ok((response, charge)) => Served::Streamed(response, (work, charge)),
                 Err(problem) => Served::Whole(reply::problem(&problem)),
             },
-            None => Served::Whole(self.order(head, request, upload, charge).await),
+            None => {
+                self.order((head, visitor), request, (upload, stored), charge)
+                    .await
+            }
         }
     }
 
@@ -285,7 +313,12 @@ impl Gateway {
     ) -> Result<(http::Response<Incoming>, Charge), Problem> {
         let charge = self.memory.streamed.charge(visitor, REQUEST_OVERHEAD).await;
         let charge = charge.map_err(|_| overloaded())?;
-        Ok((unordered.pass(request, &self.rules).await?, charge))
+        Ok((
+            unordered
+                .pass(request, (&self.rules, self.driver.blobs()))
+                .await?,
+            charge,
+        ))
     }
 
     async fn well_known(&self, head: &Parts) -> Reply {
@@ -307,8 +340,9 @@ impl Gateway {
         &self,
         head: &Parts,
         body: RequestBody,
+        visitor: &Visitor,
         charge: &mut Charge,
-    ) -> Result<Request, Problem> {
+    ) -> Result<(Request, Option<Stored>), Problem> {
         if self
             .health
             .as_ref()
@@ -318,51 +352,146 @@ impl Gateway {
                           The operator finds the request that differs in the replica's status.";
             return Err(Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS));
         }
-        let body = body::read(body, self.rules.max_body_bytes(), charge).await?;
+        if !self.driver.has_space_for(visitor.address()) {
+            return Err(body::no_space(NoSpace));
+        }
+        let reader = body::Reader {
+            limit: self.rules.max_body_bytes(),
+            visitor,
+            memory: &self.memory,
+            blobs: self.driver.blobs(),
+            charge,
+        };
+        match reader.read(&head.headers, body).await? {
+            Upload::Memory(bytes) => Ok((self.canonical(head, Body::Inline(bytes))?, None)),
+            Upload::Stored(stored) => {
+                let blob = stored.pinned.blob();
+                let request = self.canonical(head, Body::Blob(blob))?;
+                if names_sha512(&request) {
+                    let actual = self.sha512(blob).await.map_err(|it| body::unstored(&it))?;
+                    check_sha512(&request, &actual)?;
+                }
+                Ok((request, Some(stored)))
+            }
+        }
+    }
+
+    fn canonical(&self, head: &Parts, body: Body) -> Result<Request, Problem> {
         let now = self.driver.now();
         let request = self.rules.canonicalise_at(head, body, now)?;
         check_end(&request.key, now, self.key_retention).map(|()| request)
     }
 
+    async fn sha512(&self, blob: Blob) -> std::io::Result<Vec<u8>> {
+        let (reader, mut hasher) = (self.driver.blobs().reader(&blob)?, Sha512::new());
+        let hash = move || {
+            reader.unchecked().scan(|chunk| hasher.update(chunk))?;
+            Ok(hasher.finalize().to_vec())
+        };
+        beside(hash).await
+    }
+
     /// What waits to be sent takes memory: it is charged for before it is read from the disk.
-    async fn reply(&self, certified: &Proved, asked: &Asked, charge: &mut Charge) -> Reply {
+    async fn reply(
+        &self,
+        certified: &Proved,
+        (asked, visitor): (&Asked, &Visitor),
+        charge: &mut Charge,
+    ) -> Result<Served, Problem> {
+        let buffered = buffered_bytes(self.rules.max_body_bytes());
         let length = usize::try_from(certified.content_length()).unwrap_or(usize::MAX);
-        let bytes = length.saturating_add(FIELD_COPIES * certified.answer.fields.len());
+        let blob = (length > INLINE_BYTES)
+            .then(|| certified.answer.blob())
+            .flatten();
+        if let Some(blob) = &blob {
+            self.driver
+                .blobs()
+                .quota()
+                .note_stored(visitor.address(), blob);
+        }
+        let streamed = blob.filter(|_| length > buffered);
+        let buffers = match streamed {
+            Some(_) => Some(
+                self.memory
+                    .transfers
+                    .charge(visitor, TRANSFER_BYTES)
+                    .await
+                    .map_err(|_| unsent())?,
+            ),
+            None => None,
+        };
+        let held = if streamed.is_some() { 0 } else { length };
+        let bytes = held.saturating_add(FIELD_COPIES * certified.answer.fields.len());
         // Admission covers a small response.
         if bytes > INLINE_BYTES && charge.grow(bytes, bytes).await.is_err() {
-            return refusal(&unsent(), asked);
+            return Err(unsent());
         }
-        match self.driver.content(&certified.answer) {
-            Ok(content) => reply::certified(certified, content, asked, self.transport),
-            Err(error) => refusal(&unreadable(&error), asked),
+        if let Some((blob, buffers)) = streamed.zip(buffers) {
+            let (reply, rest) = self
+                .begin_download(certified, asked, blob)
+                .await
+                .map_err(|it| unreadable(&it))?;
+            return Ok(Served::Stored(reply, Box::new(rest), buffers));
         }
+        let content = self
+            .driver
+            .content(&certified.answer)
+            .map_err(|it| unreadable(&it))?;
+        let digest = |known| asked.digests.repr_digest(known, &content);
+        let reply = reply::certified(certified, (content.clone(), digest), asked, self.transport);
+        Ok(Served::Whole(reply))
+    }
+
+    async fn begin_download(
+        &self,
+        certified: &Proved,
+        asked: &Asked,
+        blob: Blob,
+    ) -> std::io::Result<(Reply, BlobReader)> {
+        let blobs = self.driver.blobs();
+        let (wanted, whole, mut rest) = (asked.digests, blobs.reader(&blob)?, blobs.reader(&blob)?);
+        let digest = beside(move || wanted.stored_repr_digest(blob.digest, whole)).await?;
+        let first = rest.chunk().await?.unwrap_or_default();
+        let reply = reply::certified(certified, (first, |_| digest), asked, self.transport);
+        Ok((reply, rest))
     }
 
     /// Has a request ordered and answers it.
     async fn order(
         &self,
-        head: &Parts,
-        request: Request,
-        upload: Charge,
+        (head, visitor): (&Parts, &Visitor),
+        mut request: Request,
+        upload: (Charge, Option<Stored>),
         charge: &mut Charge,
-    ) -> Reply {
+    ) -> Served {
+        let mut copies = None;
+        if let Some((links, blob)) = self.bodies.as_ref().zip(request.body.blob()) {
+            copies = links.copy(blob).await;
+            // A key of the gateway's own lasts a minute, which must not include the copying.
+            let renewed = self.canonical(head, Body::Blob(blob));
+            match copies.as_ref().ok_or_else(uncopied).and(renewed) {
+                Ok(renewed) => request = renewed,
+                Err(problem) => return Served::Whole(reply::problem(&problem)),
+            }
+        }
         let Ok(key) = IdempotencyKey::new(&request.key) else {
-            return reply::problem(&not_accepted(NotAccepted::Invalid));
+            return Served::Whole(reply::problem(&not_accepted(NotAccepted::Invalid)));
         };
         let asked = Asked {
             method: head.method.clone(),
             key,
             digests: WantedDigests::of(&head.headers),
         };
-        let submitted = self.driver.submit(request, upload.address()).await;
+        let submitted = self.driver.submit(request, upload.0.address()).await;
         // Held until now, which also bounds the bodies that wait on the disk.
-        drop(upload);
-        match submitted {
-            Ok(certified) => self.reply(&certified, &asked, charge).await,
-            Err(SubmitError::NotAccepted(why)) => refusal(&not_accepted(why), &asked),
-            Err(SubmitError::Undecided) => refusal(&undecided(), &asked),
-            Err(why @ (SubmitError::Gone | SubmitError::NotKept)) => refusal(&gone(why), &asked),
-        }
+        drop((upload, copies));
+        let served = match submitted {
+            Ok(certified) => self.reply(&certified, (&asked, visitor), charge).await,
+            Err(SubmitError::NotAccepted(why)) => Err(not_accepted(why)),
+            Err(SubmitError::Undecided) => Err(undecided()),
+            Err(why @ (SubmitError::Gone | SubmitError::NotKept)) => Err(gone(why)),
+        };
+        served.unwrap_or_else(|problem| Served::Whole(refusal(&problem, &asked)))
     }
 }
 
@@ -372,7 +501,7 @@ fn lasting(body: Incoming, kept: impl Send + 'static) -> StreamedBody {
         let _ = &kept;
         frame
     });
-    body.boxed_unsync()
+    body.map_err(std::io::Error::other).boxed_unsync()
 }
 
 /// A problem with the key under which the request is to be sent again.
@@ -399,6 +528,12 @@ fn leave_out_body(reply: &mut Reply) {
 
 fn not_accepted(why: NotAccepted) -> Problem {
     let detail = format!("This gateway will not run the request: {why}.");
+    Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
+}
+
+fn uncopied() -> Problem {
+    let detail = "The request was not run: too few replicas have received its large body. They may \
+                  be unreachable, busy with other large bodies, or short of disk space.";
     Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
 }
 

@@ -6,6 +6,7 @@
 //! frames and bytes; a peer that floods is slowed down by TCP, alone.
 
 mod accept;
+mod bodies;
 mod dial;
 mod framing;
 mod identity;
@@ -23,8 +24,11 @@ use tokio::task::JoinSet;
 
 use crate::error::SidecarError;
 use crate::runtime::interposer::{Isolation, Outgoing};
+use crate::storage::blobs::BlobStore;
 use identity::Identity;
 use lane::Lane;
+
+pub(crate) use bodies::BodyLinks;
 
 /// Events of one peer on their way to the driver.
 const EVENT_QUEUE: usize = 1024;
@@ -68,6 +72,7 @@ pub struct Neighbourhood {
 pub struct Peers {
     lanes: Vec<Option<Arc<Lane>>>,
     longest_frame: usize,
+    bodies: Option<Arc<BodyLinks>>,
     _tasks: JoinSet<()>,
 }
 
@@ -79,8 +84,27 @@ impl Peers {
         link_key: &SecretKey,
         listener: TcpListener,
     ) -> Result<(Self, PeerEvents), SidecarError> {
+        Self::start_streaming(neighbourhood, link_key, listener, None)
+    }
+
+    /// The same. With a store and the service's body limit, large bodies are streamed.
+    pub(crate) fn start_streaming(
+        neighbourhood: Neighbourhood,
+        link_key: &SecretKey,
+        listener: TcpListener,
+        store: Option<(Arc<BlobStore>, usize)>,
+    ) -> Result<(Self, PeerEvents), SidecarError> {
         let identity = Arc::new(Identity::new(link_key, neighbourhood.membership)?);
         let mut tasks = JoinSet::new();
+        let bodies = store.map(|store| {
+            let all = identity
+                .membership()
+                .ids()
+                .zip(neighbourhood.addresses.clone());
+            let others = all.filter(|(id, _)| *id != neighbourhood.replica);
+            let own = (Arc::clone(&identity), neighbourhood.isolation.clone());
+            BodyLinks::new(own, others, store, &mut tasks)
+        });
         let (mut lanes, mut senders, mut receivers) = (Vec::new(), Vec::new(), Vec::new());
         for (id, address) in identity.membership().ids().zip(neighbourhood.addresses) {
             if id == neighbourhood.replica {
@@ -110,13 +134,20 @@ impl Peers {
             senders,
             neighbourhood.isolation,
             neighbourhood.longest_frame,
+            bodies.clone(),
         ));
         let peers = Self {
             lanes,
             longest_frame: neighbourhood.longest_frame,
+            bodies,
             _tasks: tasks,
         };
         Ok((peers, receivers))
+    }
+
+    /// The connections for large bodies, if the service streams any.
+    pub(crate) const fn bodies(&self) -> Option<&Arc<BodyLinks>> {
+        self.bodies.as_ref()
     }
 
     /// Sends a frame at once.

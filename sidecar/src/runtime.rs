@@ -5,6 +5,7 @@ pub(crate) mod connection_limit;
 pub mod interposer;
 pub mod listeners;
 pub(crate) mod process;
+pub(crate) mod progress;
 pub mod shutdown;
 pub(crate) mod tasks;
 pub mod unix_socket;

@@ -23,6 +23,7 @@ use tokio::task::JoinSet;
 
 use crate::admin::{Admin, Excerpts, Reporter, WaitingAdmin};
 use crate::config::Behavior;
+use crate::config::limits::buffered_bytes;
 use crate::config::{self, Config, ConfigError};
 use crate::driver::{self, CallHistory, DriverParts, Inbox, JournalLog, Snapshot, WorldParts};
 use crate::enrolment::{Credentials, Enroller};
@@ -32,7 +33,7 @@ use crate::executor::{self, Executor, ExecutorParts, RestartPoints};
 use crate::gateway::{Gateway, GatewayParts};
 use crate::message::request::{Hosts, RequestRules};
 use crate::message::response::Responder;
-use crate::peers::{Neighbourhood, PeerEvents, Peers};
+use crate::peers::{BodyLinks, Neighbourhood, PeerEvents, Peers};
 use crate::runtime::interposer::{Interposer, Isolation};
 use crate::runtime::listeners::{Listeners, bind};
 use crate::runtime::process;
@@ -162,6 +163,7 @@ struct Stores {
 /// The ends of a started driver.
 struct DriverEnds {
     gateway: Driver,
+    bodies: Option<Arc<BodyLinks>>,
     port: ExecutorPort,
     transfer: Transfer,
     thread: std::thread::JoinHandle<Result<(), SidecarError>>,
@@ -240,6 +242,7 @@ impl Foundation {
         Ok(Running {
             gateway: self
                 .gateway(ends.gateway, interposer, stores.telemetry)
+                .copying_bodies(ends.bodies)
                 .watching(seen_health),
             http: listeners.http,
             stop_driver,
@@ -307,7 +310,8 @@ impl Foundation {
         let (executions, to_run) = mpsc::channel(EXECUTION_QUEUE);
         let (outcomes, from_executor) = OutcomeSender::channel(EXECUTION_QUEUE);
         let (diverged, heard_diverged) = watch::channel(None);
-        let (peers, peer_events) = self.peers(listener, interposer.isolation())?;
+        let (peers, peer_events) = self.peers(listener, interposer.isolation(), &stores.blobs)?;
+        let bodies = peers.bodies().cloned();
         let retained = self.retained(stores.snapshots, stores.room);
         let world = WorldParts {
             journal,
@@ -345,6 +349,7 @@ impl Foundation {
         };
         Ok(DriverEnds {
             gateway,
+            bodies,
             port,
             transfer,
             thread,
@@ -382,19 +387,22 @@ impl Foundation {
         &self,
         listener: TcpListener,
         isolation: Isolation,
+        blobs: &Arc<BlobStore>,
     ) -> Result<(Peers, PeerEvents), SidecarError> {
         let longest = match self.behavior {
             Behavior::V1 => frame_bytes,
             Behavior::V2 => extended_frame_bytes,
         };
+        let limit = self.config.http.max_body_bytes;
         let neighbourhood = Neighbourhood {
             membership: Arc::clone(&self.membership),
             replica: self.replica,
             addresses: self.config.peers.clone(),
             isolation,
-            longest_frame: longest(self.membership.n(), self.config.http.max_body_bytes),
+            longest_frame: longest(self.membership.n(), buffered_bytes(limit)),
         };
-        Peers::start(neighbourhood, &self.keys.link, listener)
+        let store = (buffered_bytes(limit) < limit).then(|| (Arc::clone(blobs), limit));
+        Peers::start_streaming(neighbourhood, &self.keys.link, listener, store)
     }
 
     fn responder(&self) -> Responder {

@@ -144,6 +144,7 @@ impl Driver {
             let no_room = SubmitError::NotAccepted(NotAccepted::NoRoom);
             return self.remembered(key_hash, id, no_room).await;
         }
+        let blob = request.body.blob();
         let (reply, answer) = oneshot::channel();
         let (dispatched, dispatch) = oneshot::channel();
         let submission = Submission {
@@ -157,13 +158,39 @@ impl Driver {
         };
         let queued = self.queue(submission, dispatch).await;
         queued.map_err(SubmitError::NotAccepted)?;
-        match tokio::time::timeout(self.timeout, answer).await {
+        if let Some(blob) = blob {
+            self.blobs.quota().note_stored(client, &blob);
+        }
+        match self.wait(answer).await {
             Ok(Ok(Ok(Some(certified)))) => Ok(certified),
             Ok(Ok(Ok(None))) => self.remembered(key_hash, id, SubmitError::Undecided).await,
             Ok(Ok(Err(error))) => Err(error),
             // The driver stopped: what it had proposed may still be decided by the others.
             Ok(Err(_)) | Err(_) => Err(SubmitError::Undecided),
         }
+    }
+
+    /// Waits for the driver's reply. Periods in which the app streams a large body do not count.
+    async fn wait(
+        &self,
+        mut answer: oneshot::Receiver<Reply>,
+    ) -> Result<Result<Reply, oneshot::error::RecvError>, tokio::time::error::Elapsed> {
+        loop {
+            let before = self.blobs.executed_bytes();
+            let reply = tokio::time::timeout(self.timeout, &mut answer).await;
+            if reply.is_ok() || self.blobs.executed_bytes() == before {
+                return reply;
+            }
+        }
+    }
+
+    pub(crate) const fn blobs(&self) -> &Arc<BlobStore> {
+        &self.blobs
+    }
+
+    /// Whether the disk has space for more requests of this client.
+    pub(crate) fn has_space_for(&self, client: IpAddr) -> bool {
+        self.blobs.quota().admits(client, || self.room.space())
     }
 
     /// Waits until the driver has sent the request to the other replicas, or has replied itself.

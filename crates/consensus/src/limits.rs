@@ -10,8 +10,10 @@ pub const SEQUENCES: usize = 32;
 
 /// The longest body that a request or an answer holds itself. A longer one lies beside the core.
 pub const INLINE_BYTES: usize = 8 << 10;
-/// The longest body of all: the most that `spec.http.maxBodyBytes` may allow.
+/// The longest body that travels in one frame. Sidecars stream longer ones.
 pub const BLOB_BYTES: usize = 8 << 20;
+/// The longest body of all: the most that `spec.http.maxBodyBytes` may allow.
+pub const BODY_BYTES: usize = 1 << 30;
 /// The longest encoded request: a head of 25 kB, and what it holds of its body.
 pub const REQUEST_BYTES: usize = 36 << 10;
 /// The most header fields of a request.

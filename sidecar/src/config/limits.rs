@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::limits::{BLOB_BYTES, WINDOW};
 
 /// The most connections of clients; fewer where the system gives fewer descriptors.
 pub(crate) const CLIENT_CONNECTIONS: usize = 16_384;
@@ -40,6 +40,34 @@ pub(crate) const fn body_bytes(longest_body: usize) -> usize {
         BODY_BYTES
     }
 }
+
+/// The longest body that is held in memory and sent to peers in one frame; longer ones are streamed.
+/// Up to a limit of [`BLOB_BYTES`] that is every body, as sidecars of earlier releases expect.
+pub(crate) const fn buffered_bytes(max_body_bytes: usize) -> usize {
+    if max_body_bytes <= BLOB_BYTES {
+        max_body_bytes
+    } else {
+        1 << 20
+    }
+}
+
+/// What is read or written of a streamed body at a time.
+pub(crate) const CHUNK_BYTES: usize = 128 << 10;
+
+/// What a streamed body takes: one chunk at the disk, and one at the socket.
+pub(crate) const TRANSFER_BYTES: usize = 2 * CHUNK_BYTES;
+
+/// The pool for the chunks of streamed uploads and downloads.
+pub(crate) const TRANSFERS_BYTES: usize = 16 << 20;
+
+/// Streamed uploads that a gateway copies to its peers and has ordered at a time.
+pub(crate) const COPIED_BODIES: usize = 4;
+
+/// How long an upload may stall, not counting waits for memory.
+pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The lowest average rate of an upload, in bytes per second.
+pub(crate) const SLOWEST_CLIENT: u64 = 16 << 10;
 
 /// How long a request may wait for one pool.
 pub(crate) const MEMORY_WAIT: Duration = Duration::from_mins(1);

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::limits::{NAMES, SEQUENCES};
+use byzantine_consensus::limits::{BLOB_BYTES, NAMES, SEQUENCES};
 use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
 
@@ -82,6 +82,21 @@ impl Lack {
 }
 
 impl Surroundings {
+    /// Has a body fetched from the peer that referred to it.
+    pub(super) fn fetch_blob(&mut self, holder: ReplicaId, blob: Blob) {
+        if self.is_framed(&blob) {
+            self.lacking.want(holder, blob);
+        } else if let Some(links) = self.parts.peers.bodies() {
+            links.want(holder, blob);
+        }
+    }
+
+    /// Whether a body travels in a frame. The driver never reads another.
+    fn is_framed(&self, blob: &Blob) -> bool {
+        let streamed = self.parts.peers.bodies().is_some_and(|it| it.carries(blob));
+        !streamed && blob.length <= BLOB_BYTES as u64
+    }
+
     /// Sends the long bodies of requests that all others are about to hear of.
     pub(super) fn send_bodies(&self, requests: &[Request]) {
         for blob in requests.iter().filter_map(|request| request.body.blob()) {
@@ -126,6 +141,9 @@ impl Surroundings {
     }
 
     fn blob_frame(&self, blob: &Blob) -> Option<bytes::Bytes> {
+        if !self.is_framed(blob) {
+            return None;
+        }
         // Its receiver looks whether these are the bytes.
         let read = self.parts.blobs.read_unchecked(blob);
         let told = |error| tracing::debug!(target: LOG_TARGET, %error, "a peer requested a large body that this replica does not have");

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::RequestId;
+use byzantine_consensus::limits::BLOB_BYTES;
 
 /// What one address may have in flight, requests and answers; one request always may be.
 const SHARE_BYTES: u64 = 1 << 20;
@@ -119,6 +120,8 @@ impl Queue {
             return;
         };
         client.in_flight -= share.bytes;
+        // One download of a gigabyte must not serialize an address for a minute.
+        let length = length.min(BLOB_BYTES as u64);
         client.average = (client.average * (AVERAGED - 1) + length) / AVERAGED;
         if length >= client.longest {
             (client.longest, client.since) = (length, now);

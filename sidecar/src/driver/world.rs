@@ -219,7 +219,7 @@ impl World for Surroundings {
     fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool {
         let here = self.parts.blobs.has(blob);
         if !here {
-            self.lacking.want(holder, *blob);
+            self.fetch_blob(holder, *blob);
         }
         here
     }

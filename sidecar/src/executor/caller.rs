@@ -6,21 +6,22 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem};
 use byzantine_proof::RequestBase;
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::client::AppClient;
+use super::client::{AppClient, CallBody};
 use super::determinism::Inputs;
 use super::failure::CallFailure;
 use super::instance::{Instance, Instances};
 use super::probe::Prober;
+use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal};
+use crate::config::limits::buffered_bytes;
 use crate::config::{App, Behavior, StateKind};
 use crate::message::request::is_safe;
-use crate::message::response::{AppResponse, Responder};
+use crate::message::response::{Received, Responder};
 use crate::storage::blobs::BlobStore;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
@@ -30,14 +31,14 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor";
 /// call can keep all others waiting. It is long because rebuilding an app costs more.
 pub const LATE_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// The most reads that are sent to the app at once. As many responses of `http.maxBodyBytes` are
-/// then in memory, 16 MiB by default.
+/// The most reads that are sent to the app at once. As many responses are then in memory,
+/// each up to the size from which it is streamed.
 const MAX_CONCURRENT: usize = 16;
 
 /// The pause before an app that is busy with a late call is probed again.
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) type CallResult = Result<AppResponse, CallFailure>;
+pub(super) type CallResult = Result<Received, CallFailure>;
 
 /// What a [`Caller`] is made of.
 pub(super) struct CallerParts {
@@ -157,7 +158,7 @@ impl Caller {
         execution: &Execution,
         item: &ExecutionItem,
         ordinal: u64,
-    ) -> Option<http::Request<Full<Bytes>>> {
+    ) -> Option<http::Request<CallBody>> {
         Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs);
         self.request(execution, item, ordinal)
     }
@@ -167,12 +168,16 @@ impl Caller {
         execution: &Execution,
         item: &ExecutionItem,
         ordinal: u64,
-    ) -> Option<http::Request<Full<Bytes>>> {
+    ) -> Option<http::Request<CallBody>> {
         let (request, site) = (&item.request, (self.responder.rules(), self.client.host()));
         let lost = |error| tracing::error!(target: LOG_TARGET, %error, "cannot read the body of a request; check the disk");
+        let buffered = buffered_bytes(self.responder.rules().max_body_bytes()) as u64;
         let body = match &request.body {
-            Body::Inline(bytes) => bytes.clone(),
-            Body::Blob(blob) => self.blobs.read(blob).map_err(lost).ok()?,
+            Body::Inline(bytes) => Either::Left(Full::new(bytes.clone())),
+            Body::Blob(blob) if blob.length <= buffered => {
+                Either::Left(Full::new(self.blobs.read(blob).map_err(lost).ok()?))
+            }
+            Body::Blob(blob) => Either::Right(self.blobs.reader(blob).map_err(lost).ok()?),
         };
         Stamp::new(execution.batch, item.place, ordinal).request(&self.inputs, site, request, body)
     }
@@ -180,20 +185,22 @@ impl Caller {
     /// Sends a call. One that exceeds `app.timeout` continues as the late call.
     pub(super) async fn call(
         &mut self,
-        request: http::Request<Full<Bytes>>,
+        request: http::Request<CallBody>,
         instance: &Instance,
         ordinal: u64,
     ) -> CallResult {
         let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
         let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
         let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
+        let call = CallProgress::new(&self.blobs);
+        let progress = call.progress.clone();
         let exchange = async move {
             client
-                .call(request, (&instances, &sent_to), late_timeout)
+                .call(request, (&instances, &sent_to), (call, late_timeout))
                 .await
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
-        let result = tokio::time::timeout(self.app.timeout, &mut exchange).await;
+        let result = progress.within(self.app.timeout, &mut exchange).await;
         (self.observer)(started.elapsed());
         result.unwrap_or_else(|_| {
             self.late = Some(LateCall {
@@ -234,7 +241,10 @@ impl Caller {
             let request = ordinal(item).and_then(|number| self.request(execution, item, number));
             let Some(request) = request else { continue };
             let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
-            let (instance, limit) = (instance.clone(), self.app.timeout);
+            let (instance, limit) = (
+                instance.clone(),
+                (CallProgress::new(&self.blobs), self.app.timeout),
+            );
             let call = async move { client.call(request, (&instances, &instance), limit).await };
             calls.spawn(async move { (position, call.await) });
         }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use http::{HeaderValue, Method, header};
-use http_body_util::{BodyExt as _, Full};
+use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
@@ -16,11 +16,13 @@ use tokio::net::TcpStream;
 use super::failure::CallFailure;
 use super::instance::{Instance, Instances};
 use super::listening::ListeningSockets;
+use super::response_body::{CallProgress, receive};
 use super::stream::AppStream;
 use super::unread_body;
 use crate::config::Behavior;
-use crate::message::response::{AppBody, AppResponse};
+use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::runtime::tasks::lock;
+use crate::storage::blobs::BlobReader;
 
 /// The most connections kept open: one for each read at once. With one for a call and one for a
 /// question about the app's health, the executor has 18 at most.
@@ -56,13 +58,16 @@ const EXIT_GRACE: Duration = Duration::from_millis(50);
 /// What an answer to a probe may hold.
 const MAX_PROBE_BYTES: usize = 64 * 1024;
 
-type Connection = SendRequest<Full<Bytes>>;
+/// The body of a call: in memory, or streamed from the store.
+pub(super) type CallBody = Either<Full<Bytes>, BlobReader>;
+
+type Connection = SendRequest<CallBody>;
 
 /// The way to the app.
 pub(super) struct AppClient {
     address: String,
     host: String,
-    max_body_bytes: usize,
+    responder: Responder,
     behavior: Behavior,
     stream_limit: Duration,
     /// Absent where the kernel cannot be asked about the app's port.
@@ -83,18 +88,17 @@ impl AppClient {
     pub(super) fn new(
         address: String,
         host: String,
-        max_body_bytes: usize,
-        behavior: Behavior,
+        responder: Responder,
         app_timeout: Duration,
     ) -> Self {
         Self {
             sockets: ListeningSockets::of(&address),
-            behavior,
+            behavior: responder.rules().behavior(),
             // A little longer, so that the call is lost on every replica rather than on some.
             stream_limit: app_timeout + Duration::from_secs(1),
             address,
             host,
-            max_body_bytes,
+            responder,
             idle: Mutex::default(),
             skipping: Mutex::default(),
         }
@@ -114,7 +118,7 @@ impl AppClient {
     }
 
     /// Whether the app is asked to close the connection behind this body.
-    fn is_last(&self, body: &Full<Bytes>, instance: &Instance) -> bool {
+    fn is_last(&self, body: &CallBody, instance: &Instance) -> bool {
         match body.size_hint().exact() {
             Some(0) => false,
             Some(..=SKIPPED_BYTES) => !self.skips_leftovers(instance),
@@ -129,12 +133,19 @@ impl AppClient {
     /// Sends a request to this instance of the app and reads the whole response.
     pub(super) async fn call(
         &self,
-        request: http::Request<Full<Bytes>>,
+        request: http::Request<CallBody>,
         (instances, instance): (&Instances, &Instance),
-        limit: Duration,
-    ) -> Result<AppResponse, CallFailure> {
-        let exchange = self.exchange(request, instances, instance);
-        let result = tokio::time::timeout(limit, exchange).await;
+        (call, limit): (CallProgress, Duration),
+    ) -> Result<Received, CallFailure> {
+        let request = request.map(|body| match body {
+            Either::Right(streamed) => {
+                let call = call.clone();
+                Either::Right(streamed.observed(move |bytes| call.advance(bytes)))
+            }
+            whole @ Either::Left(_) => whole,
+        });
+        let exchange = self.exchange(request, (instances, instance), &call);
+        let result = call.progress.within(limit, exchange).await;
         match result.map_err(|_| CallFailure::TimedOut)? {
             Err(CallFailure::Broken(_))
                 if self.behavior >= Behavior::V2
@@ -181,22 +192,27 @@ impl AppClient {
     }
 
     async fn ask(&self, path: &str) -> Result<AppResponse, CallFailure> {
-        let mut request = http::Request::new(Full::default());
+        let mut request = http::Request::new(Full::<Bytes>::default());
         *request.uri_mut() = path.parse().unwrap_or_default();
         if let Ok(host) = self.host.parse() {
             request.headers_mut().insert(http::header::HOST, host);
         }
         let mut connection = self.connect().await?;
-        let response = connection.send_request(request).await.map_err(broken)?;
-        read(response, MAX_PROBE_BYTES).await.map_err(broken)
+        let response = connection
+            .send_request(request)
+            .await
+            .map_err(CallFailure::of)?;
+        read(response, MAX_PROBE_BYTES)
+            .await
+            .map_err(CallFailure::of)
     }
 
     async fn exchange(
         &self,
-        mut request: http::Request<Full<Bytes>>,
-        instances: &Instances,
-        instance: &Instance,
-    ) -> Result<AppResponse, CallFailure> {
+        mut request: http::Request<CallBody>,
+        (instances, instance): (&Instances, &Instance),
+        call: &CallProgress,
+    ) -> Result<Received, CallFailure> {
         let last = self.is_last(request.body(), instance);
         let is_get = request.method() == Method::GET;
         if last {
@@ -207,12 +223,12 @@ impl AppClient {
             let (mut connection, kept) = self.connection(instances, instance).await?;
             match connection.try_send_request(request).await {
                 Ok(response) if self.behavior >= Behavior::V2 && is_event_stream(&response) => {
-                    return self.read_stream(response, is_get).await;
+                    return self.read_stream(response, is_get, call).await;
                 }
                 Ok(response) => {
-                    let response = read(response, self.max_body_bytes).await.map_err(broken)?;
+                    let response = receive(response, &self.responder, call).await?;
                     if !last {
-                        self.keep(connection, instance, &response);
+                        self.keep(connection, instance, &response.response);
                     }
                     return Ok(response);
                 }
@@ -220,7 +236,7 @@ impl AppClient {
                     // Nothing was written: the app had closed the connection while it was idle.
                     Some(unsent) if kept => request = unsent,
                     Some(_) => return Err(CallFailure::NotSent(error.into_error())),
-                    None => return Err(broken(error.into_error())),
+                    None => return Err(CallFailure::of(error.into_error())),
                 },
             }
         }
@@ -232,14 +248,14 @@ impl AppClient {
         &self,
         response: hyper::Response<Incoming>,
         is_get: bool,
-    ) -> Result<AppResponse, CallFailure> {
+        call: &CallProgress,
+    ) -> Result<Received, CallFailure> {
         if is_get {
             return Err(CallFailure::EventStream);
         }
-        let read = tokio::time::timeout(self.stream_limit, read(response, self.max_body_bytes));
-        read.await
-            .map_err(|_| CallFailure::EventStream)?
-            .map_err(broken)
+        let read =
+            tokio::time::timeout(self.stream_limit, receive(response, &self.responder, call));
+        read.await.map_err(|_| CallFailure::EventStream)?
     }
 
     /// A connection to this instance of the app, and whether it was used before.
@@ -356,12 +372,4 @@ async fn read(response: hyper::Response<Incoming>, limit: usize) -> hyper::Resul
         headers: head.headers,
         body,
     })
-}
-
-fn broken(error: hyper::Error) -> CallFailure {
-    if error.is_parse() || error.is_parse_too_large() || error.is_parse_status() {
-        CallFailure::Unreadable(error)
-    } else {
-        CallFailure::Broken(error)
-    }
 }

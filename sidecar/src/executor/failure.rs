@@ -28,6 +28,9 @@ pub(super) enum CallFailure {
     /// The response is an event stream without an end, which was closed: it was executed.
     #[error("the app responded with an event stream")]
     EventStream,
+    /// The response is large and this replica's disk did not take it: it was executed.
+    #[error("cannot store the app's large response; free disk space: {0}")]
+    Unstored(#[source] io::Error),
     /// `app.timeout` passed, and the app still works on it.
     #[error("the app takes longer than app.timeout")]
     Late,
@@ -37,11 +40,20 @@ pub(super) enum CallFailure {
 }
 
 impl CallFailure {
+    /// The failure of an exchange that had begun.
+    pub(super) fn of(error: hyper::Error) -> Self {
+        if error.is_parse() || error.is_parse_too_large() || error.is_parse_status() {
+            Self::Unreadable(error)
+        } else {
+            Self::Broken(error)
+        }
+    }
+
     /// Whether the app is done with the call, so that the failure is its result.
     pub(super) fn is_final(&self) -> bool {
         matches!(
             self,
-            Self::Unreadable(_) | Self::Dropped | Self::EventStream
+            Self::Unreadable(_) | Self::Dropped | Self::EventStream | Self::Unstored(_)
         )
     }
 

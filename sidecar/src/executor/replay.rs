@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Place, Sequence};
 
 use super::app_state::AppState;
@@ -230,7 +231,8 @@ impl Replayer {
 
     /// An answer with its long content, as far as that can be read: it only makes a message exact.
     fn with_content(&self, answer: &Answer) -> Answer {
-        let long = answer.blob().and_then(|blob| self.blobs.read(&blob).ok());
+        let short = answer.blob().filter(|it| it.length <= BLOB_BYTES as u64);
+        let long = short.and_then(|blob| self.blobs.read(&blob).ok());
         Answer {
             content: long.unwrap_or_else(|| answer.content.clone()),
             ..answer.clone()

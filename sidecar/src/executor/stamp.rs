@@ -1,10 +1,8 @@
 //! The HTTP request that the app receives for an ordered one.
 
-use bytes::Bytes;
 use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, UnixMillis};
 use byzantine_proof::Digest;
 use http::{HeaderName, HeaderValue, header};
-use http_body_util::Full;
 
 use crate::config::Behavior;
 use crate::executor::determinism::Inputs;
@@ -38,13 +36,13 @@ impl Stamp {
 
     /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,
     /// which canonical ones always are.
-    pub(super) fn request(
+    pub(super) fn request<B>(
         &self,
         inputs: &Inputs,
         (rules, fixed_host): (&RequestRules, &str),
         request: &Request,
-        body: Bytes,
-    ) -> Option<http::Request<Full<Bytes>>> {
+        body: B,
+    ) -> Option<http::Request<B>> {
         let key = rules.key_field(request)?;
         let mut builder = http::Request::builder()
             .method(request.method.as_str())
@@ -66,10 +64,13 @@ impl Stamp {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }
-        if body.is_empty() && rules.behavior() >= Behavior::V2 && expects_content(&request.method) {
+        if request.body.length() == 0
+            && rules.behavior() >= Behavior::V2
+            && expects_content(&request.method)
+        {
             builder = builder.header(header::CONTENT_LENGTH, 0);
         }
-        builder.body(Full::new(body)).ok()
+        builder.body(body).ok()
     }
 }
 

@@ -12,7 +12,7 @@ use byzantine_consensus::limits::INLINE_BYTES;
 use super::budget::{Budget, Charge, Exhausted};
 use crate::config::limits::{
     ADMITTED_BYTES, MEMORY_WAIT, QUEUED_BYTES, REQUEST_OVERHEAD, STREAMED_BYTES, STREAMED_WAIT,
-    UPLOAD_BUFFER_BYTES, body_bytes,
+    TRANSFERS_BYTES, UPLOAD_BUFFER_BYTES, body_bytes,
 };
 use crate::message::problem::{Problem, ProblemKind};
 use crate::runtime::connection_limit::Visitor;
@@ -34,6 +34,8 @@ pub(super) struct Pools {
     admitted: Arc<Budget>,
     /// Large request bodies, until their requests are answered.
     pub(super) bodies: Arc<Budget>,
+    /// The chunks of bodies that are streamed to and from the disk.
+    pub(super) transfers: Arc<Budget>,
     /// Large responses, until they are sent.
     pub(super) responses: Arc<Budget>,
     /// Responses that are streamed from the app on unordered paths.
@@ -56,7 +58,7 @@ pub(super) struct Admission {
 }
 
 impl Pools {
-    /// Pools for bodies of up to `longest_body` bytes.
+    /// Pools for in-memory bodies of up to `longest_body` bytes.
     pub(super) fn new(longest_body: usize) -> Self {
         let pool = |bytes| Budget::new(bytes, MEMORY_WAIT);
         Self {
@@ -64,6 +66,7 @@ impl Pools {
             uploads: pool(UPLOAD_BUFFER_BYTES),
             admitted: pool(ADMITTED_BYTES),
             bodies: pool(body_bytes(longest_body)),
+            transfers: pool(TRANSFERS_BYTES),
             responses: pool(body_bytes(longest_body)),
             streamed: Budget::new(STREAMED_BYTES, STREAMED_WAIT),
         }

@@ -1,75 +1,167 @@
-//! Reading a request's body within its limits of size and time.
+//! Reads a request's body within its limits of size and time: into memory if it is small, and into
+//! the store otherwise.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use byzantine_consensus::limits::INLINE_BYTES;
+use http::{HeaderMap, header};
 use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::RequestBody;
-use super::admission::{deadline, overloaded};
+use super::admission::{Pools, overloaded};
 use super::budget::Charge;
+use crate::config::limits::{BODY_TIMEOUT, SLOWEST_CLIENT, TRANSFER_BYTES, buffered_bytes};
 use crate::message::problem::{Problem, ProblemKind};
-
-/// How long a body may take to arrive, not counting waits for memory.
-const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+use crate::runtime::connection_limit::Visitor;
+use crate::runtime::progress::Progress;
+use crate::runtime::tasks::beside;
+use crate::storage::blobs::{BlobStore, NoSpace, Pinned, Reservation, Sender, Spool};
 
 /// How long what nobody wants is read, so that the client gets to read the refusal.
-const DISCARD_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const DISCARD_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How much of it is read.
+/// How much of it is read before the refusal is sent.
 const MAX_DISCARDED: usize = 16 * 1024 * 1024;
 
-/// The whole body. Bytes beyond what admission covers are charged as they arrive, and reading
-/// pauses while there is no memory for them.
-pub(super) async fn read(
-    mut body: RequestBody,
-    limit: usize,
-    charge: &mut Charge,
-) -> Result<Bytes, Problem> {
-    let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    if announced <= limit
-        && let Some(read) = collect(&mut body, limit, charge).await.transpose()
-    {
-        return read;
-    }
-    // Too slow a client only does without the explanation.
-    let _ = tokio::time::timeout(DISCARD_TIMEOUT, discard(&mut body)).await;
-    let detail = format!("The body has more than the {limit} bytes that are allowed.");
-    Err(Problem::new(ProblemKind::BodyTooLarge, detail))
+/// When to try again after a refusal for lack of disk space, in seconds.
+const DISK_RETRY_SECONDS: u32 = 60;
+
+/// A body that has arrived.
+pub(super) enum Upload {
+    Memory(Bytes),
+    Stored(Stored),
 }
 
-/// `None` when there are more than `limit` bytes.
-async fn collect(
-    body: &mut RequestBody,
-    limit: usize,
-    charge: &mut Charge,
-) -> Result<Option<Bytes>, Problem> {
-    let announced = body.size_hint().exact();
-    let announced = announced.and_then(|length| usize::try_from(length).ok());
-    let (started, mut content) = (Instant::now(), BytesMut::new());
-    loop {
-        let frame = timeout_at(deadline(started, BODY_TIMEOUT, charge), body.frame()).await;
-        let Some(frame) = frame.map_err(|_| slow())? else {
-            return Ok(Some(content.freeze()));
+/// A body in the store, and what it holds until its request is over.
+pub(super) struct Stored {
+    pub(super) pinned: Pinned,
+    _space: Reservation,
+    _buffers: Charge,
+}
+
+/// Reads one body.
+pub(super) struct Reader<'a> {
+    pub(super) limit: usize,
+    pub(super) visitor: &'a Visitor,
+    pub(super) memory: &'a Pools,
+    pub(super) blobs: &'a Arc<BlobStore>,
+    /// Covers a body in memory beyond what admission covers. Reading pauses while it waits.
+    pub(super) charge: &'a mut Charge,
+}
+
+/// A body that is arriving.
+struct Arriving {
+    body: RequestBody,
+    announced: Option<usize>,
+    length: usize,
+    progress: Progress,
+}
+
+impl Reader<'_> {
+    /// A body that is announced as too large is refused before any of it is requested.
+    pub(super) async fn read(
+        mut self,
+        headers: &HeaderMap,
+        body: RequestBody,
+    ) -> Result<Upload, Problem> {
+        let announced = body.size_hint().exact();
+        let mut arriving = Arriving {
+            announced: announced.map(|length| usize::try_from(length).unwrap_or(usize::MAX)),
+            body,
+            length: 0,
+            progress: Progress::new(SLOWEST_CLIENT),
         };
-        let frame = frame.map_err(|error| broken(&*error))?;
-        let Some(data) = frame.data_ref() else {
-            continue;
+        let read = match arriving.announced {
+            Some(length) if length > self.limit => Err(too_large(self.limit)),
+            Some(length) if length > buffered_bytes(self.limit) => {
+                self.spool(&mut arriving, Bytes::new()).await
+            }
+            _ => self.collect(&mut arriving).await,
         };
-        if data.len() > limit - content.len() {
-            return Ok(None);
+        // Reading would send 100 Continue to a client that waits for it.
+        let awaited = arriving.length > 0 || !headers.contains_key(header::EXPECT);
+        let short = arriving.announced.is_none_or(|it| it <= MAX_DISCARDED);
+        let oversized = |problem: &Problem| problem.kind == ProblemKind::BodyTooLarge;
+        if awaited && short && read.as_ref().is_err_and(oversized) {
+            // Too slow a client only does without the explanation.
+            let _ = tokio::time::timeout(DISCARD_TIMEOUT, discard(&mut arriving.body)).await;
         }
-        let covered = content.len().max(INLINE_BYTES);
-        let uncovered = (content.len() + data.len()).saturating_sub(covered);
-        if uncovered > 0 {
-            let remaining = announced.unwrap_or(limit).saturating_sub(covered);
-            let grown = charge.grow(uncovered, remaining).await;
-            grown.map_err(|_| overloaded())?;
+        read
+    }
+
+    async fn collect(&mut self, arriving: &mut Arriving) -> Result<Upload, Problem> {
+        let (buffered, mut content) = (buffered_bytes(self.limit), BytesMut::new());
+        while let Some(data) = self.next(arriving, Duration::ZERO).await? {
+            let covered = content.len().max(INLINE_BYTES);
+            content.extend_from_slice(&data);
+            if content.len() > buffered {
+                return self.spool(arriving, content.freeze()).await;
+            }
+            if content.len() > covered {
+                let remaining = arriving.announced.unwrap_or(buffered) - covered;
+                let grown = self.charge.grow(content.len() - covered, remaining).await;
+                grown.map_err(|_| overloaded())?;
+            }
         }
-        content.extend_from_slice(data);
+        Ok(Upload::Memory(content.freeze()))
+    }
+
+    /// Stores `first` and the rest of the body.
+    async fn spool(&mut self, arriving: &mut Arriving, first: Bytes) -> Result<Upload, Problem> {
+        let buffers = self.memory.transfers.charge(self.visitor, TRANSFER_BYTES);
+        let buffers = buffers.await.map_err(|_| overloaded())?;
+        let (sender, announced) = (Sender::Client(self.visitor.address()), arriving.announced);
+        let quota = self.blobs.quota();
+        let reserved = quota.reserve(sender, announced.unwrap_or(0) as u64);
+        let mut space = reserved.map_err(no_space)?;
+        let (mut spool, mut next) = (Spool::new(self.blobs), Some(first));
+        while let Some(data) = next {
+            space.consume(data.len()).map_err(no_space)?;
+            spool.write(&data).await.map_err(|it| unstored(&it))?;
+            if data.len() == arriving.length {
+                self.charge.set(0);
+            }
+            drop(data);
+            next = self.next(arriving, buffers.waited()).await?;
+        }
+        let file = spool.into_file().await.map_err(|it| unstored(&it))?;
+        let pinned = beside(move || file.finish()).await;
+        Ok(Upload::Stored(Stored {
+            pinned: pinned.map_err(|it| unstored(&it))?,
+            _space: space,
+            _buffers: buffers,
+        }))
+    }
+
+    /// The next bytes. Waits for memory, `waited` and that of the charge, extend the timeout.
+    async fn next(
+        &self,
+        arriving: &mut Arriving,
+        waited: Duration,
+    ) -> Result<Option<Bytes>, Problem> {
+        loop {
+            let timeout = BODY_TIMEOUT + waited + self.charge.waited();
+            let frame = timeout_at(arriving.progress.deadline(timeout), arriving.body.frame());
+            let Some(frame) = frame.await.map_err(|_| slow())? else {
+                return Ok(None);
+            };
+            let Ok(data) = frame.map_err(|error| broken(&*error))?.into_data() else {
+                continue;
+            };
+            arriving.length += data.len();
+            if arriving.length > self.limit {
+                return Err(too_large(self.limit));
+            }
+            arriving.progress.advance(data.len());
+            if arriving.length > INLINE_BYTES {
+                self.visitor.expect_silence(0);
+            }
+            return Ok(Some(data));
+        }
     }
 }
 
@@ -83,10 +175,29 @@ async fn discard(body: &mut RequestBody) {
     }
 }
 
+fn too_large(limit: usize) -> Problem {
+    let detail = format!("The body has more than the {limit} bytes that are allowed.");
+    Problem::new(ProblemKind::BodyTooLarge, detail)
+}
+
+pub(super) fn no_space(_: NoSpace) -> Problem {
+    let detail = "The request was not run: this replica is short of disk space, or large bodies \
+                  from your address have used their share of it. The operator can enlarge the \
+                  ledger volume.";
+    Problem::new(ProblemKind::NotAccepted, detail).retry_after(DISK_RETRY_SECONDS)
+}
+
+pub(super) fn unstored(error: &std::io::Error) -> Problem {
+    tracing::warn!(%error, "cannot store the large body of a request");
+    let detail = format!("The request was not run: this replica cannot store its body: {error}.");
+    Problem::new(ProblemKind::NotAccepted, detail).retry_after(DISK_RETRY_SECONDS)
+}
+
 fn slow() -> Problem {
     let detail = format!(
-        "The body did not arrive within {} seconds.",
-        BODY_TIMEOUT.as_secs()
+        "The body stalled for {} seconds, or arrived at less than {} KiB per second.",
+        BODY_TIMEOUT.as_secs(),
+        SLOWEST_CLIENT >> 10
     );
     Problem::new(ProblemKind::SlowRequest, detail)
 }

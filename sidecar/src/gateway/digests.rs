@@ -3,6 +3,8 @@
 //! SHA-1 is collision-broken. It is told to clients that ask for it, always beside SHA-256, and
 //! decides nothing.
 
+use std::io;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use byzantine_proof::Digest;
@@ -10,6 +12,8 @@ use http::{HeaderMap, HeaderValue};
 use sfv::{BareItem, Dictionary, ListEntry, Parser};
 use sha1::{Digest as _, Sha1};
 use sha2::Sha512;
+
+use crate::storage::blobs::BlobReader;
 
 /// Which digests a client asked for in `Want-Repr-Digest`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -45,13 +49,48 @@ impl WantedDigests {
 
     /// `Repr-Digest` for a whole representation, if anything was asked for; its SHA-256 is known.
     pub(super) fn repr_digest(self, known: Digest, content: &[u8]) -> Option<HeaderValue> {
-        let mut digests = self.any.then(|| sha_256(known))?;
-        if self.sha_512 {
-            digests.push_str(&member("sha-512", &Sha512::digest(content)));
+        let mut hashers = self.hashers();
+        hashers.update(content);
+        self.any.then(|| hashers.finish(known))?
+    }
+
+    /// The same for a stored body, which is read only if another digest is wanted. It blocks.
+    pub(super) fn stored_repr_digest(
+        self,
+        known: Digest,
+        body: BlobReader,
+    ) -> io::Result<Option<HeaderValue>> {
+        let mut hashers = self.hashers();
+        if self.sha_1 || self.sha_512 {
+            body.scan(|chunk| hashers.update(chunk))?;
         }
-        if self.sha_1 {
-            digests.push_str(&member("sha", &Sha1::digest(content)));
+        Ok(self.any.then(|| hashers.finish(known)).flatten())
+    }
+
+    fn hashers(self) -> Hashers {
+        Hashers {
+            sha_512: self.sha_512.then(Sha512::new),
+            sha_1: self.sha_1.then(Sha1::new),
         }
+    }
+}
+
+/// Computes the digests that the leaf does not have.
+struct Hashers {
+    sha_512: Option<Sha512>,
+    sha_1: Option<Sha1>,
+}
+
+impl Hashers {
+    fn update(&mut self, bytes: &[u8]) {
+        self.sha_512.iter_mut().for_each(|it| it.update(bytes));
+        self.sha_1.iter_mut().for_each(|it| it.update(bytes));
+    }
+
+    fn finish(self, known: Digest) -> Option<HeaderValue> {
+        let mut digests = sha_256(known);
+        digests.extend(self.sha_512.map(|it| member("sha-512", &it.finalize())));
+        digests.extend(self.sha_1.map(|it| member("sha", &it.finalize())));
         HeaderValue::from_str(&digests).ok()
     }
 }

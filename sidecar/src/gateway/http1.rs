@@ -21,6 +21,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Gateway;
 use super::admission::{self, Admission};
+use super::body::DISCARD_TIMEOUT;
 use super::budget::{Charge, Exhausted};
 use super::strict_http1::Violation;
 use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
@@ -88,6 +89,10 @@ impl Connection {
         let admission = self.gateway.memory.admit(&self.visitor, size).await?;
         drop(held);
         let reusable = Box::pin(self.exchange(admission)).await;
+        if !reusable && self.stream.is_within_body() {
+            // Closing with unread input would reset the connection before the client has read.
+            let _ = timeout(DISCARD_TIMEOUT, self.stream.discard_all()).await;
+        }
         Ok((!reusable).then_some(End::Closed))
     }
 

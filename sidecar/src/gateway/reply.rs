@@ -66,10 +66,10 @@ pub fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
     }
 }
 
-/// The certified answer with its content and its proof.
+/// The certified answer with its content, or the first chunk of that, and its proof.
 pub(super) fn certified(
     certified: &Proved,
-    content: Bytes,
+    (content, repr_digest): (Bytes, impl FnOnce(Digest) -> Option<HeaderValue>),
     asked: &Asked,
     transport: ProofTransport,
 ) -> Reply {
@@ -80,7 +80,7 @@ pub(super) fn certified(
     };
     let mut reply = head(&leaf, block.fields());
     let (status, headers) = (reply.status(), reply.headers_mut());
-    add_missing(headers, asked, status, (leaf.content, &content));
+    add_missing(headers, asked, status, (leaf.content, repr_digest));
     add_proof(headers, certified, &leaf, transport);
     if asked.method != Method::HEAD {
         *reply.body_mut() = content;
@@ -111,7 +111,7 @@ fn add_missing(
     headers: &mut HeaderMap,
     asked: &Asked,
     status: StatusCode,
-    (known, content): (Digest, &[u8]),
+    (known, repr_digest): (Digest, impl FnOnce(Digest) -> Option<HeaderValue>),
 ) {
     name_key(headers, &asked.key);
     let readable = matches!(asked.method, Method::GET | Method::POST);
@@ -120,11 +120,7 @@ fn add_missing(
     }
     let whole = !matches!(status.as_u16(), 204 | 206 | 304) && asked.method != Method::HEAD;
     if whole {
-        add_digest(
-            headers,
-            "repr-digest",
-            asked.digests.repr_digest(known, content),
-        );
+        add_digest(headers, "repr-digest", repr_digest(known));
     }
 }
 

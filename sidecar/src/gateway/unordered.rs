@@ -11,22 +11,27 @@ use bytes::Bytes;
 use byzantine_consensus::{Body, Request};
 use byzantine_proof::is_hop_by_hop;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, header};
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
 use crate::config::Behavior;
+use crate::config::limits::SLOWEST_CLIENT;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::RequestRules;
+use crate::runtime::progress::Progress;
+use crate::storage::blobs::{BlobReader, BlobStore};
 
 /// How long the head of a response may take; its body may take for ever.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 
+type SentBody = Either<Full<Bytes>, BlobReader>;
+
 /// The way past the agreement.
 pub(super) struct Unordered {
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: Client<HttpConnector, SentBody>,
     address: String,
     host: String,
     paths: BTreeSet<String>,
@@ -57,12 +62,25 @@ impl Unordered {
     pub(super) async fn pass(
         &self,
         request: &Request,
-        rules: &RequestRules,
+        (rules, blobs): (&RequestRules, &BlobStore),
     ) -> Result<Response<Incoming>, Problem> {
+        let progress = Progress::new(SLOWEST_CLIENT);
+        let body = match &request.body {
+            Body::Inline(bytes) => Either::Left(Full::new(bytes.clone())),
+            Body::Blob(blob) => {
+                let reader = blobs
+                    .reader(blob)
+                    .map_err(|error| unavailable(&error.to_string()))?;
+                let progress = progress.clone();
+                Either::Right(reader.observed(move |bytes| progress.advance(bytes)))
+            }
+        };
         let sent = self
-            .request(request, rules)
+            .request(request, rules, body)
             .ok_or_else(|| unavailable("the request has no URL"))?;
-        let answered = tokio::time::timeout(HEAD_TIMEOUT, self.client.request(sent)).await;
+        let answered = progress
+            .within(HEAD_TIMEOUT, self.client.request(sent))
+            .await;
         let answered = answered.map_err(|_| unavailable("it did not respond within 30 seconds"))?;
         let mut response = answered.map_err(|error| unavailable(&error.to_string()))?;
         drop_connection_fields(response.headers_mut());
@@ -73,7 +91,8 @@ impl Unordered {
         &self,
         request: &Request,
         rules: &RequestRules,
-    ) -> Option<http::Request<Full<Bytes>>> {
+        body: SentBody,
+    ) -> Option<http::Request<SentBody>> {
         let mut builder = http::Request::builder()
             .method(request.method.as_str())
             .uri(format!("http://{}{}", self.address, request.target));
@@ -88,11 +107,7 @@ impl Unordered {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }
-        let Body::Inline(body) = &request.body else {
-            // A body becomes a name only on the way to the agreement.
-            return None;
-        };
-        builder.body(Full::new(body.clone())).ok()
+        builder.body(body).ok()
     }
 }
 

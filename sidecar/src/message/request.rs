@@ -23,6 +23,7 @@ use crate::message::idempotency::key_of;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::telemetry::unix_milliseconds;
 
+pub(crate) use content_digest::{check_sha512, names_sha512};
 use context::Context;
 pub(crate) use context::claimed_sites;
 pub use hosts::{Hosts, InvalidHost};
@@ -110,14 +111,14 @@ impl RequestRules {
     /// # Errors
     /// The problem that the client is told.
     pub fn canonicalise(&self, head: &Parts, body: Bytes) -> Result<Request, Problem> {
-        self.canonicalise_at(head, body, UnixMillis(unix_milliseconds()))
+        self.canonicalise_at(head, Body::Inline(body), UnixMillis(unix_milliseconds()))
     }
 
     /// The same, where a key that has to be made ends a minute after `now`.
     pub(crate) fn canonicalise_at(
         &self,
         head: &Parts,
-        body: Bytes,
+        body: Body,
         now: UnixMillis,
     ) -> Result<Request, Problem> {
         check_orderable(head)?;
@@ -130,7 +131,7 @@ impl RequestRules {
             method: head.method.as_str().to_owned(),
             target: target(head)?,
             headers: forwarded(&sent, &self.dropped).into_iter().collect(),
-            body: Body::Inline(body),
+            body,
             key: key.as_str().to_owned(),
         };
         if let Some(hosts) = &self.hosts {

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use byzantine_consensus::limits::KEY_BYTES;
-use byzantine_consensus::{Answer, Request, Sequence};
+use byzantine_consensus::{Answer, Blob, Body, Request, Sequence};
 use byzantine_proof::{
     Digest, FieldBlock, LeafKind, RequestBase, RequestFields, ResponseLeaf, ServiceName,
     decode_content,
@@ -48,6 +48,22 @@ pub enum AppBody {
     TooLarge,
 }
 
+/// A response as the executor received it.
+#[derive(Debug)]
+pub(crate) struct Received {
+    pub(crate) response: AppResponse,
+    /// Takes the place of the response's body.
+    pub(crate) spooled: Option<Spooled>,
+}
+
+/// A body that was streamed, and whose content codings were undone on the way.
+#[derive(Debug)]
+pub(crate) enum Spooled {
+    Content(Body),
+    /// It is malformed, has an unknown coding, or decodes to more than the service's limit.
+    Undecodable,
+}
+
 /// Builds answers; equal on all replicas of a service.
 #[derive(Debug, Clone)]
 pub struct Responder {
@@ -61,7 +77,7 @@ struct Draft {
     kind: LeafKind,
     status: StatusCode,
     fields: FieldBlock,
-    content: Bytes,
+    content: Body,
     state: Option<Digest>,
 }
 
@@ -92,7 +108,17 @@ impl Responder {
 
     /// The answer that the app's response makes.
     pub fn answer(&self, place: Place, request: &Request, response: AppResponse) -> Answer {
-        self.answer_admitted(place, request, &self.base(request), response)
+        let received = Received {
+            response,
+            spooled: None,
+        };
+        self.answer_admitted(place, request, &self.base(request), received)
+    }
+
+    /// The content codings of a response that must be undone.
+    pub(crate) fn codings(&self, headers: &HeaderMap) -> Option<String> {
+        let coded = headers.contains_key(header::CONTENT_ENCODING);
+        coded.then(|| ResponseFields::select(headers, &self.dropped).codings())?
     }
 
     /// The same with the base that [`Responder::admit`] gave.
@@ -101,7 +127,7 @@ impl Responder {
         place: Place,
         request: &Request,
         base: &RequestBase,
-        response: AppResponse,
+        response: Received,
     ) -> Answer {
         match self.draft(request, &base.fields, response) {
             Ok(draft) => self.seal(place, request, base, draft),
@@ -184,7 +210,7 @@ impl Responder {
             kind,
             status: why.kind.status(),
             fields: block.expect("two short fields and no request fields make a block"),
-            content: if head { Bytes::new() } else { why.to_json() },
+            content: Body::Inline(if head { Bytes::new() } else { why.to_json() }),
             state: None,
         };
         self.seal(place, request, &base, draft)
@@ -204,7 +230,7 @@ impl Responder {
         &self,
         request: &Request,
         request_fields: &RequestFields,
-        response: AppResponse,
+        Received { response, spooled }: Received,
     ) -> Result<Draft, Problem> {
         let status = response.status;
         if !(200..=999).contains(&status.as_u16()) {
@@ -215,12 +241,26 @@ impl Responder {
         if request.method == "HEAD" && self.rules.behavior() >= Behavior::V2 {
             fields.keep_length(&response.headers, &self.dropped);
         }
-        let body = whole(response.body, self.rules.max_body_bytes())?;
-        let mut content = if bodiless { Bytes::new() } else { body };
-        if let Some(codings) = fields.codings() {
+        let limit = self.rules.max_body_bytes();
+        let body = whole(response.body, limit)?;
+        let body = if bodiless { Bytes::new() } else { body };
+        let codings = fields.codings();
+        if codings.is_some() {
             fields.forget_coding();
-            content = decoded(&codings, status, &content, self.rules.max_body_bytes())?;
         }
+        let content = match (codings, spooled.filter(|_| !bodiless)) {
+            (Some(_), _) if status == StatusCode::PARTIAL_CONTENT => {
+                return Err(unusable(
+                    "It is a part (206) of compressed content, which cannot be decoded.",
+                ));
+            }
+            (_, Some(Spooled::Content(content))) => content,
+            (codings, Some(Spooled::Undecodable)) => {
+                return Err(undecodable(&codings.unwrap_or_default(), limit));
+            }
+            (Some(codings), None) => Body::Inline(decoded(&codings, &body, limit)?),
+            (None, None) => Body::Inline(body),
+        };
         let state = fields.take_state();
         fields.forbid_caching_by_default();
         let fields = fields.block(request_fields.clone(), self.rules.behavior())?;
@@ -237,6 +277,10 @@ impl Responder {
     fn seal(&self, place: Place, request: &Request, base: &RequestBase, draft: Draft) -> Answer {
         let valid_key = self.rules.behavior() > Behavior::V1 || request.key.len() <= KEY_BYTES;
         let key = request.key_hash().filter(|_| valid_key);
+        let (name, content) = match draft.content {
+            Body::Inline(bytes) => (Blob::of(&bytes), bytes),
+            Body::Blob(blob) => (blob, Bytes::new()),
+        };
         let leaf = ResponseLeaf {
             service: self.service.clone(),
             sequence: place.sequence.0,
@@ -249,14 +293,14 @@ impl Responder {
             request: base.digest,
             status: draft.status.as_u16(),
             fields: draft.fields.digest(),
-            content_length: draft.content.len() as u64,
-            content: Digest::of(&draft.content),
+            content_length: name.length,
+            content: name.digest,
             state: draft.state,
         };
         Answer {
             leaf: Bytes::from(leaf.to_text()),
             fields: Bytes::from(draft.fields.to_text()),
-            content: draft.content,
+            content,
         }
     }
 }
@@ -271,28 +315,20 @@ fn whole(body: AppBody, limit: usize) -> Result<Bytes, Problem> {
 }
 
 /// The content without the codings that the app applied although it was asked for `identity`.
-fn decoded(
-    codings: &str,
-    status: StatusCode,
-    body: &Bytes,
-    limit: usize,
-) -> Result<Bytes, Problem> {
-    if status == StatusCode::PARTIAL_CONTENT {
-        return Err(unusable(
-            "It is a part (206) of compressed content, which cannot be decoded.",
-        ));
-    }
+fn decoded(codings: &str, body: &Bytes, limit: usize) -> Result<Bytes, Problem> {
     if body.is_empty() {
         return Ok(Bytes::new());
     }
     let content = decode_content(codings, body, limit as u64).map(Bytes::from);
-    content.ok_or_else(|| {
-        let codings = codings.escape_default();
-        unusable(&format!(
-            "It came with the content coding `{codings}` although `identity` was asked for; only \
+    content.ok_or_else(|| undecodable(codings, limit))
+}
+
+fn undecodable(codings: &str, limit: usize) -> Problem {
+    let codings = codings.escape_default();
+    unusable(&format!(
+        "It came with the content coding `{codings}` although `identity` was asked for; only \
              valid gzip and deflate data are decoded, up to {limit} bytes."
-        ))
-    })
+    ))
 }
 
 /// A certified 502 saying why the app's response is none.

@@ -16,6 +16,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::PeerEvent;
+use super::bodies::BodyLinks;
 use super::framing::{Room, read_frame};
 use super::identity::Identity;
 use super::pinning::member_of;
@@ -38,6 +39,7 @@ pub(super) async fn run(
     events: Events,
     isolation: Isolation,
     longest_frame: usize,
+    bodies: Option<Arc<BodyLinks>>,
 ) {
     let Ok(acceptor) = identity.acceptor() else {
         // It was made once already when the identity was.
@@ -46,6 +48,7 @@ pub(super) async fn run(
     let room = || Arc::new(Room::new(longest_frame));
     let rooms: Vec<_> = events.iter().map(|_| room()).collect();
     let (mut handshakes, mut readers) = (JoinSet::new(), Readers::default());
+    let mut transfers = JoinSet::new();
     let places = Places::new(HANDSHAKES, HANDSHAKE_TIMEOUT);
     loop {
         tokio::select! {
@@ -57,10 +60,16 @@ pub(super) async fn run(
                 let handshake = handshake(stream, acceptor.clone(), Arc::clone(&identity));
                 handshakes.spawn(place.hold(handshake));
             }
+            Some(_) = transfers.join_next() => {}
             Some(done) = handshakes.join_next() => {
                 let Ok(Some(Some((peer, stream)))) = done else { continue };
                 let place = usize::from(peer.0);
-                if let Some(Some((events, heard))) = events.get(place) {
+                if stream.get_ref().1.alpn_protocol().is_some() {
+                    if let Some(bodies) = bodies.clone() {
+                        let served = bodies.serve(peer, stream.into());
+                        transfers.spawn(until_isolated(served, isolation.clone()));
+                    }
+                } else if let Some(Some((events, heard))) = events.get(place) {
                     heard.notify_one();
                     let reading = read(stream, events.clone(), Arc::clone(&rooms[place]));
                     readers.replace(peer, until_isolated(reading, isolation.clone()));

@@ -53,6 +53,15 @@ impl Identity {
 
     /// Dials one member and nobody else.
     pub(super) fn connector(&self, peer: ReplicaId) -> Result<TlsConnector, rustls::Error> {
+        self.connector_for(peer, &[])
+    }
+
+    /// The same, offering these application protocols.
+    pub(super) fn connector_for(
+        &self,
+        peer: ReplicaId,
+        protocols: &[&[u8]],
+    ) -> Result<TlsConnector, rustls::Error> {
         let pinned = Pinned::new(self.membership.member(peer), &self.provider);
         let builder = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&rustls::version::TLS13])?
@@ -62,6 +71,7 @@ impl Identity {
             builder.with_client_auth_cert(vec![self.certificate.clone()], self.private_key())?;
         config.resumption = rustls::client::Resumption::disabled();
         config.enable_sni = false;
+        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
         Ok(TlsConnector::from(Arc::new(config)))
     }
 
@@ -74,6 +84,7 @@ impl Identity {
             builder.with_single_cert(vec![self.certificate.clone()], self.private_key())?;
         // Every connection proves its key afresh.
         config.send_tls13_tickets = 0;
+        config.alpn_protocols = vec![super::bodies::PROTOCOL.to_vec()];
         Ok(config)
     }
 

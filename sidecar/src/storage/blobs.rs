@@ -4,12 +4,16 @@
 //! [`BlobStore::sync`] comes before the journal's. The ledger says what it needs no more. All else
 //! goes only when the journal has just been renewed, and so names nothing that the core does not.
 
+mod quota;
+mod reader;
+mod spool;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
 
 use bytes::Bytes;
 use byzantine_consensus::limits::{BATCH_REQUESTS, BLOB_BYTES};
@@ -17,6 +21,11 @@ use byzantine_consensus::{Blob, Sequence};
 use byzantine_proof::{Digest, ReplicaId};
 
 use crate::runtime::tasks::lock;
+use crate::storage::disk_space::Space;
+
+pub(crate) use quota::{NoSpace, Quota, Reservation, Sender};
+pub(crate) use reader::BlobReader;
+pub(crate) use spool::{PartFile, Spool};
 
 /// What a peer may send unasked before anything names it; the oldest gives way.
 const UNASKED_BYTES: u64 = 2 * BLOB_BYTES as u64;
@@ -33,6 +42,24 @@ pub struct BlobStore {
     directory: PathBuf,
     parts: AtomicU64,
     state: Mutex<State>,
+    quota: Arc<Quota>,
+    /// Files for the thread that removes them: freeing a large one takes too long for the driver.
+    removals: mpsc::Sender<PathBuf>,
+    executed_bytes: AtomicU64,
+}
+
+/// Keeps a body in the store, whether or not it is there yet, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Pinned {
+    store: Arc<BlobStore>,
+    blob: Blob,
+}
+
+#[derive(Debug, Default)]
+struct Pin {
+    holders: usize,
+    /// The body was stored under this pin, and nothing has looked for it. It goes with the pin.
+    unclaimed: bool,
 }
 
 #[derive(Debug, Default)]
@@ -43,6 +70,9 @@ struct State {
     needed: BTreeMap<Digest, Need>,
     /// What each peer sent since the last sweep, unasked or asked.
     arrived: BTreeMap<(ReplicaId, bool), VecDeque<Blob>>,
+    pins: BTreeMap<Digest, Pin>,
+    /// Whether the directory may have entries that are not durable.
+    renamed: bool,
 }
 
 /// Why a body outlives a sweep.
@@ -81,7 +111,18 @@ impl BlobStore {
                 state.need(digest).made = true;
             }
         }
+        state.renamed = true;
+        let (removals, removed) = mpsc::channel::<PathBuf>();
+        // A file that cannot be removed is tried again at the next start.
+        let remove = move || removed.iter().for_each(|path| drop(fs::remove_file(path)));
+        std::thread::Builder::new()
+            .name("blob-removal".to_owned())
+            .spawn(remove)?;
+        let measured = directory.clone();
         Ok(Self {
+            quota: Quota::new(move || Space::of(&measured)),
+            removals,
+            executed_bytes: AtomicU64::new(0),
             directory,
             parts: AtomicU64::new(0),
             state: Mutex::new(state),
@@ -110,7 +151,8 @@ impl BlobStore {
         blob: &Blob,
         bytes: &[u8],
     ) -> io::Result<()> {
-        if !blob.is_apart() || self.is_here(&lock(&self.state), blob) {
+        let framed = blob.is_apart() && blob.length <= BLOB_BYTES as u64;
+        if !framed || self.is_here(&lock(&self.state), blob) {
             return Ok(());
         }
         self.write(blob, bytes)?;
@@ -133,10 +175,53 @@ impl BlobStore {
 
     /// The bytes behind a name, for those who compare them with it themselves.
     pub fn read_unchecked(&self, blob: &Blob) -> io::Result<Bytes> {
-        // Opened under the lock, since a sync renames it.
-        let mut file = File::open(self.path(&lock(&self.state), &blob.digest))?;
         let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).map(|_| bytes.into())
+        self.file(blob)?.read_to_end(&mut bytes)?;
+        Ok(bytes.into())
+    }
+
+    /// The bytes behind a name, in chunks.
+    pub(crate) fn reader(&self, blob: &Blob) -> io::Result<BlobReader> {
+        Ok(BlobReader::new(self.file(blob)?, *blob))
+    }
+
+    fn file(&self, blob: &Blob) -> io::Result<File> {
+        // Opened under the lock, since a sync renames it.
+        let state = lock(&self.state);
+        let file = File::open(self.path(&state, &blob.digest))?;
+        drop(state);
+        if file.metadata()?.len() == blob.length {
+            return Ok(file);
+        }
+        let text = format!("the body {} has another length", blob.digest);
+        Err(io::Error::new(ErrorKind::InvalidData, text))
+    }
+
+    pub(crate) fn pin(self: &Arc<Self>, blob: Blob) -> Pinned {
+        let mut state = lock(&self.state);
+        state.pins.entry(blob.digest).or_default().holders += 1;
+        let store = Arc::clone(self);
+        Pinned { store, blob }
+    }
+
+    /// Whether a body is here. Unlike [`BlobStore::has`], this does not make it stay.
+    pub(crate) fn contains(&self, blob: &Blob) -> bool {
+        self.is_here(&lock(&self.state), blob)
+    }
+
+    pub(crate) const fn quota(&self) -> &Arc<Quota> {
+        &self.quota
+    }
+
+    /// Counts bytes that were streamed to or from the app.
+    pub(crate) fn note_executed(&self, bytes: usize) {
+        self.executed_bytes
+            .fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// That count. While it grows, a request that waits for the app has not timed out.
+    pub(crate) fn executed_bytes(&self) -> u64 {
+        self.executed_bytes.load(Ordering::Relaxed)
     }
 
     /// The bytes behind a name; `InvalidData` where they are not what they were.
@@ -151,8 +236,11 @@ impl BlobStore {
 
     /// Returns once all that is kept is durable.
     pub fn sync(&self) -> io::Result<()> {
-        let drafts = lock(&self.state).drafts.clone();
-        if drafts.is_empty() {
+        let (drafts, renamed) = {
+            let mut state = lock(&self.state);
+            (state.drafts.clone(), std::mem::take(&mut state.renamed))
+        };
+        if drafts.is_empty() && !renamed {
             return Ok(());
         }
         for digest in &drafts {
@@ -219,9 +307,31 @@ impl BlobStore {
         Ok(())
     }
 
-    fn write(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
+    fn next_part(&self) -> PathBuf {
         let part = self.parts.fetch_add(1, Ordering::Relaxed);
-        let part = self.directory.join(format!("part-{part}"));
+        self.directory.join(format!("part-{part}"))
+    }
+
+    /// Takes over the synced file of a pinned body; `false` if the body is here already.
+    fn adopt(&self, part: &Path, blob: &Blob) -> io::Result<bool> {
+        let mut state = lock(&self.state);
+        if self.is_here(&state, blob) {
+            return Ok(false);
+        }
+        fs::rename(part, self.path(&state, &blob.digest))?;
+        state.renamed = true;
+        let unclaimed = !state.needed.contains_key(&blob.digest);
+        state.pins.entry(blob.digest).or_default().unclaimed = unclaimed;
+        Ok(true)
+    }
+
+    fn remove_later(&self, part: PathBuf) {
+        // The thread ends only with the store.
+        let _ = self.removals.send(part);
+    }
+
+    fn write(&self, blob: &Blob, bytes: &[u8]) -> io::Result<()> {
+        let part = self.next_part();
         let written = File::create(&part).and_then(|mut file| file.write_all(bytes));
         if let Err(error) = written {
             // A full disk needs the room.
@@ -238,12 +348,18 @@ impl BlobStore {
     }
 
     fn remove_unneeded(&self, state: &mut State, digest: &Digest) -> io::Result<()> {
-        if state.needed.contains_key(digest) {
+        if state.needed.contains_key(digest) || state.pins.contains_key(digest) {
             return Ok(());
         }
         let path = self.path(state, digest);
         state.drafts.remove(digest);
-        match fs::remove_file(path) {
+        let removed = if fs::metadata(&path).is_ok_and(|file| file.len() > BLOB_BYTES as u64) {
+            let part = self.next_part();
+            fs::rename(path, &part).map(|()| self.remove_later(part))
+        } else {
+            fs::remove_file(path)
+        };
+        match removed {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
             _ => Ok(()),
         }
@@ -276,8 +392,37 @@ impl BlobStore {
     }
 }
 
+impl Pinned {
+    pub(crate) const fn blob(&self) -> Blob {
+        self.blob
+    }
+}
+
+impl Drop for Pinned {
+    fn drop(&mut self) {
+        let (store, digest) = (&self.store, self.blob.digest);
+        let mut state = lock(&store.state);
+        let Some(mut pin) = state.pins.remove(&digest) else {
+            return;
+        };
+        pin.holders -= 1;
+        if pin.holders > 0 {
+            state.pins.insert(digest, pin);
+        } else if pin.unclaimed {
+            // A file that stays is swept after the next start.
+            let _ = store.remove_unneeded(&mut state, &digest);
+        } else if store.path(&state, &digest).exists() {
+            // The pin may have prevented its removal, so a sweep must look at it again.
+            state.need(digest);
+        }
+    }
+}
+
 impl State {
     fn need(&mut self, digest: Digest) -> &mut Need {
+        if let Some(pin) = self.pins.get_mut(&digest) {
+            pin.unclaimed = false;
+        }
         let need = self.needed.entry(digest).or_default();
         need.seen = true;
         need
@@ -410,6 +555,48 @@ mod tests {
         assert!(files(&store) == 1 && store.read(&answer).is_ok());
         store.sweep(&BTreeSet::new(), IDLE, |_| false).unwrap();
         assert!(files(&store) == 0 && store.is_swept());
+    }
+
+    fn streamed(store: &Arc<BlobStore>, bytes: &[u8]) -> Pinned {
+        let mut file = PartFile::create(store).unwrap();
+        file.append(bytes).unwrap();
+        file.finish().unwrap()
+    }
+
+    #[test]
+    fn a_streamed_body_outlives_its_pin_only_if_something_looked_for_it() {
+        let home = tempfile::tempdir().unwrap();
+        let store = Arc::new(store(&home));
+        let pins = [1, 2].map(|seed| streamed(&store, &body(seed, 9_000)));
+        let [ordered, stray] = pins.each_ref().map(Pinned::blob);
+        assert!(store.has(&ordered));
+        let in_ledger = |digest: &Digest| *digest == ordered.digest;
+        for _ in 0..3 {
+            store.sweep(&BTreeSet::new(), IDLE, in_ledger).unwrap();
+        }
+        assert!(store.contains(&stray));
+        drop(pins);
+        assert!(store.contains(&ordered) && !store.contains(&stray));
+        // Sending it again and hanging up must not remove it.
+        drop(streamed(&store, &body(1, 9_000)));
+        assert!(store.contains(&ordered));
+    }
+
+    #[test]
+    fn a_corrupt_body_is_never_streamed_to_its_end() {
+        let home = tempfile::tempdir().unwrap();
+        let store = Arc::new(store(&home));
+        let pinned = streamed(&store, &body(1, 300_000));
+        let blob = pinned.blob();
+        fs::write(store.place(&blob.digest), body(0, 300_000)).unwrap();
+        let mut read = 0;
+        let scanned = store.reader(&blob).unwrap().scan(|it| read += it.len());
+        assert!(scanned.is_err() && read < 300_000);
+        let shorter = Blob {
+            length: 9_000,
+            ..blob
+        };
+        assert!(store.read_unchecked(&shorter).is_err());
     }
 
     #[test]

@@ -4,8 +4,8 @@
 //! less still the replica stands still, as one whose machine does: the others go on without it, and
 //! it always has room to start. Both end by themselves.
 
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
 use nix::sys::statvfs::statvfs;
 
@@ -27,29 +27,75 @@ const LITTLE: std::ops::RangeInclusive<u64> = 40_000_000..=256_000_000;
 /// And none with less than this part of that.
 const NONE: u64 = 4;
 
+/// Large bodies leave a further eighth of the disk free, but no more than this.
+const MAX_RESERVE: u64 = 2 << 30;
+
+/// The size of a disk and its free space, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Space {
+    pub(crate) total: u64,
+    pub(crate) free: u64,
+}
+
+impl Space {
+    /// A disk that does not answer is taken to have room: writing will tell.
+    pub(crate) fn of(directory: &Path) -> Self {
+        let (total, free) = statvfs(directory).map_or((u64::MAX, u64::MAX), |disk| {
+            let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
+            (bytes(disk.blocks()), bytes(disk.blocks_available()))
+        });
+        Self { total, free }
+    }
+
+    /// With less free space than this, no request is accepted.
+    pub(crate) fn low(self) -> u64 {
+        (self.total / PART).clamp(*LITTLE.start(), *LITTLE.end())
+    }
+
+    /// With less free space than this, no streamed upload is accepted.
+    pub(crate) fn reserve(self) -> u64 {
+        self.low() + (self.total / PART).min(MAX_RESERVE)
+    }
+}
+
 /// Looks at the disk under a directory.
 #[derive(Debug)]
 pub struct RoomWatch {
     directory: PathBuf,
     seen: AtomicU8,
+    total: AtomicU64,
+    free: AtomicU64,
 }
 
 impl RoomWatch {
     /// Has not looked yet.
     pub const fn new(directory: PathBuf) -> Self {
         let seen = AtomicU8::new(Room::Enough as u8);
-        Self { directory, seen }
+        Self {
+            directory,
+            seen,
+            total: AtomicU64::new(u64::MAX),
+            free: AtomicU64::new(u64::MAX),
+        }
     }
 
     /// Measures; `spare` bytes of the ledger's file are free to be written again. A disk that does not
     /// answer is taken to have room: writing will tell.
     pub fn measure(&self, spare: u64) -> Room {
-        let room = statvfs(&self.directory).map_or(Room::Enough, |disk| {
-            let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
-            room(bytes(disk.blocks()), bytes(disk.blocks_available()) + spare)
-        });
+        let Space { total, free } = Space::of(&self.directory);
+        self.total.store(total, Ordering::Relaxed);
+        self.free.store(free, Ordering::Relaxed);
+        let room = room(total, free.saturating_add(spare));
         self.seen.store(room as u8, Ordering::Relaxed);
         room
+    }
+
+    /// The last measurement.
+    pub(crate) fn space(&self) -> Space {
+        Space {
+            total: self.total.load(Ordering::Relaxed),
+            free: self.free.load(Ordering::Relaxed),
+        }
     }
 
     /// Whether there was enough when it was last looked at.
@@ -59,7 +105,7 @@ impl RoomWatch {
 }
 
 fn room(total: u64, free: u64) -> Room {
-    let little = (total / PART).clamp(*LITTLE.start(), *LITTLE.end());
+    let little = Space { total, free }.low();
     if free >= little {
         Room::Enough
     } else if free >= little / NONE {

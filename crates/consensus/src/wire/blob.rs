@@ -5,7 +5,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::Digest;
 
-use crate::limits::{BLOB_BYTES, INLINE_BYTES};
+use crate::limits::{BODY_BYTES, INLINE_BYTES};
 
 /// The name of some bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
@@ -25,7 +25,7 @@ impl Blob {
 
     /// Whether bytes of this length lie beside the core: each has one form only.
     pub const fn is_apart(&self) -> bool {
-        self.length > INLINE_BYTES as u64 && self.length <= BLOB_BYTES as u64
+        self.length > INLINE_BYTES as u64 && self.length <= BODY_BYTES as u64
     }
 }
 
@@ -99,7 +99,7 @@ mod tests {
     fn no_body_has_two_forms() {
         let long = Body::Inline(Bytes::from(vec![b'x'; INLINE_BYTES + 1]));
         assert_eq!(read(&borsh::to_vec(&long).unwrap()), None);
-        for length in [0, INLINE_BYTES as u64, BLOB_BYTES as u64 + 1] {
+        for length in [0, INLINE_BYTES as u64, BODY_BYTES as u64 + 1] {
             let digest = Digest::of(b"");
             let named = Body::Blob(Blob { digest, length });
             assert_eq!(read(&borsh::to_vec(&named).unwrap()), None, "{length}");

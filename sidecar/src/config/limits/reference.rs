@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use byzantine_consensus::limits::{
-    BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, EXTENDED_FIELD_BYTES, EXTENDED_REQUEST_BYTES,
-    GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME, PROMISE_FRAME, REQUEST_BYTES,
-    SEQUENCES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
+    BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, BODY_BYTES as LONGEST_BODY, EXTENDED_FIELD_BYTES,
+    EXTENDED_REQUEST_BYTES, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME, PROMISE_FRAME,
+    REQUEST_BYTES, SEQUENCES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
 
 use super::*;
@@ -21,9 +21,9 @@ const PROGRAM_BYTES: usize = 15_000_000;
 const CONNECTION_BYTES: usize = 2_000;
 const HTTP2_BYTES: usize = 24_000;
 
-/// The usual service: four replicas, and the longest body.
+/// The usual service: four replicas, and the longest body that they hold in memory.
 const REPLICAS: usize = 4;
-const BODY: usize = 1 << 20;
+const BODY: usize = buffered_bytes(LONGEST_BODY);
 
 /// What may fill memory, how much of it, and what happens then.
 type Row = (String, usize, &'static str);
@@ -123,10 +123,10 @@ fn of_peers_and_disk() -> Vec<Row> {
 
 fn page() -> String {
     let mut page = format!(
-        "# Limits\n\nThe largest request or response body is `spec.http.maxBodyBytes` (`byz run -f` reads the same field):\n1 MiB by default and 8 MiB at most. A larger upload gets 413.\n\nThis page is \
+        "# Limits\n\nThe largest request or response body is `spec.http.maxBodyBytes` or `byz run --max-body`:\n128 MiB by default and 1 GiB at most. A larger upload gets 413 before it is read.\n\nThis page is \
          generated from the constants that the programs use\n(`crates/consensus/src/limits.rs`, \
          `sidecar/src/config/limits.rs`).\n\n## Memory of a sidecar\n\nFour replicas, \
-         `maxBodyBytes` {BODY}.\n\n| Item | Maximum, MB | At the limit |\n|---|---:|---|\n"
+         with bodies of up to {BODY} bytes in memory.\n\n| Item | Maximum, MB | At the limit |\n|---|---:|---|\n"
     );
     for (what, bytes, then) in rows() {
         writeln!(page, "| {what} | {:.1} | {then} |", megabytes(bytes)).unwrap();
@@ -136,11 +136,11 @@ fn page() -> String {
         page,
         "| **Total** | **{:.0}** | |\n\nMore replicas need more memory: \
          the largest protocol message grows with their number. Idempotency keys are stored on disk. Bodies longer than\n{INLINE_BYTES} bytes are \
-         files, and use memory only while they are sent. With behavior version 1, a memory limit of 256Mi is enough.\n",
+         files, and use memory only while they are sent. With behavior version 1 and a body limit of 1 MiB, a memory limit of 256Mi is enough.\n",
         megabytes(sum)
     )
     .unwrap();
-    page + &long_fields() + &backpressure() + &others()
+    page + &long_fields() + &streaming() + &backpressure() + &others()
 }
 
 fn long_fields() -> String {
@@ -150,6 +150,26 @@ fn long_fields() -> String {
         "With behavior version 2, which new services have, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
          responses and peers grow by {:.0} MB in total. Give the sidecars of such a service 320Mi.\n\n",
         megabytes(more)
+    )
+}
+
+fn streaming() -> String {
+    format!(
+        "## Streamed bodies\n\n\
+         With a body limit above {BLOB_BYTES} bytes, bodies above {BODY} bytes are streamed through the disk in chunks of {} KiB.\n\
+         That adds a pool of {:.0} MB and the buffers of the transfers between replicas, whatever the size of the bodies; 320Mi covers both.\n\
+         With a lower limit every body passes through memory, and the rows for large bodies and peers grow with the limit.\n\n\
+         | Item | Limit | At the limit |\n|---|---|---|\n\
+         | streamed uploads and downloads of one address | {} | others wait |\n\
+         | uploads that a gateway copies to its peers and has ordered at a time | {COPIED_BODIES} | others wait {} seconds, then 503 |\n\
+         | a download | no progress for about 200 seconds | closed |\n\
+         | a transfer between replicas | no progress for 30 seconds, or less than 256 KiB/s | closed; 503 if no quorum has the upload |\n\
+         | a transfer to or from the app | no progress for `app.timeout`, or less than 1 MiB/s | as when the app exceeds `app.timeout` |\n\n\
+         Small requests pass an upload or a download, but wait while the app itself reads or writes the body: it runs one request at a time.\n\n",
+        CHUNK_BYTES >> 10,
+        megabytes(TRANSFERS_BYTES),
+        TRANSFERS_BYTES / 2 / TRANSFER_BYTES,
+        MEMORY_WAIT.as_secs(),
     )
 }
 
@@ -181,7 +201,7 @@ fn backpressure() -> String {
 fn others() -> String {
     format!(
         "## Requests\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
-         | a request or response body | `http.maxBodyBytes`, {BLOB_BYTES} at most | 413; a certified 502 |\n\
+         | a request or response body | `http.maxBodyBytes`, {LONGEST_BODY} at most | 413; a certified 502 |\n\
          | a request's head | 64 KiB, 1,024 fields; with behavior version 1, 16 KiB, 100 forwarded fields and 1 KiB of their names | 431 |\n\
          | an encoded request, without a large body | {EXTENDED_REQUEST_BYTES} bytes; with behavior version 1, {REQUEST_BYTES} | refused |\n\
          | a response's fields, with behavior version 2 | {EXTENDED_FIELD_BYTES} bytes | a certified 502 |\n\
@@ -189,7 +209,7 @@ fn others() -> String {
          | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\
          | a key's expiry | `http.keyRetention` ahead | 400. After the expiry: a certified 408, and ten minutes later 410 |\n\
          | time to send a head | 10 seconds | 408 |\n\
-         | time to send a body | 30 seconds | 408 |\n\
+         | time to send a body | 30 seconds without progress, or 30 seconds behind an average of 16 KiB/s | 408 |\n\
          | an idle connection | 75 seconds | closed |\n\
          | the app's response time | `app.timeout` | a certified 502; other requests wait until the app responds |\n\n\
          ## Stopping\n\n\
@@ -199,7 +219,14 @@ fn others() -> String {
          alone waits only for its own clients.\n\n\
          ## Disk\n\nWith less than an eighth of the disk free (at least 40 MB, at most 256 MB) a replica's gateway \
          refuses new requests with 503, prunes what\n`storage.ledger.keepBodies` allows, and resumes \
-         when space is freed. With less than a quarter of that the replica pauses.\n"
+         when space is freed. With less than a quarter of that the replica pauses.\n\n\
+         Streamed uploads leave a further eighth of the disk free, 2 GiB at most, as a reserve for small requests. Above the reserve, an\n\
+         address may use as much as remains free for all others; a further upload gets 503. Its use at a gateway is its uploads in progress,\n\
+         and the distinct request and response bodies above {INLINE_BYTES} bytes that were stored for it. Those count half after each day, and\n\
+         are forgotten when the sidecar restarts. The size of a response is not known in advance, so once the reserve is in use, every\n\
+         request from an address whose stored bodies exceed the free space gets 503. All clients behind an ingress share one address.\n\n\
+         Bodies that peers stream leave half of the reserve free. A faulty replica can therefore use up the space for large bodies, but\n\
+         cannot take that half with them.\n"
     )
 }
 

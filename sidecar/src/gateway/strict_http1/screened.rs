@@ -102,6 +102,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Screened<S> {
         std::mem::take(&mut self.paused)
     }
 
+    /// Whether the client may still be sending a well-formed body.
+    pub(in crate::gateway) fn is_within_body(&self) -> bool {
+        !self.refused && !self.framing.expects_head()
+    }
+
     /// Throws away input until the client closes the connection.
     pub(in crate::gateway) async fn discard_all(&mut self) -> io::Result<()> {
         loop {

@@ -1,6 +1,6 @@
 //! The check of `Content-Digest` (RFC 9530 §2) against the body.
 
-use byzantine_consensus::{Body, Digest};
+use byzantine_consensus::{Body, Digest, Request};
 use sfv::{BareItem, Dictionary, ListEntry, Parser};
 use sha2::{Digest as _, Sha512};
 
@@ -17,6 +17,30 @@ pub(super) fn sha256(body: &Body) -> Digest {
 /// Compares every digest whose algorithm is known (sha-256, sha-512); others say nothing. Of a long
 /// body nobody but its gateway, which has all of it here, compares more than its name.
 pub(super) fn check(headers: &[(String, Vec<u8>)], body: &Body) -> Result<(), Problem> {
+    compare(headers, body, |algorithm, claimed| {
+        matches(algorithm, claimed, body)
+    })
+}
+
+/// Whether the gateway must compute the SHA-512 of a streamed body for [`check_sha512`].
+pub(crate) fn names_sha512(request: &Request) -> bool {
+    compare(request.fields(), &request.body, |algorithm, _| {
+        algorithm != "sha-512"
+    })
+    .is_err()
+}
+
+/// Compares the SHA-512 of a streamed body.
+pub(crate) fn check_sha512(request: &Request, actual: &[u8]) -> Result<(), Problem> {
+    let matches = |algorithm: &str, claimed: &[u8]| algorithm != "sha-512" || claimed == actual;
+    compare(request.fields(), &request.body, matches)
+}
+
+fn compare(
+    headers: &[(String, Vec<u8>)],
+    body: &Body,
+    matches: impl Fn(&str, &[u8]) -> bool,
+) -> Result<(), Problem> {
     let named = headers.iter().filter(|(name, _)| name == "content-digest");
     let values: Vec<&[u8]> = named.map(|(_, value)| value.as_slice()).collect();
     if values.is_empty() {
@@ -34,7 +58,7 @@ pub(super) fn check(headers: &[(String, Vec<u8>)], body: &Body) -> Result<(), Pr
         let BareItem::ByteSequence(claimed) = item.bare_item else {
             return Err(malformed());
         };
-        if !matches(algorithm.as_str(), &claimed, body) {
+        if !matches(algorithm.as_str(), &claimed) {
             return Err(refused(&format!(
                 "The {algorithm} of the {} body bytes that arrived \
                 is not the one in Content-Digest.",

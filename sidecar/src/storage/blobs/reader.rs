@@ -1,0 +1,136 @@
+//! Reads a stored body in chunks, as an HTTP body.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use byzantine_consensus::Blob;
+use hyper::body::{Body, Frame, SizeHint};
+use sha2::{Digest as _, Sha256};
+use tokio::task::JoinHandle;
+
+use crate::config::limits::CHUNK_BYTES;
+
+type Observer = Box<dyn Fn(usize) + Send + Sync>;
+
+/// A stored body. If the file is corrupt, an error takes the place of the last chunk, so that no
+/// receiver gets a complete body that differs from its name.
+pub(crate) struct BlobReader {
+    /// `None` while a chunk is being read, and after an error.
+    source: Option<Source>,
+    reading: Option<JoinHandle<io::Result<(Source, Bytes)>>>,
+    remaining: u64,
+    observer: Option<Observer>,
+}
+
+struct Source {
+    file: File,
+    blob: Blob,
+    remaining: u64,
+    hasher: Option<Sha256>,
+}
+
+impl BlobReader {
+    pub(super) fn new(file: File, blob: Blob) -> Self {
+        let source = Source {
+            file,
+            blob,
+            remaining: blob.length,
+            hasher: Some(Sha256::new()),
+        };
+        Self {
+            source: Some(source),
+            reading: None,
+            remaining: blob.length,
+            observer: None,
+        }
+    }
+
+    /// For a receiver that checks the digest itself.
+    pub(crate) fn unchecked(mut self) -> Self {
+        if let Some(source) = &mut self.source {
+            source.hasher = None;
+        }
+        self
+    }
+
+    /// Reports the length of each chunk. `observer` is dropped with the reader.
+    pub(crate) fn observed(mut self, observer: impl Fn(usize) + Send + Sync + 'static) -> Self {
+        self.observer = Some(Box::new(observer));
+        self
+    }
+
+    /// The next chunk; `None` at the end.
+    pub(crate) async fn chunk(&mut self) -> io::Result<Option<Bytes>> {
+        let chunk = std::future::poll_fn(|context| self.poll_chunk(context));
+        chunk.await.transpose()
+    }
+
+    /// Shows every chunk to `each`. It blocks.
+    pub(crate) fn scan(self, mut each: impl FnMut(&[u8])) -> io::Result<()> {
+        let mut source = self.source.ok_or(ErrorKind::InvalidInput)?;
+        while source.remaining > 0 {
+            each(&source.read()?);
+        }
+        Ok(())
+    }
+
+    fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<Option<io::Result<Bytes>>> {
+        if let Some(mut source) = self.source.take_if(|it| it.remaining > 0) {
+            let read = move || source.read().map(|chunk| (source, chunk));
+            self.reading = Some(tokio::task::spawn_blocking(read));
+        }
+        let Some(reading) = &mut self.reading else {
+            return Poll::Ready(None);
+        };
+        let read = ready!(Pin::new(reading).poll(context));
+        self.reading = None;
+        let (source, chunk) = read.map_err(io::Error::other)??;
+        (self.remaining, self.source) = (source.remaining, Some(source));
+        if let Some(observer) = &self.observer {
+            observer(chunk.len());
+        }
+        Poll::Ready(Some(Ok(chunk)))
+    }
+}
+
+impl Source {
+    fn read(&mut self) -> io::Result<Bytes> {
+        let length = usize::try_from(self.remaining).map_or(CHUNK_BYTES, |it| it.min(CHUNK_BYTES));
+        let mut chunk = vec![0; length];
+        self.file.read_exact(&mut chunk)?;
+        self.remaining -= length as u64;
+        if let Some(hasher) = &mut self.hasher {
+            hasher.update(&chunk);
+            if self.remaining == 0 && hasher.clone().finalize()[..] != *self.blob.digest.as_bytes()
+            {
+                let text = format!("the body {} is corrupt", self.blob.digest);
+                tracing::error!("{text}; check the disk");
+                return Err(io::Error::new(ErrorKind::InvalidData, text));
+            }
+        }
+        Ok(chunk.into())
+    }
+}
+
+impl Body for BlobReader {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        self.get_mut().poll_chunk(context).map_ok(Frame::data)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.remaining == 0
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        SizeHint::with_exact(self.remaining)
+    }
+}
