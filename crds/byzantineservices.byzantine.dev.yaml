@@ -483,7 +483,7 @@ spec:
               http:
                 default:
                   keyRetention: 1h
-                  maxBodyBytes: 1048576
+                  maxBodyBytes: 134217728
                 description: |-
                   How gateways handle requests and responses. Once the service has been ready, only `cors` can
                   change: the operator holds back other changes and reports `Stalled`.
@@ -551,9 +551,11 @@ spec:
                     - message: write a duration from 1m to 8784h, in whole ms, s, m or h
                       rule: self.matches('^[0-9]{1,9}(ms|s|m|h)( ?[0-9]{1,9}(ms|s|m|h)){0,3}$') && duration(self.replace(' ', '')) >= duration('1m') && duration(self.replace(' ', '')) <= duration('8784h')
                   maxBodyBytes:
-                    default: 1048576
-                    description: Largest request or response body, in bytes.
-                    maximum: 8388608.0
+                    default: 134217728
+                    description: |-
+                      Largest request or response body, in bytes. The default applies to new services: one that
+                      was created with the earlier default of 1 MiB keeps it.
+                    maximum: 1073741824.0
                     minimum: 1.0
                     type: integer
                   unorderedPaths:

@@ -225,7 +225,10 @@ mod tests {
         "command": ["sleep", "9"]}"#;
 
     fn with_http(change: impl FnOnce(&mut Http)) -> Identity {
-        let mut http = Http::default();
+        let mut http = Http {
+            max_body_bytes: 1 << 20,
+            ..Http::default()
+        };
         change(&mut http);
         Identity {
             http: serde_json::to_string(&http).unwrap(),

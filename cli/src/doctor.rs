@@ -22,9 +22,8 @@ mod written;
 
 use std::process::ExitCode;
 
-use byzantine_sidecar::config::{Http, MAX_BODY_LIMIT};
+use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use clap::Args;
-use clap::builder::RangedU64ValueParser;
 
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
@@ -77,8 +76,13 @@ pub(crate) struct DoctorArguments {
     #[arg(long, value_name = "DURATION", default_value = "30s")]
     timeout: humantime::Duration,
     /// The size limit of response bodies, as in `byz run`
-    #[arg(long, value_name = "BYTES", default_value_t = Http::default().max_body_bytes)]
-    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..=MAX_BODY_LIMIT as u64))]
+    #[arg(
+        long,
+        visible_alias = "max-body",
+        value_name = "SIZE",
+        default_value = "128MiB"
+    )]
+    #[arg(value_parser = body_limit)]
     max_body_bytes: usize,
     #[command(flatten)]
     project: ProjectArguments,
@@ -88,6 +92,12 @@ pub(crate) struct DoctorArguments {
     /// The app's command, with {port}, {replica} and {data}
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
+}
+
+fn body_limit(text: &str) -> Result<usize, String> {
+    let bytes = usize::try_from(crate::byte_size::parse(text)?).ok();
+    let bytes = bytes.filter(|bytes| (1..=MAX_BODY_LIMIT).contains(bytes));
+    bytes.ok_or_else(|| "choose from 1 byte to 1GiB".to_owned())
 }
 
 pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliError> {

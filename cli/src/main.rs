@@ -15,6 +15,7 @@ mod arguments;
 mod audit;
 #[cfg(target_os = "linux")]
 mod bench;
+mod byte_size;
 mod call;
 mod client;
 mod data;

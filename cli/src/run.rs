@@ -132,8 +132,10 @@ pub(crate) struct RunArguments {
     /// loopback]
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
-    /// The size limit of request and response bodies; can be raised later [default: 1048576]
-    #[arg(long, value_name = "BYTES")]
+    /// The size limit of request and response bodies, such as 500MB, up to 1GiB; can be raised
+    /// later [default: 128MiB for new services]
+    #[arg(long, visible_alias = "max-body", value_name = "SIZE")]
+    #[arg(value_parser = crate::byte_size::parse)]
     max_body_bytes: Option<u64>,
     #[command(flatten)]
     project: ProjectArguments,

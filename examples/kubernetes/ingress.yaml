@@ -17,7 +17,7 @@ metadata:
     # The proof header is about 3 kB, and the default buffer holds only 4 kB of headers.
     nginx.ingress.kubernetes.io/proxy-buffer-size: 16k
     # Match spec.http.maxBodyBytes.
-    nginx.ingress.kubernetes.io/proxy-body-size: 1m
+    nginx.ingress.kubernetes.io/proxy-body-size: 128m
     # Do not retry after a timeout: the request may have been executed. Clients retry with their key.
     nginx.ingress.kubernetes.io/proxy-next-upstream: error
 spec:

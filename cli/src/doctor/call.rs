@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use byzantine_sidecar::respond::{AppBody, AppResponse};
 use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
@@ -72,11 +71,15 @@ impl fmt::Display for Outcome {
 }
 
 /// Sends a request on a new connection to a loopback port.
-pub(super) async fn call(port: u16, request: Request<Bytes>, limit: Duration) -> Outcome {
+pub(super) async fn call(
+    port: u16,
+    request: Request<Bytes>,
+    (limit, max_body_bytes): (Duration, usize),
+) -> Outcome {
     let attempt = async {
         match TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await {
             Err(error) => Outcome::Unreachable(error.to_string()),
-            Ok(stream) => exchange(stream, request)
+            Ok(stream) => exchange(stream, request, max_body_bytes)
                 .await
                 .unwrap_or_else(|error| Outcome::Dropped(root_cause(&*error))),
         }
@@ -88,6 +91,7 @@ pub(super) async fn call(port: u16, request: Request<Bytes>, limit: Duration) ->
 async fn exchange(
     stream: TcpStream,
     request: Request<Bytes>,
+    max_body_bytes: usize,
 ) -> Result<Outcome, Box<dyn Error + Send + Sync>> {
     stream.set_nodelay(true)?;
     let mut builder = http1::Builder::new();
@@ -104,7 +108,11 @@ async fn exchange(
         return Ok(Outcome::EventStream);
     }
     let (head, body) = response.into_parts();
-    let body = match Limited::new(body, MAX_BODY_LIMIT).collect().await {
+    // Responses somewhat above a small limit are still compared.
+    let body = match Limited::new(body, max_body_bytes.max(8 << 20))
+        .collect()
+        .await
+    {
         Ok(body) => AppBody::Whole(body.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => AppBody::TooLarge,
         Err(error) => return Err(error),

@@ -147,7 +147,12 @@ impl<'a> Subject<'a> {
         if let Some(agreed) = &mut self.agreed {
             agreed.begin(self.ordinal).map_err(runtime)?;
         }
-        Ok(call(self.port(), request, self.settings.timeout).await)
+        Ok(call(
+            self.port(),
+            request,
+            (self.settings.timeout, self.settings.max_body_bytes),
+        )
+        .await)
     }
 
     pub(super) fn port(&self) -> u16 {
@@ -212,7 +217,12 @@ impl<'a> Subject<'a> {
         let Ok(request) = request.body(Bytes::new()) else {
             return false;
         };
-        let outcome = call(self.port(), request, HEALTHY_WITHIN).await;
+        let outcome = call(
+            self.port(),
+            request,
+            (HEALTHY_WITHIN, self.settings.max_body_bytes),
+        )
+        .await;
         let response = outcome.response();
         response.is_some_and(|response| response.status.is_success())
     }

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_determinism::is_static;
 use byzantine_resource::{
-    Application, ByzantineService, Determinism, Replay, StateType, decode, read, read_named,
+    Application, ByzantineService, Determinism, Http, Replay, StateType, decode, read, read_named,
 };
 
 use super::{
     DeterminismOption, ProjectArguments, ReplayOption, RunArguments, StateOption, Template, flags,
 };
-use crate::data::{PORT_STEP, gateway_port};
+use crate::data::{PORT_STEP, ServiceRecord, gateway_port};
 use crate::error::CliError;
 use crate::files;
 
@@ -61,6 +61,9 @@ impl Plan {
             .data
             .clone()
             .unwrap_or_else(|| Path::new(".byzantine").join(name));
+        if !arguments.fresh && arguments.max_body_bytes.is_none() {
+            keep_body_limit(&mut service.spec.http, &directory);
+        }
         let plan = Self {
             command,
             directory: std::path::absolute(&directory).unwrap_or(directory),
@@ -263,6 +266,18 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
     }
     if let Some(bytes) = arguments.max_body_bytes {
         spec.http.max_body_bytes = bytes;
+    }
+}
+
+/// Unless its manifest sets another, an existing service keeps its body limit.
+fn keep_body_limit(http: &mut Http, directory: &Path) {
+    // An unreadable record is reported when the directory is claimed.
+    let recorded = ServiceRecord::read(directory).ok();
+    let recorded = recorded.and_then(|it| serde_json::from_str::<Http>(&it.identity.http).ok());
+    if let Some(recorded) = recorded
+        && http.max_body_bytes == Http::DEFAULT_MAX_BODY_BYTES
+    {
+        http.max_body_bytes = recorded.max_body_bytes;
     }
 }
 

@@ -10,8 +10,9 @@ use crate::text::DurationText;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Http {
-    /// Largest request or response body, in bytes.
-    #[schemars(range(min = 1, max = 8 << 20))]
+    /// Largest request or response body, in bytes. The default applies to new services: one that
+    /// was created with the earlier default of 1 MiB keeps it.
+    #[schemars(range(min = 1, max = 1 << 30))]
     pub max_body_bytes: u64,
     /// How long an `Idempotency-Key` is remembered, and how far in the future its expiry may be.
     #[schemars(extend("format" = "duration from 1m"))]
@@ -37,10 +38,28 @@ pub struct Http {
     pub cors: Cors,
 }
 
+impl Http {
+    /// The body limit of new services.
+    pub const DEFAULT_MAX_BODY_BYTES: u64 = 128 << 20;
+
+    /// These settings for a service that was created with `existing`. The body limit decides which
+    /// responses are certified, so a change of its default must not change it.
+    #[must_use]
+    pub fn for_existing(&self, existing: &Self) -> Self {
+        const EARLIER_DEFAULT: u64 = 1 << 20;
+        let mut http = self.clone();
+        let limits = (existing.max_body_bytes, self.max_body_bytes);
+        if limits == (EARLIER_DEFAULT, Self::DEFAULT_MAX_BODY_BYTES) {
+            http.max_body_bytes = EARLIER_DEFAULT;
+        }
+        http
+    }
+}
+
 impl Default for Http {
     fn default() -> Self {
         Self {
-            max_body_bytes: 1 << 20,
+            max_body_bytes: Self::DEFAULT_MAX_BODY_BYTES,
             key_retention: DurationText::new("1h"),
             unordered_paths: Vec::new(),
             drop_request_headers: Vec::new(),

@@ -104,7 +104,8 @@ fn one(
     held_back: &mut HeldBack,
 ) -> Revision {
     let spec = &subject.service.spec;
-    let (app, http) = (AppVersion::wanted(spec, ordinal), &spec.http);
+    let app = AppVersion::wanted(spec, ordinal);
+    let http = &spec.http.for_existing(agreed.http.unwrap_or(&spec.http));
     let known = if spec.override_of(ordinal).is_some() {
         let own = assigned.map(|assigned| &assigned.app);
         own.filter(|_| has_served(subject))

@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-72eef70dcc.yaml: |
+  sidecar-d80c91657e.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: false
@@ -36,7 +36,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     launcher: /byzantine/launcher/byz-launch
@@ -90,7 +90,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     launcher: /byzantine/launcher/byz-launch
@@ -114,7 +114,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: 9ba06c0d03
+    byzantine.dev/applied: 021558e69c
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -196,7 +196,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     launcher: /byzantine/launcher/byz-launch
@@ -223,7 +223,7 @@ data:
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
-    maxBodyBytes: 1048576
+    maxBodyBytes: 134217728
     unorderedPaths: []
   template:
     metadata:
@@ -394,7 +394,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-72eef70dcc.yaml
+          - key: sidecar-d80c91657e.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -429,14 +429,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: b6480f7a37
+    byzantine.dev/applied: ccecc16a67
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: packages
-  name: packages-0-5628435b87
+  name: packages-0-d3e37c6b39
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -496,7 +496,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     launcher: /byzantine/launcher/byz-launch
@@ -523,7 +523,7 @@ data:
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
-    maxBodyBytes: 1048576
+    maxBodyBytes: 134217728
     unorderedPaths: []
   template:
     metadata:
@@ -694,7 +694,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-72eef70dcc.yaml
+          - key: sidecar-d80c91657e.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -729,14 +729,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: cb6d73fb8c
+    byzantine.dev/applied: 48dc434d3d
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: packages
-  name: packages-3-91f8aa671d
+  name: packages-3-109795806d
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -924,7 +924,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: ecd6b43f6b
+    byzantine.dev/applied: 02a339dcb7
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -950,7 +950,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 5628435b87
+        byzantine.dev/revision: d3e37c6b39
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1117,7 +1117,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-72eef70dcc.yaml
+          - key: sidecar-d80c91657e.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1156,7 +1156,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 39ade9c471
+    byzantine.dev/applied: 08eeda1b95
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1182,7 +1182,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 91f8aa671d
+        byzantine.dev/revision: 109795806d
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1349,7 +1349,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-72eef70dcc.yaml
+          - key: sidecar-d80c91657e.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

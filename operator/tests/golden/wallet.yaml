@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-05477e0dc9.yaml: |
+  sidecar-23637784df.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: false
@@ -29,7 +29,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     listen:
@@ -75,7 +75,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     listen:
@@ -98,7 +98,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: f608461202
+    byzantine.dev/applied: 164e5ca6df
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -163,7 +163,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     listen:
@@ -189,7 +189,7 @@ data:
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
-    maxBodyBytes: 1048576
+    maxBodyBytes: 134217728
     unorderedPaths: []
   template:
     metadata:
@@ -331,7 +331,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-05477e0dc9.yaml
+          - key: sidecar-23637784df.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -362,14 +362,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 78d4c4b5bf
+    byzantine.dev/applied: 49cefc7ac8
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-b301d24498
+  name: wallet-0-643372a5cd
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -412,7 +412,7 @@ data:
       dropRequestHeaders: []
       dropResponseHeaders: []
       keyRetention: 1h
-      maxBodyBytes: 1048576
+      maxBodyBytes: 134217728
       unorderedPaths: []
     keys: /var/lib/byzantine/keys
     listen:
@@ -438,7 +438,7 @@ data:
     dropRequestHeaders: []
     dropResponseHeaders: []
     keyRetention: 1h
-    maxBodyBytes: 1048576
+    maxBodyBytes: 134217728
     unorderedPaths: []
   template:
     metadata:
@@ -580,7 +580,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-05477e0dc9.yaml
+          - key: sidecar-23637784df.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -611,14 +611,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 8f293a84f0
+    byzantine.dev/applied: 9b0c3da04f
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-da3ea043ea
+  name: wallet-3-072096d6ce
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -806,7 +806,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 0d7487eb79
+    byzantine.dev/applied: c008f03fbe
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -832,7 +832,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: b301d24498
+        byzantine.dev/revision: 643372a5cd
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -970,7 +970,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-05477e0dc9.yaml
+          - key: sidecar-23637784df.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1005,7 +1005,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: b8be7c496f
+    byzantine.dev/applied: c99baccaa3
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1031,7 +1031,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: da3ea043ea
+        byzantine.dev/revision: 072096d6ce
         prometheus.io/path: /metrics
         prometheus.io/port: '15082'
         prometheus.io/scrape: 'true'
@@ -1169,7 +1169,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-05477e0dc9.yaml
+          - key: sidecar-23637784df.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

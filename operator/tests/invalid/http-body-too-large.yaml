@@ -1,8 +1,8 @@
-# spec.http.maxBodyBytes in body should be less than or equal to 8388608
+# spec.http.maxBodyBytes in body should be less than or equal to 1073741824
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:
   name: refused
 spec:
   app: {image: wallet:1}
-  http: {maxBodyBytes: 9000000}
+  http: {maxBodyBytes: 2000000000}

@@ -183,14 +183,13 @@ fn keys() -> Vec<Hostile> {
 
 fn sizes() -> Vec<Hostile> {
     let many: Vec<String> = (0..1100).map(|number| format!("x-{number}: 1")).collect();
-    let big = "b".repeat((1 << 20) + 1);
-    let declared = format!("Content-Length: {}", big.len());
+    let declared = format!("Content-Length: {}", (128 << 20) + 1);
     vec![
         field(&format!("x: {}", "x".repeat(70_000)), 431),
         field(&many.join("\r\n"), 431),
         line(&format!("GET /{} HTTP/1.1", "p".repeat(62_000)), 400),
         line(&format!("GET /{} HTTP/1.1", "p".repeat(70_000)), 431),
-        framed(&declared, &big, 413),
-        framed("Content-Length: 1048577", "", 413),
+        framed(&declared, &"b".repeat(1 << 20), 413),
+        framed(&declared, "", 413),
     ]
 }

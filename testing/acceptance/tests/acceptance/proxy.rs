@@ -33,7 +33,10 @@ const WAVE: usize = 50;
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_answer_to_what_was_asked_passes() {
     let target = program("target").display().to_string();
-    let mut service = Launch::command(&[&target]).start().await;
+    let mut service = Launch::command(&[&target])
+        .with_options(&["--max-body", "1MiB"])
+        .start()
+        .await;
     changed_fields_are_never_verified(&service).await;
     bad_gateways_are_passed_over(&service).await;
     a_taken_key_is_not_the_callers_mistake(&service).await;

@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 
 use super::between::Proxy;
 
-/// More than a service takes by default, and more than the buffers of a connection hold.
+/// More than this service takes, and more than the buffers of a connection hold.
 const UPLOAD_BYTES: usize = 6 << 20;
 
 pub(super) async fn check(service: &Service) {
