@@ -12,6 +12,7 @@ mod documents;
 mod fuzz;
 mod images;
 mod ingress;
+mod large_bodies;
 mod modules;
 mod nightly;
 mod releases;
@@ -33,6 +34,7 @@ Usage: cargo xtask TASK
   releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
                                  (--programs DIR: use its byz and wallet from there)
   ingress [OPTIONS]              benchmark: thousands of connections from one address
+  large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
   restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
   e2e [WORD]                     the e2e tests on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
@@ -59,6 +61,7 @@ fn main() -> ExitCode {
         Some("abuse") => demo::abuse(&rest),
         Some("releases") => releases::run(&rest),
         Some("ingress") => ingress::run(&rest),
+        Some("large-bodies") => large_bodies::run(&rest),
         Some("restarts") => demo::restarts(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest),

@@ -17,6 +17,7 @@ const SEARCHES: &str = "
     packages build: cargo package --locked --allow-dirty --workspace {shipped}
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
     many connections: cargo xtask ingress
+    large bodies: cargo xtask large-bodies
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
     restarts of Directory apps: cargo xtask restarts
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty

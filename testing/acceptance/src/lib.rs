@@ -20,6 +20,7 @@ pub mod exchange;
 pub mod group;
 pub mod hostile;
 pub mod installed;
+pub mod large_bodies;
 pub mod liar;
 pub mod load;
 pub mod message;

@@ -11,5 +11,6 @@ mod stages;
 mod workspace;
 
 pub use catalog::{SERVERS, Server};
+pub use proxy::Proxy;
 pub use restarts::{Restart, RestartReport};
 pub use stages::{Outcome, ROUNDS, STAGES};

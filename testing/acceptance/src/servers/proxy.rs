@@ -1,5 +1,6 @@
 //! `byz proxy` in front of all gateways of a service.
 
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use crate::Service;
@@ -9,18 +10,20 @@ use crate::group::Group;
 use crate::programs::program;
 
 /// A running proxy. Dropping it ends the process.
-pub(super) struct Proxy {
+pub struct Proxy {
     url: String,
+    pid_file: PathBuf,
     _group: Group,
 }
 
 impl Proxy {
-    pub(super) async fn start(service: &Service) -> Self {
+    pub async fn start(service: &Service) -> Self {
         let (byz, data) = (program("byz"), service.data());
         let mut command = Command::new(&byz);
         // The guard ends the proxy if this process is killed.
         command.args(["guard", "--pid-file"]);
-        command.arg(data.with_file_name("proxy.pid"));
+        let pid_file = data.with_file_name("proxy.pid");
+        command.arg(&pid_file);
         command.arg("--").arg(&byz).stdin(Stdio::piped());
         command.args(["proxy", "--listen", "127.0.0.1:0", "--policy"]);
         command.arg(service.policy_file());
@@ -35,11 +38,17 @@ impl Proxy {
         });
         Self {
             url: url.await,
+            pid_file,
             _group: group,
         }
     }
 
-    pub(super) fn url(&self) -> String {
+    pub fn pid(&self) -> u32 {
+        let text = std::fs::read_to_string(&self.pid_file).expect("the guard writes the file");
+        text.trim().parse().expect("it holds a process ID")
+    }
+
+    pub fn url(&self) -> String {
         self.url.clone()
     }
 }

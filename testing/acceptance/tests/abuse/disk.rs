@@ -6,15 +6,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_acceptance::Launch;
+use byzantine_acceptance::client::Refusal;
 use byzantine_acceptance::comeback::ledgers_are_equal;
 use byzantine_acceptance::eventually::eventually;
 use byzantine_acceptance::exchange::Http;
 use byzantine_acceptance::service::Service;
 use byzantine_acceptance::wallet::Wallet;
+use byzantine_acceptance::{Call, Client, Launch};
 use http::Request;
 use http_body_util::Full;
 use tokio::task::JoinSet;
+
+use crate::common::target;
 
 /// Clients that fill it.
 const CLIENTS: usize = 32;
@@ -95,6 +98,36 @@ async fn the_status_says_while_the_disk_is_nearly_full() {
     eventually("the status names the disk", async || says(true).await).await;
     std::fs::remove_file(&filler).expect("it can be removed");
     eventually("the status is clear again", async || says(false).await).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_uploads_of_one_client_leave_space_for_others() {
+    let disk = SmallDisk::mount(400);
+    let mut service = target().in_directory(disk.path()).start().await;
+    let upload = |number: u8| Call {
+        method: "POST",
+        target: "/".to_owned(),
+        body: vec![number; 8_000_000].into(),
+        key: format!("upload-{number}"),
+    };
+    let (greedy, mut stored) = (service.client(), 0);
+    let refusal = loop {
+        match greedy.once(&upload(stored), 0).await {
+            Ok(_) => stored += 1,
+            Err(refusal) => break refusal,
+        }
+    };
+    assert!(
+        stored > 0 && refusal == Refusal::Problem(503),
+        "{refusal:?} after {stored}"
+    );
+    let other = Client::new(vec![service.gateway(0)], service.policy());
+    let other = other.at([127, 0, 0, 2].into());
+    for (client, call) in [(&other, upload(stored)), (&greedy, Call::get("/", "small"))] {
+        let status = client.once(&call, 0).await.map(|it| it.leaf.status);
+        assert_eq!(status, Ok(200), "{}", call.key);
+    }
     service.stop().await;
 }
 

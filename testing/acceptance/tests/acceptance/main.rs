@@ -14,6 +14,7 @@ mod faults;
 mod flips;
 mod ingress;
 mod keys;
+mod large_bodies;
 mod nondeterminism;
 mod parsing;
 mod projects;
