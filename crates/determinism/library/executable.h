@@ -2,7 +2,7 @@
 //
 // Nothing here allocates or keeps state, so it may run between `vfork` and `exec`.
 #pragma once
-#include <linux/limits.h>
+#include <limits.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,9 +1,6 @@
 // Answers the `getrandom` calls of a static program from the page, through seccomp notification.
 // Unlike in Go, no single function makes such a program's system calls.
 #include <fcntl.h>
-#include <linux/audit.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
@@ -13,13 +10,26 @@
 #include "../../library/chacha.h"
 #include "tracer.h"
 
-// The kernel's interface, which older system headers lack.
-enum { NEW_LISTENER = 1 << 3, WAIT_KILLABLE = 1 << 5, NOTIFY = 0x7fc00000, LET_KERNEL_ANSWER = 1 };
+// The interface of <linux/seccomp.h> and <linux/filter.h>, which a toolchain may lack or have too old.
+enum { SET_FILTER = 1, NEW_LISTENER = 1 << 3, WAIT_KILLABLE = 1 << 5, LET_KERNEL_ANSWER = 1 };
+enum { LOAD = 0x20, SKIP_UNLESS_EQUAL = 0x15, RETURN = 0x06, NOTIFY = 0x7fc00000, ALLOW = 0x7fff0000 };
+static const uint32_t X86_64 = 0xc000003e;
+
+struct rule {
+    uint16_t code;
+    uint8_t skip_if_equal, skip_otherwise;
+    uint32_t operand;
+};
+
+struct call {
+    uint32_t number, architecture;
+    uint64_t address, arguments[6];
+};
 
 struct notification {
     uint64_t id;
     uint32_t thread, flags;
-    struct seccomp_data call;
+    struct call call;
 };
 
 struct response {
@@ -36,18 +46,21 @@ struct response {
 enum { MAX_LENGTH = 0x7ffff000 };
 
 long divert_getrandom(void) {
-    struct sock_filter rules[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AUDIT_ARCH_X86_64, 0, 3),
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_getrandom, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, NOTIFY),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    struct rule rules[] = {
+        {LOAD, 0, 0, offsetof(struct call, architecture)},
+        {SKIP_UNLESS_EQUAL, 0, 3, X86_64},
+        {LOAD, 0, 0, offsetof(struct call, number)},
+        {SKIP_UNLESS_EQUAL, 0, 1, SYS_getrandom},
+        {RETURN, 0, 0, NOTIFY},
+        {RETURN, 0, 0, ALLOW},
     };
-    struct sock_fprog filter = {sizeof rules / sizeof *rules, rules};
+    struct {
+        uint16_t length;
+        const struct rule *rules;
+    } filter = {sizeof rules / sizeof *rules, rules};
     SYSTEM(prctl, PR_SET_NO_NEW_PRIVS, 1);
     // Without WAIT_KILLABLE (Linux 5.19), a signal could end a call whose buffer is being written.
-    return SYSTEM(seccomp, SECCOMP_SET_MODE_FILTER, NEW_LISTENER | WAIT_KILLABLE, &filter);
+    return SYSTEM(seccomp, SET_FILTER, NEW_LISTENER | WAIT_KILLABLE, &filter);
 }
 
 static struct stat executable_of(long process) {
@@ -60,7 +73,7 @@ static struct stat executable_of(long process) {
 
 /// Returns the number of bytes written, or a negative error.
 static long deliver(const struct notification *request, struct moment *now, int is_side) {
-    uint64_t address = request->call.args[0], length = request->call.args[1], done = 0;
+    uint64_t address = request->call.arguments[0], length = request->call.arguments[1], done = 0;
     if (length > MAX_LENGTH) length = MAX_LENGTH;
     while (done < length) {
         uint8_t bytes[4096];

@@ -1,8 +1,8 @@
 // Installs the agent in a process that has just executed the app, before its first instruction.
 #include <elf.h>
-#include <linux/ptrace.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/ptrace.h>
 #include <sys/user.h>
 #include <sys/wait.h>
 

@@ -3,9 +3,9 @@
 // The child traces its parent, and not the reverse, so that the app keeps the launcher's process id
 // and parent, and receives signals directly.
 #include <elf.h>
-#include <linux/ptrace.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
