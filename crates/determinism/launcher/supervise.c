@@ -158,7 +158,9 @@ int supervise(const char *socket, char **command) {
     struct supervisor self = {
         .signals = SYSTEM(signalfd4, -1, &handled, sizeof handled, SFD_CLOEXEC | SFD_NONBLOCK),
     };
-    long error = self.signals < 0 ? self.signals : SYSTEM(prctl, PR_SET_CHILD_SUBREAPER, 1);
+    long error = self.signals < 0 ? self.signals : 0;
+    // Process 1 inherits orphans anyway, also under emulators that lack this call.
+    if (!error && SYSTEM(getpid) != 1) error = SYSTEM(prctl, PR_SET_CHILD_SUBREAPER, 1);
     if (error) FAIL(EXIT_SETUP, "cannot supervise processes: ", error_text(error));
     for (int is_repeat = 0; await_start(&self, &address); is_repeat = 1) {
         start(&self, command, blocked, is_repeat);

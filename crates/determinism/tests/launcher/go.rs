@@ -1,5 +1,5 @@
 //! Go programs under the launcher. `BYZANTINE_GO` lists the releases to test, such as
-//! `go1.22.12 go1.23.12`, which the `go` command downloads. The default is the installed one.
+//! `go1.22.12,go1.23.12`, which the `go` command downloads. The default is the installed one.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -28,7 +28,7 @@ static APPS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| compile(STATIC));
 
 fn compile((name, options, uses_cgo): Linkage) -> Vec<PathBuf> {
     let releases = std::env::var("BYZANTINE_GO").unwrap_or_else(|_| "local".to_owned());
-    let builds = releases.split_whitespace().map(|release| {
+    let builds = releases.split_terminator(',').map(|release| {
         let mut go = Command::new("go");
         go.arg("build").args(options).env("GOTOOLCHAIN", release);
         go.env("CGO_ENABLED", if uses_cgo { "1" } else { "0" });
@@ -73,7 +73,7 @@ fn replicas_agree_although_one_works_in_the_background() {
 }
 
 #[test]
-#[ignore = "needs Go; `cargo xtask ci` runs it"]
+#[ignore = "needs Go, and builds its library twice more; `cargo xtask nightly` runs it"]
 fn dynamic_and_position_independent_programs_agree() {
     for app in OTHER_LINKAGES.into_iter().flat_map(compile) {
         check_agreement(|replica| launched(replica, &app));
@@ -169,8 +169,11 @@ fn relabel(app: &Path, copy: &Path, release: &[u8]) {
     let magic = b"\xff Go buildinf:";
     let header = bytes.windows(magic.len()).rposition(|some| some == magic);
     bytes[header.unwrap() + 33..][..release.len()].copy_from_slice(release);
-    fs::write(copy, bytes).unwrap();
-    fs::set_permissions(copy, fs::metadata(app).unwrap().permissions()).unwrap();
+    // Another thread's child could inherit a file that this process writes, and keep it busy.
+    let draft = copy.with_extension("draft");
+    fs::write(&draft, bytes).unwrap();
+    let installed = Command::new("install").arg(draft).arg(copy).status();
+    assert!(installed.unwrap().success());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests of `byz-launch` with real processes.
 //!
-//! Tests that need more than a C compiler are ignored by default. `cargo xtask ci` runs them.
+//! Tests that need more than a C compiler are ignored by default. Each says what runs it.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]

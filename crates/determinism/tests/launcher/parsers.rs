@@ -14,6 +14,23 @@ fn generated_and_damaged_programs_are_parsed_within_bounds() {
     assert_eq!(code, Some(0), "{stderr}");
 }
 
+#[test]
+#[ignore = "needs Clang and five minutes; `cargo xtask nightly` runs it"]
+fn fuzzing_finds_no_memory_error() {
+    let corpus = tempfile::tempdir().unwrap();
+    let mut generate = Command::new(build(Command::new("cc"), "sample", &["parsers.c"]));
+    generate.args(["1", "0"]).arg(corpus.path().join("sample"));
+    assert_eq!(outcome(&mut generate).0, Some(0));
+    let mut clang = Command::new("clang");
+    clang.args(["-DFUZZ", "-O1", "-fno-sanitize-recover=all"]);
+    clang.arg("-fsanitize=fuzzer,address,undefined");
+    let mut fuzzer = Command::new(build(clang, "fuzzer", &["parsers.c"]));
+    fuzzer.args(["-max_total_time=300", "-timeout=10"]);
+    fuzzer.current_dir(env!("CARGO_TARGET_TMPDIR"));
+    let (code, stderr) = outcome(fuzzer.arg(corpus.path()));
+    assert_eq!(code, Some(0), "{stderr}");
+}
+
 /// The agent's deepest chain of calls has three frames.
 #[test]
 fn the_agent_fits_on_a_goroutine_stack() {

@@ -105,6 +105,7 @@ fn a_lost_sidecar_kills_an_app_that_ignores_sigterm() {
 }
 
 #[test]
+#[ignore = "waits for 10 s; `cargo xtask nightly` runs it"]
 fn an_app_that_ignores_a_stop_is_killed_after_the_grace_period() {
     let pod = Pod::new("trap '' TERM; echo $$ > app; sleep 600");
     let mut stream = pod.start();
