@@ -17,6 +17,7 @@ mod exposure;
 mod flags;
 mod guard;
 mod instance;
+pub(crate) mod launcher;
 mod log_file;
 mod plan;
 mod ports;
@@ -213,6 +214,9 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let ports = ports::reserve(&plan)?;
     let directory = claim.establish(&plan)?;
     configuration::write(&plan, &directory, &ports)?;
+    if let Some(warning) = launcher::warning(&plan, &directory)? {
+        output::warn(warning);
+    }
     let console = Console::start(arguments.quiet);
     let (phase, _) = watch::channel(Phase::Running);
     let phase = Arc::new(phase);

@@ -1,18 +1,19 @@
 //! The time and randomness of one instance, as a sidecar would provide them.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_determinism::{Behavior, Page, Secret, Start};
 
 use super::exchange::{seed, time};
-use crate::run::{TEMPORARY, provided};
+use crate::run::{TEMPORARY, launcher, provided};
 
 /// The shared page of an instance, and the variables that make the instance use it.
 pub(super) struct Agreed {
     secret: Secret,
     page: Page,
+    page_file: PathBuf,
     variables: Vec<(String, String)>,
 }
 
@@ -29,9 +30,12 @@ impl Agreed {
             std::fs::remove_dir_all(&temporary)?;
         }
         std::fs::create_dir(&temporary)?;
+        let mut variables = provided(&library, &page, &[]);
+        variables.push(launcher::variable(&page));
         Ok(Self {
             page: Page::open_with(&page, &Start::Agreed { time, key }, timeout, Behavior::V2)?,
-            variables: provided(&library, &page, &[]),
+            page_file: page,
+            variables,
             secret,
         })
     }
@@ -42,6 +46,10 @@ impl Agreed {
 
     pub(super) fn page(&self) -> &Page {
         &self.page
+    }
+
+    pub(super) fn page_file(&self) -> &Path {
+        &self.page_file
     }
 
     /// Sets the time and randomness of the next request.

@@ -176,9 +176,7 @@ async fn inspect(
     if determinism == Determinism::Own || !pair.series[0].is_complete() {
         return Ok(pair);
     }
-    if !first.uses_library() {
-        pair.unreached = Some(Unreached::of_listener(first.port()));
-    }
+    pair.unreached = first.unreached();
     for (index, exchange) in settings.exchanges.iter().enumerate() {
         let outcomes: Vec<_> = pair.series[0].of(index, settings.exchanges.len()).collect();
         let rejection = host::rejection(first, exchange, &settings.host, &outcomes).await?;

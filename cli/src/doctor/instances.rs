@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::agreed::Agreed;
 use super::call::{Outcome, call};
 use super::exchange::Exchange;
+use super::linkage::Unreached;
 use super::settings::Settings;
 use super::written::Listing;
 use crate::error::CliError;
@@ -159,10 +160,13 @@ impl<'a> Subject<'a> {
         self.instance.port()
     }
 
-    /// Whether the preloaded library saw the last request arrive.
-    pub(super) fn uses_library(&self) -> bool {
-        let agreed = self.agreed.as_ref();
-        agreed.is_some_and(|agreed| agreed.page().is_request_read().unwrap_or(false))
+    /// Why it does not get the agreed time and randomness that it was started with, if so.
+    pub(super) fn unreached(&self) -> Option<Unreached> {
+        let agreed = self.agreed.as_ref()?;
+        if agreed.page().is_request_read().unwrap_or(false) {
+            return None;
+        }
+        Unreached::of_listener(self.port(), agreed.page_file())
     }
 
     /// The files in its private directory that it has created, changed or removed.

@@ -7,35 +7,42 @@ use std::path::{Path, PathBuf};
 
 use byzantine_determinism::is_static;
 
+use crate::run::launcher;
+
 /// Why a program has its own clock and random numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Unreached {
-    Static(PathBuf),
+    /// With the reason that the launcher cannot serve it; without one, the launcher was not used.
+    Static(PathBuf, Option<String>),
     /// It is linked dynamically, but was started without the library.
     NotLoaded(PathBuf),
-    /// It has the library, but makes system calls directly.
-    Bypassed(PathBuf),
+    /// It has the library, but makes system calls directly. The reason is as above.
+    Bypassed(PathBuf, Option<String>),
     /// The listening process cannot be inspected, as with a server in a container.
     Unknown,
 }
 
 impl Unreached {
-    /// Inspects the process that listens on `port`.
-    pub(super) fn of_listener(port: u16) -> Self {
-        listener(port)
-            .and_then(|process| Self::of_process(&process))
-            .unwrap_or(Self::Unknown)
-    }
-
-    fn of_process(process: &Path) -> Option<Self> {
-        let link = process.join("exe");
-        let program = fs::read_link(&link).ok()?;
-        if is_static(&link) {
-            return Some(Self::Static(program));
+    /// Inspects the process that listens on `port`, which was started with `page`.
+    pub(super) fn of_listener(port: u16, page: &Path) -> Option<Self> {
+        let inspected = listener(port).and_then(|process| {
+            let link = process.join("exe");
+            let mapped = fs::read_to_string(process.join("maps")).ok()?;
+            Some((fs::read_link(&link).ok()?, is_static(&link), mapped))
+        });
+        let Some((program, is_static, mapped)) = inspected else {
+            return Some(Self::Unknown);
+        };
+        // The launcher does not see a static program read, unless it is written in Go.
+        let has_page = mapped.lines().any(|line| line.ends_with("/page"));
+        if is_static && has_page {
+            return None;
         }
-        let mapped = fs::read_to_string(process.join("maps")).ok()?;
-        Some(if mapped.contains("libbyzantine.so") {
-            Self::Bypassed(program)
+        let obstacle = launcher::obstacle(page, &program);
+        Some(if is_static {
+            Self::Static(program, obstacle)
+        } else if mapped.contains("libbyzantine.so") {
+            Self::Bypassed(program, obstacle)
         } else {
             Self::NotLoaded(program)
         })
@@ -74,8 +81,10 @@ mod tests {
     #[test]
     fn the_listening_process_is_found() {
         let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let found = Unreached::of_listener(socket.local_addr().unwrap().port());
+        let directory = tempfile::tempdir().unwrap();
+        let page = directory.path().join("page");
+        let found = Unreached::of_listener(socket.local_addr().unwrap().port(), &page);
         let this_test = std::env::current_exe().unwrap();
-        assert_eq!(found, Unreached::NotLoaded(this_test));
+        assert_eq!(found, Some(Unreached::NotLoaded(this_test)));
     }
 }

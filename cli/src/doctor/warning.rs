@@ -18,6 +18,10 @@ const KEEP_PRIVATE: &str = "give each replica its own files: use a path under th
 const USE_HEADERS: &str = "take the time from the request header Byzantine-Time and seed random \
     numbers from Byzantine-Seed, or use neither; then run it with --determinism own";
 
+const START_DIRECTLY: &str = "make the built program the command, or start it from a shell script, \
+    so that the launcher reaches it; `go run` does not work. Or use the request headers \
+    Byzantine-Time and Byzantine-Seed, with --determinism own";
+
 /// A warning, as it appears in the JSON output.
 #[derive(Debug, Serialize)]
 pub(super) struct Warning {
@@ -52,13 +56,22 @@ impl Warning {
     }
 
     pub(super) fn unreached(cause: &Unreached) -> Self {
+        let advice = |obstacle: &Option<String>| match obstacle {
+            Some(_) => USE_HEADERS,
+            None => START_DIRECTLY,
+        };
         let (kind, program, why, advice) = match cause {
-            Unreached::Static(path) => ("static-binary", path, "is a static binary", USE_HEADERS),
-            Unreached::Bypassed(path) => (
+            Unreached::Static(path, obstacle) => (
+                "static-binary",
+                path,
+                "is a static binary",
+                advice(obstacle),
+            ),
+            Unreached::Bypassed(path, obstacle) => (
                 "library-bypassed",
                 path,
                 "makes system calls without the C library, as Go programs do",
-                USE_HEADERS,
+                advice(obstacle),
             ),
             Unreached::NotLoaded(path) => (
                 "library-not-loaded",
@@ -74,7 +87,11 @@ impl Warning {
             }
         };
         let name = program.display();
-        let message = format!("{name} {why}, so it does not get the agreed time and randomness");
+        let mut message =
+            format!("{name} {why}, so it does not get the agreed time and randomness");
+        if let Unreached::Static(_, Some(reason)) | Unreached::Bypassed(_, Some(reason)) = cause {
+            message = format!("{message}. The launcher cannot help: {reason}");
+        }
         Self::new(kind, message, advice).about(program)
     }
 

@@ -11,6 +11,7 @@ use super::command::{Template, Values};
 use super::console::Label;
 use super::control::Control;
 use super::directory::RunDirectory;
+use super::launcher;
 use super::plan::Plan;
 use super::ports::Ports;
 use super::view::View;
@@ -39,10 +40,13 @@ pub(super) fn app(
         data: &data,
     };
     let mut given = variables(plan, replica);
-    let provided = match plan.service.spec.app.determinism() {
+    let mut provided = match plan.service.spec.app.determinism() {
         Determinism::Own => Vec::new(),
         Determinism::Provided => provided(&run.library(replica), &directory.page(), &given),
     };
+    if launcher::is_enabled(plan)? {
+        provided.push(launcher::variable(&directory.page()));
+    }
     let mut launch = match run.view(replica) {
         None => guarded(&plan.command, &values, &directory.0, &provided)?,
         Some(view) => {

@@ -19,6 +19,7 @@ use nix::unistd::{Pid, getpgrp};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::control;
+use super::launcher;
 use super::view::Mounts;
 use crate::error::CliError;
 use crate::files;
@@ -87,7 +88,13 @@ pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> 
 }
 
 fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
-    let mut command = Command::new(&arguments.command[0]);
+    let program = &arguments.command[0];
+    let mut variables = arguments.variables.iter();
+    let path = variables.find_map(|one| one.strip_prefix(launcher::VARIABLE)?.strip_prefix('='));
+    let mut command = match path {
+        Some(path) => launcher::command(path.as_ref(), program.as_ref()),
+        None => Command::new(program),
+    };
     command.args(&arguments.command[1..]).stdin(Stdio::null());
     if let Some(lock) = &arguments.lock {
         let input = control::locked_input(lock).map_err(|source| CliError::Write {

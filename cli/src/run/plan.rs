@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use byzantine_adversary::Fault;
-use byzantine_determinism::is_static;
 use byzantine_resource::{
     Application, ByzantineService, Determinism, Http, Replay, StateType, decode, read, read_named,
 };
@@ -15,11 +14,6 @@ use super::{
 use crate::data::{PORT_STEP, ServiceRecord, gateway_port};
 use crate::error::CliError;
 use crate::files;
-
-/// What a program without a dynamic loader, such as most of those in Go, has to do itself.
-const STATIC: &str = "the app is a static binary, so it cannot load the library that provides the \
-    agreed time and randomness\n  next: read them from the request headers Byzantine-Time and \
-    Byzantine-Seed (in Go: time.UnixMilli and rand.NewChaCha8), and use --determinism own";
 
 /// A run that makes sense.
 pub(super) struct Plan {
@@ -113,9 +107,6 @@ impl Plan {
         let app = &self.service.spec.app;
         if app.env.iter().any(|variable| variable.value_from.is_some()) {
             warnings.push("variables with valueFrom require Kubernetes and are not set".to_owned());
-        }
-        if app.determinism() == Determinism::Provided && is_static(self.command.program()) {
-            warnings.push(STATIC.to_owned());
         }
         if !app.files.is_empty() {
             warnings.push("spec.app.files requires Kubernetes and is ignored".to_owned());

@@ -221,8 +221,15 @@ fn constant_server(flags: &[&str], prefix: &str) -> String {
 }
 
 #[test]
-fn a_static_binary_is_named_behind_a_script() {
+#[cfg(target_arch = "x86_64")]
+fn a_static_binary_behind_a_script_gets_the_launcher() {
     let printed = constant_server(&["-static"], "");
+    assert!(!printed.contains("static binary"), "{printed}");
+}
+
+#[test]
+fn a_static_binary_that_the_launcher_misses_is_named() {
+    let printed = constant_server(&["-static"], "unset BYZANTINE_LAUNCHER; env");
     assert!(printed.contains("/server is a static binary"), "{printed}");
     assert!(printed.contains("Byzantine-Seed"), "{printed}");
 }
