@@ -34,6 +34,9 @@ const STEPS: &str = "
     preload on old glibc: cargo test --locked --workspace --test preload -- --ignored old_glibc::
     preload in runtimes: cargo test --locked --workspace --test preload -- --ignored runtimes::
     preload in a container: cargo test --locked --workspace --test preload -- --ignored container
+    launcher on musl: cargo test --locked --workspace --test launcher -- --ignored musl
+    Go programs: cargo test --locked --workspace --test launcher -- --ignored go:: --skip dynamic
+    Go servers: cargo xtask programs --go-requests 60 go go-headers
     demo: cargo xtask demo
     documented commands: python3 -B testing/manual/run.py target/installed/bin target/debug
     runner of documented commands: python3 -B -m unittest discover testing/manual

@@ -22,6 +22,9 @@ const SEARCHES: &str = "
     restarts of Directory apps: cargo xtask restarts
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
     unmodified programs: cargo xtask programs
+    launcher and Go releases: env BYZANTINE_GO=go1.22.12,go1.23.12,go1.24.9,go1.25.5,go1.26.8,go1.27.0 \
+     cargo test --locked --workspace --test launcher -- --ignored --skip fuzzing
+    fuzzing the launcher: cargo test --locked --workspace --test launcher -- --ignored fuzzing
     upgrades and old clients: cargo xtask releases
     JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
     Python client: env BYZANTINE_FULL=1 bash clients/python/check -s

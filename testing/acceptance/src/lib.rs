@@ -17,6 +17,7 @@ pub mod comeback;
 pub mod console;
 pub mod eventually;
 pub mod exchange;
+pub mod go_servers;
 pub mod group;
 pub mod hostile;
 pub mod installed;

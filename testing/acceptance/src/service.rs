@@ -262,6 +262,12 @@ impl Service {
         .await;
     }
 
+    pub async fn is_ready(&self, replica: u8) -> bool {
+        let url = format!("{}/readyz", self.administration(replica));
+        let page = self.http.get(&url, PAGE_TIMEOUT).await;
+        page.is_ok_and(|page| page.status == 200)
+    }
+
     /// Stops it as Ctrl-C does, and waits until all has ended.
     pub async fn stop(&mut self) {
         let Some(mut group) = self.group.take() else {

@@ -105,7 +105,7 @@ impl Unmodified {
 }
 
 /// A request as `byz doctor` takes it.
-fn call(request: &str, key: String) -> Call {
+pub(crate) fn call(request: &str, key: String) -> Call {
     match request.splitn(3, ' ').collect::<Vec<_>>()[..] {
         ["GET", path] => Call::get(path, key),
         ["POST", path, body] => {

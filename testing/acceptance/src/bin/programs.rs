@@ -4,6 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
+use byzantine_acceptance::go_servers;
 use byzantine_acceptance::installed::run;
 use byzantine_acceptance::servers::{Outcome, ROUNDS, SERVERS, STAGES, Server};
 use byzantine_acceptance::unmodified::{ALL, Unmodified};
@@ -21,6 +22,15 @@ const SERVER_COLUMNS: [&str; 8] = [
     "program", STAGES[0], STAGES[1], STAGES[2], "replayed", "changed", "seconds", "result",
 ];
 
+const GO_COLUMNS: [&str; 6] = [
+    "program",
+    "requests",
+    "certified",
+    "differ",
+    "seconds",
+    "result",
+];
+
 /// Runs unmodified programs on four replicas.
 ///
 /// The first table shows how many of 200 responses are certified, of 200 while an app is killed,
@@ -29,6 +39,8 @@ const SERVER_COLUMNS: [&str; 8] = [
 /// The second shows third-party servers with their own clients: how many of two rounds (at a
 /// gateway, through `byz proxy`) pass after the start, after an app is killed and after a restart,
 /// how many calls were replayed, and how many replayed reads changed.
+///
+/// The third shows how many responses of Go servers are certified, with one app killed in the middle.
 #[derive(Parser)]
 struct Arguments {
     /// Which of them; all if none is named
@@ -40,12 +52,15 @@ struct Arguments {
     /// Run only the third-party servers, without byz, to check their client scripts
     #[arg(long)]
     bare: bool,
+    /// How many requests each Go server gets
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(10..))]
+    go_requests: u16,
 }
 
 fn names() -> Vec<&'static str> {
     let servers = SERVERS.iter().map(|server| server.name);
     let programs = ALL.iter().map(|(name, ..)| *name);
-    programs.chain(servers).collect()
+    programs.chain(servers).chain(go_servers::NAMES).collect()
 }
 
 fn main() -> ExitCode {
@@ -53,10 +68,8 @@ fn main() -> ExitCode {
     let (names, bare) = (&arguments.names, arguments.bare);
     let text = arguments.output == "text";
     let chosen = |name: &str| names.is_empty() || names.iter().any(|one| one == name);
-    if let Some((name, ..)) = ALL
-        .iter()
-        .find(|(name, ..)| bare && names.iter().any(|one| one == name))
-    {
+    let has_no_client = |name: &&String| SERVERS.iter().all(|server| server.name != *name);
+    if let Some(name) = names.iter().find(has_no_client).filter(|_| bare) {
         eprintln!("{name} has no client script: run it without --bare");
         return ExitCode::from(2);
     }
@@ -66,6 +79,11 @@ fn main() -> ExitCode {
     let servers = servers.map(|server| server_row(*server, bare));
     let mut rows = table(&COLUMNS, programs, text);
     rows.extend(table(&SERVER_COLUMNS, servers, text));
+    let go = go_servers::NAMES
+        .into_iter()
+        .filter(|name| !bare && chosen(name));
+    let go = go.map(|name| go_row(name, arguments.go_requests.into()));
+    rows.extend(table(&GO_COLUMNS, go, text));
     let passed = rows.iter().all(|row| row["result"] == "ok");
     if !text {
         println!("{:#}", Value::from(rows));
@@ -119,6 +137,26 @@ fn server_row(server: Server, bare: bool) -> Vec<Value> {
         start.elapsed().as_secs(),
         result
     ]))
+}
+
+fn go_row(name: &str, count: usize) -> Vec<Value> {
+    let start = Instant::now();
+    let runtime = Runtime::new().expect("a runtime can be created");
+    let check = || runtime.block_on(go_servers::check(name, count));
+    let unknown = |why: &str| cells(json!([name, count, "-", "-", "-", why]));
+    let outcome = match catch_unwind(AssertUnwindSafe(check)) {
+        Ok(Some(outcome)) => outcome,
+        Ok(None) => return unknown("NOT CHECKED: it cannot be installed"),
+        Err(_) => return unknown("FAILED: the reason is above"),
+    };
+    let (certified, differs) = (outcome.certified, outcome.differs);
+    let result = if certified == count && !differs {
+        "ok"
+    } else {
+        "FAILED"
+    };
+    let seconds = start.elapsed().as_secs();
+    cells(json!([name, count, certified, differs, seconds, result]))
 }
 
 /// What is to be told of one program.
