@@ -30,7 +30,7 @@ export interface ClientOptions {
   timeoutMs?: number
   /** How long a request is retried with one idempotency key. Default: 30000. */
   deadlineMs?: number
-  /** The size limit for a response body. Default: 8 MiB, which no service exceeds. */
+  /** The size limit for a response body. Default: 8 MiB, or the length in a valid proof. */
   maxBodyBytes?: number
   /** The result of {@link Client.checkpoint} in an earlier run. */
   checkpoint?: string

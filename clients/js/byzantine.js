@@ -136,14 +136,19 @@ function fromUtf8(bytes) {
  * Reads a whole stream, and fails if it has more than `limit` bytes.
  * @param {ReadableStream<Uint8Array> | null | undefined} stream
  * @param {number} limit
+ * @param {() => Promise<number>} [raise] Asked once for a higher limit, when `limit` is exceeded.
  * @returns {Promise<Uint8Array<ArrayBuffer>>}
  */
-async function readUpTo(stream, limit) {
+async function readUpTo(stream, limit, raise) {
   /** @type {[chunk: Uint8Array, offset: number][]} */
   const chunks = []
   const reader = stream?.getReader()
   let length = 0
   for (let chunk; (chunk = (await reader?.read())?.value); length += chunk.length) {
+    if (raise && length + chunk.length > limit) {
+      limit = Math.max(limit, await raise())
+      raise = undefined
+    }
     if (length + chunk.length > limit) {
       await reader?.cancel()
       throw new ByzantineError('E_TOO_LARGE', `the response exceeds ${limit} bytes`)
@@ -1223,6 +1228,20 @@ async function verifySaved(policy, response, conditions = {}) {
 }
 
 /**
+ * The length of the body that a quorum certified in a proof, whichever request it is for.
+ * @param {Policy} policy
+ * @param {string} text
+ * @returns {Promise<number>}
+ */
+async function certifiedLength(policy, text) {
+  const [trusted, proof] = [/** @type {ParsedPolicy} */ (policy), parseProof(text)]
+  await checkSignatures(trusted, proof)
+  const leaf = parseLeaf(trusted, proof.leaf)
+  await checkInclusion(proof)
+  return Number(leaf.length)
+}
+
+/**
  * @template {object} Facts
  * @param {(leaf: string) => Format<any, Facts>} formatOf
  * @param {ParsedPolicy} policy
@@ -1294,6 +1313,9 @@ function factsOf(proof, leaf) {
 /** A shorter body is sent completely before a gateway can close the connection. */
 const LONG_UPLOAD_BYTES = 16 * 1024
 
+/** By default, a longer response is read only as far as its proof justifies. */
+const UNPROVEN_BYTES = 8 * 2 ** 20
+
 const MAX_SERVICE_BYTES = 64 * 1024
 
 const PROOF_LINK = new RegExp(
@@ -1306,16 +1328,17 @@ const PROOF_LINK = new RegExp(
  * @param {string} url
  * @param {RequestInit} init
  * @param {number} limit
+ * @param {(headers: Fields) => Promise<number>} [raise] Gives a higher limit for a longer body.
  * @returns {Promise<Received>}
  */
-async function exchange(settings, url, init, limit) {
+async function exchange(settings, url, init, limit, raise) {
   const send = settings.fetch ?? fetch
   try {
     const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
     const hidden = 'browsers hide the proof of a redirect. Request its target instead'
     demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
     const headers = [...response.headers].flatMap(withProofLinkApart)
-    const body = await readUpTo(response.body, limit)
+    const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
     return { status: response.status, headers, body, partial: settings.partial }
   } catch (cause) {
     if (cause instanceof ByzantineError) throw cause
@@ -1337,27 +1360,51 @@ function withProofLinkApart([name, value]) {
 
 /**
  * Sends a request. Also fetches the proof if the response only links to it.
- * @param {Settings} settings
+ * @param {{ settings: Settings, policy: Policy }} client
  * @param {string} gateway
  * @param {Outgoing} request
  * @param {AbortSignal} signal
  * @returns {Promise<Delivery>}
  */
-async function ask(settings, gateway, { url, method, headers, body, credentials }, signal) {
+async function ask({ settings, policy }, gateway, request, signal) {
+  const { url, method, headers, body, credentials } = request
   const init = { method, headers, body: body.length > 0 ? body : null, credentials, signal }
-  const response = await exchange(settings, gateway + url, init, settings.maxBodyBytes).catch(
+  /** @param {Fields} fields */
+  const justified = async (fields) => {
+    const proof = (await linkedProof(settings, gateway, fields, signal)) ?? proofIn(fields)
+    return certifiedLength(policy, proof)
+  }
+  /** @type {((fields: Fields) => Promise<number>) | undefined} */
+  const raise =
+    settings.maxBodyBytes === undefined ? (it) => justified(it).catch(() => 0) : undefined
+  const limit = settings.maxBodyBytes ?? UNPROVEN_BYTES
+  const response = await exchange(settings, gateway + url, init, limit, raise).catch(
     async (error) => {
       const broken = error.code === 'E_UNREACHABLE' && body.length > LONG_UPLOAD_BYTES
       throw (broken && (await sizeRefusal(settings, gateway, body.length, signal))) || error
     },
   )
   if (valuesOf(response.headers, 'byzantine-proof').length > 0) return { response }
-  const link = valuesOf(response.headers, 'link').findLast((line) => PROOF_LINK.test(line))
-  if (!link) throw withoutProof(response)
+  const proof = await linkedProof(settings, gateway, response.headers, signal)
+  if (proof === undefined) throw withoutProof(response)
+  return { response, proof }
+}
+
+/**
+ * Fetches the proof that a response links to, if it has such a link.
+ * @param {Settings} settings
+ * @param {string} gateway
+ * @param {Fields} headers
+ * @param {AbortSignal} signal
+ * @returns {Promise<string | undefined>}
+ */
+async function linkedProof(settings, gateway, headers, signal) {
+  const link = valuesOf(headers, 'link').findLast((line) => PROOF_LINK.test(line))
+  if (!link || valuesOf(headers, 'byzantine-proof').length > 0) return undefined
   const path = link.slice(1, link.indexOf('>'))
   const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
   demand(linked.status === 200, 'E_BUSY', `the proof link returned ${linked.status}`)
-  return { response, proof: fromUtf8(linked.body) }
+  return fromUtf8(linked.body)
 }
 
 /**
@@ -1599,7 +1646,7 @@ class Call {
    * @returns {Promise<Delivery>}
    */
   #send(gateway, signal) {
-    const received = ask(this.#client.settings, gateway, this.#request, signal)
+    const received = ask(this.#client, gateway, this.#request, signal)
     this.#request.hashing ??= sha256(this.#request.body)
     this.#tell('sent', gateway)
     return received
@@ -2007,7 +2054,7 @@ class Log {
 /**
  * The options with their defaults. `partial` is true where header fields may be hidden.
  * @typedef {Omit<ClientOptions, 'servers'> & {
- *   servers: string[], timeoutMs: number, deadlineMs: number, maxBodyBytes: number, partial: boolean
+ *   servers: string[], timeoutMs: number, deadlineMs: number, partial: boolean
  * }} Settings
  */
 
@@ -2034,10 +2081,10 @@ function originOf(server) {
  * @returns {Settings}
  */
 function settingsOf(options) {
-  const { timeoutMs = 3000, deadlineMs = 30_000, maxBodyBytes = 8 * 2 ** 20 } = options
+  const { timeoutMs = 3000, deadlineMs = 30_000 } = options
   const servers = [...new Set(Array.from(options.servers ?? [], originOf))]
   if (servers.length === 0) throw new TypeError('`servers` must name at least one gateway')
-  return { ...options, servers, timeoutMs, deadlineMs, maxBodyBytes, partial: isBrowser() }
+  return { ...options, servers, timeoutMs, deadlineMs, partial: isBrowser() }
 }
 
 // ---- src/client/client.js ----

@@ -76,14 +76,19 @@ export function fromUtf8(bytes) {
  * Reads a whole stream, and fails if it has more than `limit` bytes.
  * @param {ReadableStream<Uint8Array> | null | undefined} stream
  * @param {number} limit
+ * @param {() => Promise<number>} [raise] Asked once for a higher limit, when `limit` is exceeded.
  * @returns {Promise<Uint8Array<ArrayBuffer>>}
  */
-export async function readUpTo(stream, limit) {
+export async function readUpTo(stream, limit, raise) {
   /** @type {[chunk: Uint8Array, offset: number][]} */
   const chunks = []
   const reader = stream?.getReader()
   let length = 0
   for (let chunk; (chunk = (await reader?.read())?.value); length += chunk.length) {
+    if (raise && length + chunk.length > limit) {
+      limit = Math.max(limit, await raise())
+      raise = undefined
+    }
     if (length + chunk.length > limit) {
       await reader?.cancel()
       throw new ByzantineError('E_TOO_LARGE', `the response exceeds ${limit} bytes`)

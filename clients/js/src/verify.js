@@ -62,6 +62,20 @@ export async function verifySaved(policy, response, conditions = {}) {
 }
 
 /**
+ * The length of the body that a quorum certified in a proof, whichever request it is for.
+ * @param {Policy} policy
+ * @param {string} text
+ * @returns {Promise<number>}
+ */
+export async function certifiedLength(policy, text) {
+  const [trusted, proof] = [/** @type {ParsedPolicy} */ (policy), parseProof(text)]
+  await checkSignatures(trusted, proof)
+  const leaf = parseLeaf(trusted, proof.leaf)
+  await checkInclusion(proof)
+  return Number(leaf.length)
+}
+
+/**
  * @template {object} Facts
  * @param {(leaf: string) => Format<any, Facts>} formatOf
  * @param {ParsedPolicy} policy

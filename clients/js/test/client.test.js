@@ -235,6 +235,20 @@ describe('all gateways', () => {
     await assert.rejects(service.client({ maxBodyBytes: 9 }).fetch('/'), { code: 'E_TOO_LARGE' })
   })
 
+  scene('long: more than 8 MiB is read only if a proof certifies it', async (service) => {
+    const body = 'x'.repeat(9 * 2 ** 20)
+    service.app = () => ({ fields: [], body })
+    for (service.linked of [false, true]) {
+      assert.equal((await (await service.client().fetch('/')).text()).length, body.length)
+    }
+    const longer = (request) => ({ ...service.honest(request), body: `${body}x` })
+    const unproven = () => ({ body })
+    service.linked = false
+    for (service.act of [longer, unproven]) {
+      await assert.rejects(service.client().fetch('/'), { code: 'E_TOO_LARGE' })
+    }
+  })
+
   scene('too late: the certified 408 is the answer', async (service) => {
     service.act = (request) =>
       isAboutLog(request) ? service.honest(request) : late(service, request)

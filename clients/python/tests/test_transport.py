@@ -147,6 +147,16 @@ async def test_one_gateway_can_neither_fail_a_call_nor_get_another_blamed(name, 
     assert lies == ([("http://r0", code)] if code else [])
 
 
+@pytest.mark.parametrize("linked", [False, True])
+async def test_a_long_body_is_read_only_if_a_proof_certifies_it(linked, monkeypatch):
+    body = bytes(10 << 20)
+    with pytest.raises(byzantine.NoAnswer, match="exceeds"):
+        await Stage(*[delivers(body, "identity")] * 4).call()
+    monkeypatch.setattr("counterfeit.CONTENT", body)
+    response = await Stage(linked=linked).client.get("/")
+    assert len(response.content) == len(body)
+
+
 async def test_calls_start_anywhere_and_rotate():
     stages = [Stage() for _ in range(16)]
     for stage in stages:

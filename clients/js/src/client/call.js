@@ -175,7 +175,7 @@ class Call {
    * @returns {Promise<Delivery>}
    */
   #send(gateway, signal) {
-    const received = ask(this.#client.settings, gateway, this.#request, signal)
+    const received = ask(this.#client, gateway, this.#request, signal)
     this.#request.hashing ??= sha256(this.#request.body)
     this.#tell('sent', gateway)
     return received

@@ -3,9 +3,10 @@
 import { fromUtf8, readUpTo, tryTo } from '../bytes.js'
 import { ByzantineError, demand } from '../errors.js'
 import { valuesOf } from '../headers.js'
-import { MAX_PROOF_BYTES, PROOF_RELATION, WELL_KNOWN } from '../proof.js'
+import { MAX_PROOF_BYTES, PROOF_RELATION, proofIn, WELL_KNOWN } from '../proof.js'
+import { certifiedLength } from '../verify.js'
 
-/** @import { Fields, Received } from '../../byzantine.js' */
+/** @import { Fields, Policy, Received } from '../../byzantine.js' */
 /** @import { Settings } from './settings.js' */
 
 /**
@@ -24,6 +25,9 @@ import { MAX_PROOF_BYTES, PROOF_RELATION, WELL_KNOWN } from '../proof.js'
 /** A shorter body is sent completely before a gateway can close the connection. */
 const LONG_UPLOAD_BYTES = 16 * 1024
 
+/** By default, a longer response is read only as far as its proof justifies. */
+const UNPROVEN_BYTES = 8 * 2 ** 20
+
 const MAX_SERVICE_BYTES = 64 * 1024
 
 const PROOF_LINK = new RegExp(
@@ -36,16 +40,17 @@ const PROOF_LINK = new RegExp(
  * @param {string} url
  * @param {RequestInit} init
  * @param {number} limit
+ * @param {(headers: Fields) => Promise<number>} [raise] Gives a higher limit for a longer body.
  * @returns {Promise<Received>}
  */
-export async function exchange(settings, url, init, limit) {
+export async function exchange(settings, url, init, limit, raise) {
   const send = settings.fetch ?? fetch
   try {
     const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
     const hidden = 'browsers hide the proof of a redirect. Request its target instead'
     demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
     const headers = [...response.headers].flatMap(withProofLinkApart)
-    const body = await readUpTo(response.body, limit)
+    const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
     return { status: response.status, headers, body, partial: settings.partial }
   } catch (cause) {
     if (cause instanceof ByzantineError) throw cause
@@ -67,27 +72,51 @@ function withProofLinkApart([name, value]) {
 
 /**
  * Sends a request. Also fetches the proof if the response only links to it.
- * @param {Settings} settings
+ * @param {{ settings: Settings, policy: Policy }} client
  * @param {string} gateway
  * @param {Outgoing} request
  * @param {AbortSignal} signal
  * @returns {Promise<Delivery>}
  */
-export async function ask(settings, gateway, { url, method, headers, body, credentials }, signal) {
+export async function ask({ settings, policy }, gateway, request, signal) {
+  const { url, method, headers, body, credentials } = request
   const init = { method, headers, body: body.length > 0 ? body : null, credentials, signal }
-  const response = await exchange(settings, gateway + url, init, settings.maxBodyBytes).catch(
+  /** @param {Fields} fields */
+  const justified = async (fields) => {
+    const proof = (await linkedProof(settings, gateway, fields, signal)) ?? proofIn(fields)
+    return certifiedLength(policy, proof)
+  }
+  /** @type {((fields: Fields) => Promise<number>) | undefined} */
+  const raise =
+    settings.maxBodyBytes === undefined ? (it) => justified(it).catch(() => 0) : undefined
+  const limit = settings.maxBodyBytes ?? UNPROVEN_BYTES
+  const response = await exchange(settings, gateway + url, init, limit, raise).catch(
     async (error) => {
       const broken = error.code === 'E_UNREACHABLE' && body.length > LONG_UPLOAD_BYTES
       throw (broken && (await sizeRefusal(settings, gateway, body.length, signal))) || error
     },
   )
   if (valuesOf(response.headers, 'byzantine-proof').length > 0) return { response }
-  const link = valuesOf(response.headers, 'link').findLast((line) => PROOF_LINK.test(line))
-  if (!link) throw withoutProof(response)
+  const proof = await linkedProof(settings, gateway, response.headers, signal)
+  if (proof === undefined) throw withoutProof(response)
+  return { response, proof }
+}
+
+/**
+ * Fetches the proof that a response links to, if it has such a link.
+ * @param {Settings} settings
+ * @param {string} gateway
+ * @param {Fields} headers
+ * @param {AbortSignal} signal
+ * @returns {Promise<string | undefined>}
+ */
+async function linkedProof(settings, gateway, headers, signal) {
+  const link = valuesOf(headers, 'link').findLast((line) => PROOF_LINK.test(line))
+  if (!link || valuesOf(headers, 'byzantine-proof').length > 0) return undefined
   const path = link.slice(1, link.indexOf('>'))
   const linked = await exchange(settings, gateway + path, { signal }, MAX_PROOF_BYTES)
   demand(linked.status === 200, 'E_BUSY', `the proof link returned ${linked.status}`)
-  return { response, proof: fromUtf8(linked.body) }
+  return fromUtf8(linked.body)
 }
 
 /**

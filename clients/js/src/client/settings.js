@@ -7,7 +7,7 @@ import { tryTo } from '../bytes.js'
 /**
  * The options with their defaults. `partial` is true where header fields may be hidden.
  * @typedef {Omit<ClientOptions, 'servers'> & {
- *   servers: string[], timeoutMs: number, deadlineMs: number, maxBodyBytes: number, partial: boolean
+ *   servers: string[], timeoutMs: number, deadlineMs: number, partial: boolean
  * }} Settings
  */
 
@@ -34,8 +34,8 @@ function originOf(server) {
  * @returns {Settings}
  */
 export function settingsOf(options) {
-  const { timeoutMs = 3000, deadlineMs = 30_000, maxBodyBytes = 8 * 2 ** 20 } = options
+  const { timeoutMs = 3000, deadlineMs = 30_000 } = options
   const servers = [...new Set(Array.from(options.servers ?? [], originOf))]
   if (servers.length === 0) throw new TypeError('`servers` must name at least one gateway')
-  return { ...options, servers, timeoutMs, deadlineMs, maxBodyBytes, partial: isBrowser() }
+  return { ...options, servers, timeoutMs, deadlineMs, partial: isBrowser() }
 }

@@ -8,7 +8,7 @@ import anyio
 import httpx
 
 from ._call import Call, Receipt
-from ._errors import KeyTaken
+from ._errors import KeyTaken, VerificationError
 from ._gateways import Gateways, Lie
 from ._history import History
 from ._policy import Policy
@@ -16,7 +16,9 @@ from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
 from ._redirect import prepare_next
 from ._refusal import agreed, is_final, size_refusal
+from ._response import ReceivedResponse
 from ._tree import Checkpoint
+from ._verify import certified_length
 from ._wire import exchange, page
 
 # Seconds. Half of the shortest time for which a service may remember a key.
@@ -121,13 +123,23 @@ class AsyncTransport(httpx.AsyncBaseTransport):
 
     async def _ask(self, call: Call, server: str) -> Receipt:
         try:
-            response = await exchange(self._wire, server, call.request)
+            higher = partial(self._justified_length, server)
+            response = await exchange(self._wire, server, call.request, higher=higher)
         except Unavailable:
             if refusal := await size_refusal(self._wire, server, len(call.request.body)):
                 raise refusal from None
             raise
         path = linked_path(response.headers)
         return call.judge(server, response, await self._proof(server, path) if path else None)
+
+    async def _justified_length(self, server: str, head: ReceivedResponse) -> int:
+        """The certified length, with room for a coding that made the body longer."""
+        path = linked_path(head.headers)
+        proof = await self._proof(server, path) if path else None
+        try:
+            return certified_length(self._policy, head, proof) * 9 // 8
+        except VerificationError:
+            return 0
 
     async def _proof(self, server: str, path: str) -> str:
         response = await page(self._wire, server, path, MAX_PROOF_BYTES)

@@ -126,6 +126,16 @@ def verify_saved(
     )
 
 
+def certified_length(policy: Policy, response: ReceivedResponse, proof: str | None) -> int:
+    """The length of the body that a quorum certified in a proof, whichever request it is for."""
+    _, parsed = _read_proof(response, proof)
+    parsed.note.check(policy)
+    with failing_as("E_LEAF"):
+        leaf = Leaf.parse(parsed.leaf)
+    _check_logged(parsed, leaf)
+    return leaf.content_length
+
+
 def _read_proof(response: ReceivedResponse, proof: str | None) -> tuple[str, Proof]:
     """Steps 1 and 2."""
     with failing_as("E_PROOF_FORMAT"):
