@@ -3,7 +3,6 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bytes::Bytes;
 use byzantine_proof::{IdempotencyKey, Policy};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
@@ -14,6 +13,7 @@ use crate::explanation;
 use crate::http_client::{is_readable, parse_url};
 use crate::output;
 use crate::request::{RequestOptions, body};
+use crate::spool::{Body, MEMORY_BYTES};
 use curl::CurlOptions;
 use report::ReportOptions;
 
@@ -35,6 +35,7 @@ Examples:
   byz call http://127.0.0.1:15080/balances --policy policy
   byz call -X POST http://127.0.0.1:15080/transfers http://127.0.0.1:15090 \\
       --json '{\"amount\":5}' --policy policy --key order-17
+  byz call -T large.whl http://127.0.0.1:15080/files/ --policy policy
   byz call -i -o response http://127.0.0.1:15080/ --policy policy
 
 Exit codes: 0 a verified response (with any status), 1 no response verified, 2 usage error,
@@ -43,14 +44,14 @@ pub(crate) struct CallArguments {
     /// An optional method, the URL, and fallback gateways (scheme, host and port are enough)
     #[arg(value_name = "[METHOD] URL", required = true)]
     words: Vec<String>,
-    /// The request method [default: GET, or POST with a body]
+    /// The request method [default: GET, POST with data, or PUT with -T]
     #[arg(short = 'X', long, value_name = "METHOD")]
     request: Option<String>,
     /// Send a HEAD request and print the headers
     #[arg(short = 'I', long)]
     head: bool,
     /// Send the data as the query of a GET request
-    #[arg(short = 'G', long)]
+    #[arg(short = 'G', long, conflicts_with = "upload-file")]
     get: bool,
     #[command(flatten)]
     options: RequestOptions,
@@ -69,7 +70,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     arguments.curl.check()?;
     let (named, urls) = method_and_urls(&arguments.words)?;
     let method = arguments.method(named)?;
-    let client = Client::new(&arguments.client, &urls)?;
+    let client = Client::new(&arguments.client, &urls)?.with_progress();
     arguments.report.check()?;
     let mut request = request(&arguments, &urls[0], &client)?;
     *request.method_mut() = method;
@@ -78,7 +79,11 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     // As in curl, 0 means no limit.
     let limit = arguments.max_time.filter(|limit| !limit.is_zero());
     let limit = limit.unwrap_or(Duration::MAX);
-    let response = match tokio::time::timeout(limit, client.call(&request, &mut key)).await {
+    let call = async {
+        client.check_size(request.body().len()).await?;
+        client.call(&request, &mut key).await
+    };
+    let response = match tokio::time::timeout(limit, call).await {
         Ok(Ok(response)) => response,
         Ok(Err(failure)) => return Err(no_answer(&failure, &key.value, &client.policy)),
         Err(_) => return Err(timed_out(limit, &key.value)),
@@ -109,7 +114,7 @@ impl CallArguments {
         let mut given = given.into_iter().flatten();
         let method = match given.next() {
             Some(method) => method,
-            None if self.has_body() => Method::POST,
+            None if self.has_body() => self.options.body.default_method(),
             None => Method::GET,
         };
         match given.find(|other| *other != method) {
@@ -134,11 +139,12 @@ fn request(
     arguments: &CallArguments,
     url: &Uri,
     client: &Client,
-) -> Result<Request<Bytes>, CliError> {
+) -> Result<Request<Body>, CliError> {
     let (options, mut request) = (&arguments.options, Request::default());
     let (data, mut headers) = (options.body.read()?, options.fields()?);
-    *request.uri_mut() = url.clone();
-    if arguments.has_body() {
+    *request.uri_mut() = parse_url(&options.body.completed_url(&url.to_string()))?;
+    // As in curl, an uploaded file has no type.
+    if arguments.has_body() && options.body.upload().is_none() {
         headers.entry(header::CONTENT_TYPE).or_insert_with(|| {
             let kind = options.body.default_type(&data);
             if let Some(note) = untyped_body(&data, kind) {
@@ -146,10 +152,12 @@ fn request(
             }
             HeaderValue::from_static(kind)
         });
+    }
+    if arguments.has_body() {
         headers.insert(header::CONTENT_LENGTH, data.len().into());
-        *request.body_mut() = data.into();
+        *request.body_mut() = data;
     } else if !data.is_empty() {
-        *request.uri_mut() = with_query(url, &data)?;
+        *request.uri_mut() = with_query(url, &data.prefix(MEMORY_BYTES)?)?;
     }
     let accept = headers.entry(header::ACCEPT);
     accept.or_insert(HeaderValue::from_static("*/*"));
@@ -195,9 +203,9 @@ fn warn_of_readers(headers: &HeaderMap, urls: &[Uri]) {
 }
 
 /// A note for a body without a `Content-Type`, if the type `sent` may be a surprise.
-fn untyped_body(body: &[u8], sent: &str) -> Option<String> {
-    let error = serde_json::from_slice::<serde::de::IgnoredAny>(body).err()?;
-    let next = match body.trim_ascii_start().first()? {
+fn untyped_body(data: &Body, sent: &str) -> Option<String> {
+    let error = (sent != body::JSON).then(|| body::json_error(data))??;
+    let next = match data.prefix(MEMORY_BYTES).ok()?.trim_ascii_start().first()? {
         b'{' | b'[' => format!("correct the JSON: {error}"),
         _ if sent == body::FORM => return None,
         _ => format!("use --data to send it as {}, like curl -d", body::FORM),
@@ -242,7 +250,13 @@ fn next_step(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> St
             refusal.status
         );
     }
+    if let Some(advice) = failure.advice() {
+        return advice.to_owned();
+    }
     let repeat = repeat_with(key);
+    if let Some(error) = &failure.local {
+        return format!("{}; {repeat}", error.next_step());
+    }
     match failure.foreign_origin() {
         Some(origin) if origin.service() == policy.origin().service() => {
             format!("{repeat}. The service was recreated, for example by --fresh: check --policy")
@@ -342,8 +356,9 @@ mod tests {
 
     #[test]
     fn a_body_that_is_not_json_is_noted() {
-        assert_eq!(untyped_body(b"a=1", body::FORM), None);
-        let untyped_body = |bytes: &[u8]| untyped_body(bytes, body::BINARY);
+        let data = |bytes: &[u8]| Body::from(bytes::Bytes::copy_from_slice(bytes));
+        assert_eq!(untyped_body(&data(b"a=1"), body::FORM), None);
+        let untyped_body = |bytes: &[u8]| untyped_body(&data(bytes), body::BINARY);
         assert_eq!(untyped_body(br#"{"a":1}"#).or(untyped_body(b"")), None);
         let form = untyped_body(b"a=1").unwrap();
         assert!(

@@ -9,20 +9,21 @@ mod failure;
 mod key;
 mod largest;
 mod refusal;
+mod size;
 
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use bytes::Bytes;
-use byzantine_proof::{Policy, Verified};
+use byzantine_proof::{Digest, Policy, Verified};
 use clap::Args;
 use http::{Request, Uri};
 
 use crate::error::CliError;
 use crate::http_client::HttpClient;
 use crate::instant::now_ms;
+use crate::spool::{Body, Quota};
 use crate::{files, output};
 pub(crate) use failure::CallFailure;
 use failure::Failure;
@@ -55,7 +56,8 @@ pub(crate) struct ClientOptions {
     /// .checkpoint appended]
     #[arg(long, env = "BYZANTINE_CHECKPOINT", value_name = "FILE")]
     checkpoint: Option<PathBuf>,
-    /// The time limit for each attempt at a gateway
+    /// The time limit for each attempt at a gateway. It restarts with every 256 KiB transferred,
+    /// and an upload adds one second per MiB
     #[arg(long, default_value = "15s", value_name = "DURATION")]
     timeout: humantime::Duration,
     /// Reject a response older than this, such as 30s
@@ -74,9 +76,17 @@ pub(crate) struct ClientOptions {
 
 /// A verified response with its proof.
 pub(crate) struct Certified {
+    /// Everything but the body.
     pub(crate) verified: Verified,
+    pub(crate) body: Body,
     /// The proof as a value of the `Byzantine-Proof` header.
     pub(crate) proof: Vec<u8>,
+}
+
+/// A request with the digest of its body.
+struct Hashed<'a> {
+    request: &'a Request<Body>,
+    content: Digest,
 }
 
 /// The client of one service; calls may run at the same time.
@@ -87,6 +97,8 @@ pub(crate) struct Client {
     gateways: Vec<Gateway>,
     calls: AtomicUsize,
     largest: Largest,
+    quota: Quota,
+    shows_progress: bool,
 }
 
 struct Gateway {
@@ -111,7 +123,23 @@ impl Client {
             http: HttpClient::of(addresses.iter())?,
             gateways: distinct(addresses).map(gateway).collect(),
             calls: AtomicUsize::new(0),
+            quota: Quota::unlimited(),
+            shows_progress: false,
         })
+    }
+
+    /// Limits the temporary space for responses.
+    pub(crate) fn with_quota(self, quota: Quota) -> Self {
+        Self { quota, ..self }
+    }
+
+    /// Shows the progress of long transfers on a terminal, for a client that makes one call.
+    pub(crate) fn with_progress(self) -> Self {
+        let shows_progress = output::is_watched() && !self.options.quiet;
+        Self {
+            shows_progress,
+            ..self
+        }
     }
 
     /// The certified response, or how the gateways failed.
@@ -120,10 +148,11 @@ impl Client {
     /// verify is noted only when another has served the request: until then the fault may be ours.
     pub(crate) async fn call(
         &self,
-        request: &Request<Bytes>,
+        request: &Request<Body>,
         key: &mut Key,
     ) -> Result<Certified, CallFailure> {
-        let gateways = self.in_turn();
+        let content = request.body().content()?.digest;
+        let (request, gateways) = (&Hashed { request, content }, self.in_turn());
         let mut failures: Vec<(Uri, Failure)> = Vec::new();
         'rounds: for _ in 0..ROUNDS {
             if let Some(pause) = failures.iter().map(|(_, it)| it.pause).max() {
@@ -136,6 +165,9 @@ impl Client {
                         self.blame(&failures, earlier.get(place..).unwrap_or_default());
                         return Ok(answer);
                     }
+                    Err(Failure {
+                        local: Some(error), ..
+                    }) => return Err((*error).into()),
                     Err(failure) => failure,
                 };
                 self.failed(gateway, &failure, earlier.get(place).map(|(_, it)| it));
@@ -148,7 +180,11 @@ impl Client {
             }
         }
         let refusal = self.tally(&failures).agreed();
-        Err(CallFailure { failures, refusal })
+        Err(CallFailure {
+            failures,
+            refusal,
+            local: None,
+        })
     }
 
     fn tally<'a>(&self, failures: &'a [(Uri, Failure)]) -> Tally<'a> {

@@ -12,6 +12,8 @@ use byzantine_sidecar::keystore::KeystoreError;
 #[cfg(target_os = "linux")]
 use byzantine_sidecar::ledger::LedgerError;
 
+use crate::spool::SpoolError;
+
 /// A command that failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
@@ -31,6 +33,8 @@ pub(crate) enum CliError {
         .path.display()
     )]
     InputTooLong { path: PathBuf, limit: u64 },
+    #[error("{0}\n  next: {next}", next = .0.next_step())]
+    Spool(#[from] SpoolError),
     #[error("{} is not text\n  next: check that it is the right file", .path.display())]
     NotText { path: PathBuf },
     #[error("{}: {source}", .path.display())]
@@ -306,6 +310,7 @@ impl CliError {
             | Self::RequestText { .. } => 2,
             Self::Read { .. }
             | Self::InputTooLong { .. }
+            | Self::Spool(_)
             | Self::NotText { .. }
             | Self::Policy { .. }
             | Self::Checkpoint { .. }

@@ -2,8 +2,6 @@
 
 use std::fmt::Write as _;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use byzantine_proof::{FieldNames, Freshness, Policy, ReplicaId, VerifyError};
 use serde_json::{Value, json};
 
@@ -48,7 +46,7 @@ pub(crate) fn summary(verified: &Facts<'_>, policy: &Policy) -> String {
 
 fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String); 6] {
     let replicas = policy.cosigners().len();
-    let bytes = verified.body.len();
+    let bytes = verified.body_bytes;
     [
         (
             "what",
@@ -171,8 +169,9 @@ pub(crate) fn proved_json(verified: &Facts<'_>, policy: &Policy) -> Value {
         "kind": verified.kind,
         "status": verified.status,
         "headers": fields,
-        "body": std::str::from_utf8(verified.body).ok(),
-        "bodyBase64": STANDARD.encode(verified.body),
+        // `spool::write_json` fills these in.
+        "body": null,
+        "bodyBase64": null,
         "sequence": verified.sequence,
         "index": verified.index,
         "time": rfc3339(verified.time_ms),

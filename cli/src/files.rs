@@ -7,8 +7,9 @@ use std::path::Path;
 use byzantine_proof::Policy;
 
 use crate::error::CliError;
+use crate::spool::{Body, MEMORY_BYTES, Quota, Spool, SpoolError};
 
-/// More than any response that a gateway lets pass, its head included.
+/// The longest file that is read into memory.
 const MAX_INPUT_BYTES: u64 = 64 << 20;
 
 /// Reads a file, or standard input for `-`.
@@ -20,10 +21,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
     } else {
         File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes))
     };
-    read.map_err(|source| CliError::Read {
-        path: path.to_owned(),
-        source,
-    })?;
+    read.map_err(read_error(path))?;
     if bytes.len() as u64 > MAX_INPUT_BYTES {
         return Err(CliError::InputTooLong {
             path: path.to_owned(),
@@ -31,6 +29,52 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
         });
     }
     Ok(bytes)
+}
+
+/// Opens a body of at most `limit` bytes in a file, or on standard input for `-`.
+pub(crate) fn open_body(path: &Path, limit: u64) -> Result<Body, CliError> {
+    let too_long = || CliError::InputTooLong {
+        path: path.to_owned(),
+        limit,
+    };
+    // The size of a short file may be nominal, as under /proc.
+    let is_long = |it: fs::Metadata| it.is_file() && it.len() > MEMORY_BYTES as u64;
+    if path != Path::new("-") && path.metadata().is_ok_and(is_long) {
+        let body = File::open(path).and_then(|file| Body::of_file(file, path));
+        let body = body.map_err(read_error(path))?;
+        return (body.len() <= limit).then_some(body).ok_or_else(too_long);
+    }
+    let mut spool = Spool::new(limit, &Quota::unlimited());
+    match read_chunks(path, |chunk| spool.push(chunk)) {
+        Err(CliError::Spool(SpoolError::TooLong { .. })) => Err(too_long()),
+        read => read.and_then(|()| Ok(spool.finish()?)),
+    }
+}
+
+/// Passes a file, or standard input for `-`, to `each` in chunks.
+pub(crate) fn read_chunks(
+    path: &Path,
+    mut each: impl FnMut(&[u8]) -> Result<(), SpoolError>,
+) -> Result<(), CliError> {
+    let mut input: Box<dyn io::Read> = if path == Path::new("-") {
+        Box::new(io::stdin().lock())
+    } else {
+        Box::new(File::open(path).map_err(read_error(path))?)
+    };
+    let mut buffer = vec![0; MEMORY_BYTES];
+    loop {
+        match input.read(&mut buffer) {
+            Ok(0) => return Ok(()),
+            Ok(count) => each(&buffer[..count])?,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(read_error(path)(error)),
+        }
+    }
+}
+
+fn read_error(path: &Path) -> impl FnOnce(io::Error) -> CliError {
+    let path = path.to_owned();
+    |source| CliError::Read { path, source }
 }
 
 pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {

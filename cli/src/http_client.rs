@@ -1,12 +1,13 @@
-//! A small HTTP/1.1 client, over TLS where a URL says so: whole bodies, a limit on them, and a time
-//! limit on everything.
+//! A small HTTP/1.1 client, over TLS where a URL says so. It reads documents whole, within limits of
+//! size and time; `transfer` streams the bodies of calls.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, Response, Uri};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::{BodyExt as _, Either, Full, Limited};
+use hyper::body::Incoming;
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -19,10 +20,13 @@ use tokio::net::TcpStream;
 use tower::util::MapResponse;
 
 use crate::error::CliError;
+use transfer::Upload;
+pub(crate) use transfer::{Download, TransferError};
 
 mod early_response;
+mod transfer;
 
-/// The longest response body, twice what a gateway lets pass.
+/// The longest response body that is read whole.
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 /// The most header fields of a response. Its head may be as long as hyper's buffer, 408 KiB.
@@ -30,10 +34,11 @@ const MAX_FIELDS: usize = 1100;
 
 type Wrap = fn(TokioIo<TcpStream>) -> TokioIo<early_response::Stream>;
 type Connector = HttpsConnector<MapResponse<HttpConnector, Wrap>>;
+type Outgoing = Either<Full<Bytes>, Upload>;
 
 /// A client that keeps connections.
 #[derive(Debug, Clone)]
-pub(crate) struct HttpClient(Client<Connector, Full<Bytes>>);
+pub(crate) struct HttpClient(Client<Connector, Outgoing>);
 
 /// Why no response came; whether the request arrived is then unknown.
 #[derive(Debug, thiserror::Error)]
@@ -86,7 +91,7 @@ impl HttpClient {
         request: &Request<Bytes>,
         limit: Duration,
     ) -> Result<Response<Bytes>, TransportError> {
-        let exchange = self.exchange(request.clone().map(Full::new));
+        let exchange = self.exchange(request.clone().map(|it| Either::Left(Full::new(it))));
         let timed = tokio::time::timeout(limit, exchange).await;
         timed.unwrap_or_else(|_| {
             let limit = humantime::format_duration(limit);
@@ -96,19 +101,27 @@ impl HttpClient {
 
     async fn exchange(
         &self,
-        request: Request<Full<Bytes>>,
+        request: Request<Outgoing>,
     ) -> Result<Response<Bytes>, TransportError> {
-        let broken = |cause: String| TransportError(format!("the connection failed: {cause}"));
-        let response = self.0.request(request).await;
-        let response = response.map_err(|error| match innermost(&error) {
-            cause if error.is_connect() => TransportError(format!("cannot connect: {cause}")),
-            cause => broken(cause),
-        })?;
-        let (head, body) = response.into_parts();
+        let (head, body) = self.head(request).await?.into_parts();
         let body = Limited::new(body, MAX_BODY_BYTES).collect().await;
-        let body = body.map_err(|error| broken(innermost(&*error)))?;
+        let body = body.map_err(|error| broken(&*error))?;
         Ok(Response::from_parts(head, body.to_bytes()))
     }
+
+    async fn head(&self, request: Request<Outgoing>) -> Result<Response<Incoming>, TransportError> {
+        self.0.request(request).await.map_err(|error| {
+            if error.is_connect() {
+                TransportError(format!("cannot connect: {}", innermost(&error)))
+            } else {
+                broken(&error)
+            }
+        })
+    }
+}
+
+fn broken(error: &(dyn std::error::Error + 'static)) -> TransportError {
+    TransportError(format!("the connection failed: {}", innermost(error)))
 }
 
 fn tls() -> ConfigBuilder<ClientConfig, rustls::WantsVerifier> {

@@ -30,11 +30,13 @@ mod instant;
 mod keygen;
 mod membership;
 mod output;
+mod pace;
 mod policy;
 mod proxy;
 mod request;
 #[cfg(target_os = "linux")]
 mod run;
+mod spool;
 #[cfg(target_os = "linux")]
 mod status;
 #[cfg(not(target_os = "linux"))]

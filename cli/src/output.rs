@@ -70,6 +70,11 @@ pub(crate) fn note(text: impl Display) {
     let _ = writeln!(io::stderr().lock(), "{}", printable(text));
 }
 
+/// Replaces the current line of the terminal on standard error; an empty text erases it.
+pub(crate) fn status_line(text: &str) {
+    let _ = write!(io::stderr().lock(), "\r{text:<48}\r");
+}
+
 /// Prints an error with its cause and next step.
 pub(crate) fn complain(error: &impl Display) {
     let word = styled(AnsiColor::Red.on_default(), "error:");

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use clap::Args;
 use http::Uri;
-use http_body_util::Full;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -22,10 +21,13 @@ use crate::client::{Client, ClientOptions};
 use crate::error::CliError;
 use crate::http_client::{is_readable, parse_url};
 use crate::output;
+use crate::spool::Quota;
+use connection::{Connection, Interim, needs_interim};
 use relay::Relay;
 
 mod admission;
 mod capacity;
+mod connection;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod gateway_tests;
@@ -34,6 +36,7 @@ mod problem;
 mod relay;
 mod signals;
 mod unverified;
+mod upload;
 
 /// The read buffer of a connection, and so the longest request head: twice what a gateway takes.
 const BUFFER_BYTES: usize = 128 * 1024;
@@ -44,7 +47,7 @@ const BACKLOG: u32 = 4096;
 /// The most header fields of a request, as at a gateway.
 const MAX_FIELDS: usize = 1024;
 
-/// How long a connection may go without a whole request head.
+/// How long a connection may go without a whole request head, or without reading its response.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// The pause after `accept` fails, for example because too many files are open.
@@ -67,16 +70,20 @@ pub(crate) struct ProxyArguments {
     /// The loopback address to listen on; port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:15000", value_name = "ADDRESS")]
     listen: SocketAddr,
+    /// The temporary space for all bodies above 256 KiB; each may take half of what is free
+    #[arg(long, default_value_t = 4 << 30, value_name = "BYTES")]
+    max_spool_bytes: u64,
     #[command(flatten)]
     client: ClientOptions,
 }
 
 pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliError> {
     let gateways: Result<Vec<_>, _> = arguments.gateways.iter().map(|it| gateway(it)).collect();
-    let client = Client::new(&arguments.client, &gateways?)?;
+    let quota = Quota::new(arguments.max_spool_bytes);
+    let client = Client::new(&arguments.client, &gateways?)?.with_quota(quota.clone());
     let connections = capacity::connections(arguments.gateways.len());
     let (listener, address) = listen(arguments.listen)?;
-    let relay = Arc::new(Relay::new(client, address.port()));
+    let relay = Arc::new(Relay::new(client, address.port(), quota));
     let (open, mut tasks) = (GracefulShutdown::new(), JoinSet::new());
     let stop = signals::stop_requested().map_err(|source| CliError::Runtime { source })?;
     let mut stop = std::pin::pin!(stop);
@@ -151,8 +158,15 @@ fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
 /// One connection's whole life; how it ends is the program's affair.
 async fn serve(relay: Arc<Relay>, stream: TcpStream, watcher: Watcher) {
     let _ = stream.set_nodelay(true);
+    let interim = Interim::default();
+    let stream = Connection::new(stream, interim.clone());
     let service = service_fn(|request| async {
-        Ok::<_, Infallible>(relay.answer(request).await.map(Full::new))
+        let (needed, response) = (needs_interim(&request), Box::pin(relay.answer(request)));
+        Ok::<_, Infallible>(if needed {
+            interim.during(response).await
+        } else {
+            response.await
+        })
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use bytes::Bytes;
 use byzantine_proof::{
-    Client, Conditions, IdempotencyKey, OwnRequest, Policy, SavedFile, SavedResponse,
-    VerifiedSaved, VerifyError, decode_text, verify_saved,
+    Client, Conditions, Digest, IdempotencyKey, OwnRequest, Pending, Policy, SavedFile,
+    SavedResponse, VerifiedSaved, VerifyError, decode_text, verify_saved_head,
 };
 use clap::Args;
 use http::{HeaderMap, HeaderValue, header};
@@ -16,9 +17,19 @@ use crate::files;
 use crate::instant::max_age;
 use crate::output::{self, OutputFormat};
 use crate::request::{RequestOptions, body, borrowed};
+use crate::spool::{self, Body, MAX_BODY_BYTES, Quota, SpoolError};
 use rejection::Advice;
 
 mod rejection;
+
+/// The longest file: the largest body, with room for its headers and a content coding.
+const MAX_FILE_BYTES: u64 = MAX_BODY_BYTES + MAX_BODY_BYTES / 8;
+
+/// The longest file that is held in memory, where what editors did to it can be recognized.
+const EXAMINED_BYTES: usize = 20 << 20;
+
+/// The outcome of a verification, with the certified body.
+type Outcome = Result<(VerifiedSaved, Body), VerifyError>;
 
 /// Arguments of `byz verify`.
 #[derive(Debug, Args)]
@@ -70,18 +81,22 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
     arguments.check()?;
     let policy = files::read_policy(arguments.policy.as_deref())?;
     let (format, path) = (arguments.output, &arguments.response);
-    let bytes = files::read(path)?;
-    let body = arguments
-        .body_file
-        .as_deref()
-        .map(files::read)
+    let whole = files::open_body(path, MAX_FILE_BYTES)?;
+    let separate = arguments.body_file.as_deref();
+    let separate = separate
+        .map(|it| files::open_body(it, MAX_FILE_BYTES))
         .transpose()?;
-    let mut file = SavedFile::new(&bytes);
-    if body.is_some() {
+    let start = whole.prefix(EXAMINED_BYTES)?;
+    let separate_start = separate
+        .as_ref()
+        .map(|it| it.prefix(EXAMINED_BYTES))
+        .transpose()?;
+    let mut file = SavedFile::new(&start);
+    if separate.is_some() {
         file = file.with_final_empty_line();
     }
     let saved = match file.response() {
-        Ok(saved) => with_body(saved, body.as_deref(), path)?,
+        Ok(saved) => with_body(saved, separate_start.as_deref(), path)?,
         Err(error) => {
             return Ok(rejection::unreadable(
                 format,
@@ -92,21 +107,29 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
         }
     };
     let inputs = Inputs::new(arguments, &policy)?;
-    let (mut result, mut notes) = (inputs.verify(&saved), Vec::new());
+    // `saved.body` may be only the start of the body.
+    let body = match &separate {
+        Some(body) => body.clone(),
+        None if file.is_utf16() => Bytes::copy_from_slice(saved.body).into(),
+        None => whole.skip((start.len() - saved.body.len()) as u64),
+    };
+    let is_examined = body.len() == saved.body.len() as u64;
+    let (mut result, mut notes) = (inputs.verify(&saved, body)?, Vec::new());
     if file.is_utf16() {
         notes.push("the file is UTF-16; its text was verified as UTF-8");
     }
-    if let (Err(VerifyError::Body { .. }), None) = (&result, &body)
+    if let (Err(VerifyError::Body { .. }), None, true) = (&result, &separate, is_examined)
         && let Some(delimited) = saved.without_added_line_ends()
-        && let Ok(verified) = inputs.verify(&delimited)
+        && let Ok(verified) =
+            inputs.verify(&saved, Bytes::copy_from_slice(delimited.body).into())?
     {
         notes.push("a line end follows the body in the file; it is not part of the response");
         result = Ok(verified);
     }
     match result {
-        Ok(verified) => {
-            print(format, &verified, &policy, &notes);
-            Ok(ExitCode::SUCCESS)
+        Ok((verified, body)) => print(format, &verified, &body, &policy, &notes),
+        Err(error @ VerifyError::Body { .. }) if !is_examined => {
+            Ok(rejection::refused(format, &error, None))
         }
         Err(error) => {
             let advice = file.diagnose(&saved, &error).map(rejection::advice);
@@ -131,7 +154,13 @@ fn with_body<'a>(
     }
 }
 
-fn print(format: OutputFormat, verified: &VerifiedSaved, policy: &Policy, notes: &[&str]) {
+fn print(
+    format: OutputFormat,
+    verified: &VerifiedSaved,
+    body: &Body,
+    policy: &Policy,
+    notes: &[&str],
+) -> Result<ExitCode, CliError> {
     let facts = verified.into();
     match format {
         OutputFormat::Text => {
@@ -143,9 +172,10 @@ fn print(format: OutputFormat, verified: &VerifiedSaved, policy: &Policy, notes:
         OutputFormat::Json => {
             let mut document = explanation::proved_json(&facts, policy);
             document["notes"] = notes.into();
-            output::print_json(&document);
+            spool::print_json(document, body)?;
         }
     }
+    Ok(ExitCode::SUCCESS)
 }
 
 impl VerifyArguments {
@@ -154,6 +184,7 @@ impl VerifyArguments {
         let given = [
             ("-X", self.request.is_some()),
             ("--json", options.body.is_json()),
+            ("-T", options.body.upload().is_some()),
             ("-d", options.body.is_given()),
             ("-H", !options.headers.is_empty()),
             ("-u", options.user.is_some()),
@@ -176,7 +207,8 @@ struct Inputs<'a> {
     arguments: &'a VerifyArguments,
     policy: &'a Policy,
     headers: HeaderMap,
-    body: Vec<u8>,
+    body: Body,
+    content: Digest,
     key: Option<IdempotencyKey>,
     proof: Option<String>,
 }
@@ -184,17 +216,30 @@ struct Inputs<'a> {
 impl<'a> Inputs<'a> {
     fn new(arguments: &'a VerifyArguments, policy: &'a Policy) -> Result<Self, CliError> {
         let options = &arguments.options;
+        let body = options.body.read()?;
         Ok(Self {
             arguments,
             policy,
-            body: options.body.read()?,
+            content: body.content()?.digest,
+            body,
             headers: options.fields()?,
             key: options.key.as_deref().map(parse_key).transpose()?,
             proof: arguments.proof.as_deref().map(read_proof).transpose()?,
         })
     }
 
-    fn verify(&self, saved: &SavedResponse<'_>) -> Result<VerifiedSaved, VerifyError> {
+    fn verify(&self, saved: &SavedResponse<'_>, body: Body) -> Result<Outcome, SpoolError> {
+        let codings = saved.received().codings();
+        match self.verify_head(saved) {
+            Ok(pending) => spool::complete(pending, body, &codings, &Quota::unlimited()),
+            Err(error) => Ok(Err(error)),
+        }
+    }
+
+    fn verify_head(
+        &self,
+        saved: &SavedResponse<'_>,
+    ) -> Result<Pending<VerifiedSaved>, VerifyError> {
         let by_curl = self.arguments.options.body.is_given() && !self.arguments.all_headers;
         match self.verify_typed(saved, None) {
             // curl sends this content type with every body unless it is given another.
@@ -222,19 +267,20 @@ impl<'a> Inputs<'a> {
         &self,
         saved: &SavedResponse<'_>,
         content_type: Option<&'static str>,
-    ) -> Result<VerifiedSaved, VerifyError> {
+    ) -> Result<Pending<VerifiedSaved>, VerifyError> {
         let (arguments, mut headers) = (self.arguments, self.headers.clone());
         if let Some(kind) = content_type.map(HeaderValue::from_static) {
             headers.entry(header::CONTENT_TYPE).or_insert(kind);
         }
-        let (headers, posts) = (borrowed(&headers), arguments.options.body.is_given());
-        let method = if posts { "POST" } else { "GET" };
-        let request = arguments.url.as_deref().map(|url| OwnRequest {
-            method: arguments.request.as_deref().unwrap_or(method),
+        let (headers, data) = (borrowed(&headers), &arguments.options.body);
+        let method = data.default_method();
+        let url = arguments.url.as_deref().map(|it| data.completed_url(it));
+        let request = url.as_deref().map(|url| OwnRequest {
+            method: arguments.request.as_deref().unwrap_or(method.as_str()),
             url,
             headers: &headers,
             partial: !arguments.all_headers,
-            body: &self.body,
+            body: &[],
             key: self.key.as_ref(),
             client: Client::Anonymous,
         });
@@ -245,7 +291,12 @@ impl<'a> Inputs<'a> {
             max_age: arguments.max_age.map(max_age),
             seen: None,
         };
-        verify_saved(self.policy, &saved.received(), &conditions)
+        verify_saved_head(
+            self.policy,
+            &saved.received(),
+            &conditions,
+            Some(self.content),
+        )
     }
 }
 

@@ -21,7 +21,7 @@ const REDIRECT: &str =
     "a proof covers one URL: add -i to see the Location header, then call that URL";
 
 /// Short name, long name, and what to do instead.
-const UNSUPPORTED: [(Option<char>, &str, &str); 18] = [
+const UNSUPPORTED: [(Option<char>, &str, &str); 17] = [
     (Some('F'), "form", PROXY),
     (Some('c'), "cookie-jar", PROXY),
     (None, "digest", PROXY),
@@ -29,7 +29,6 @@ const UNSUPPORTED: [(Option<char>, &str, &str); 18] = [
     (Some('L'), "location", REDIRECT),
     (Some('k'), "insecure", CERTIFICATES),
     (None, "cacert", CERTIFICATES),
-    (Some('T'), "upload-file", "write -X PUT -d @FILE"),
     (Some('O'), "remote-name", "write -o FILE"),
     (Some('v'), "verbose", "write -i to see the response headers"),
     (Some('w'), "write-out", "use --output json"),

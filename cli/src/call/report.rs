@@ -1,6 +1,7 @@
 //! How `byz call` prints or saves a verified response.
 
 use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -11,6 +12,7 @@ use crate::client::Certified;
 use crate::error::CliError;
 use crate::explanation;
 use crate::output::{self, OutputFormat};
+use crate::spool::{self, Body};
 
 /// curl's exit code for `--fail`.
 const HTTP_ERROR: u8 = 22;
@@ -69,24 +71,36 @@ impl ReportOptions {
         let failed = (self.fail || self.fail_with_body) && verified.leaf.status >= 400;
         let withheld = failed && self.fail;
         if let Some(path) = &self.dump_header {
-            self.emit(Some(path), &head(response, key))?;
+            self.open(Some(path))?.write(&head(response, key))?;
         }
         if self.output == OutputFormat::Json {
             let mut document = explanation::proved_json(&verified.into(), policy);
             document["idempotencyKey"] = key.as_str().into();
             document["proof"] = decode_header(&response.proof).ok().into();
-            match file(target) {
-                Some(_) => self.emit(target, format!("{document:#}\n").as_bytes())?,
-                None => output::print_json(&document),
+            match self.open(target)? {
+                mut sink @ Sink::File(..) => {
+                    spool::write_json(document, &response.body, |it| sink.write(it.as_bytes()))?;
+                }
+                _ => spool::print_json(document, &response.body)?,
             }
         } else {
             let head = (self.include || head_request).then(|| head(response, key));
-            let body = if withheld { &[][..] } else { &verified.body };
-            let bytes = [head.as_deref().unwrap_or_default(), body].concat();
-            if !(withheld && bytes.is_empty()) {
-                self.emit(target, &bytes)?;
+            let body = if withheld {
+                &Body::default()
+            } else {
+                &response.body
+            };
+            let mut ends_line = head.is_some();
+            if !withheld || head.is_some() {
+                let mut sink = self.open(target)?;
+                sink.write(&head.unwrap_or_default())?;
+                for chunk in body.text_chunks() {
+                    let chunk = chunk?;
+                    sink.write(&chunk)?;
+                    ends_line = chunk.ends_with(b"\n");
+                }
             }
-            if file(target).is_none() && output::is_watched() && !bytes.ends_with(b"\n") {
+            if file(target).is_none() && output::is_watched() && !ends_line {
                 output::note("");
             }
         }
@@ -101,11 +115,28 @@ impl ReportOptions {
         self.output == OutputFormat::Text
     }
 
-    fn emit(&self, path: Option<&Path>, bytes: &[u8]) -> Result<(), CliError> {
-        match file(path) {
-            Some(path) => return fs::write(path, bytes).map_err(write_error(path)),
-            None if self.raw => output::print_bytes(bytes),
-            None => output::print_certified(bytes),
+    fn open<'a>(&self, path: Option<&'a Path>) -> Result<Sink<'a>, CliError> {
+        Ok(match file(path) {
+            Some(path) => Sink::File(File::create(path).map_err(write_error(path))?, path),
+            None if self.raw => Sink::Raw,
+            None => Sink::Escaped,
+        })
+    }
+}
+
+/// A file, or standard output.
+enum Sink<'a> {
+    File(File, &'a Path),
+    Raw,
+    Escaped,
+}
+
+impl Sink<'_> {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), CliError> {
+        match self {
+            Self::File(file, path) => return file.write_all(bytes).map_err(write_error(path)),
+            Self::Raw => output::print_bytes(bytes),
+            Self::Escaped => output::print_certified(bytes),
         }
         Ok(())
     }
@@ -144,8 +175,8 @@ fn head(response: &Certified, key: &IdempotencyKey) -> Vec<u8> {
         add(&field.name, &field.value);
     }
     let absent = |name| verified.fields.iter().all(|field| field.name != name);
-    if absent("content-length") && !verified.body.is_empty() {
-        add("content-length", verified.body.len().to_string().as_bytes());
+    if absent("content-length") && !response.body.is_empty() {
+        add("content-length", response.body.len().to_string().as_bytes());
     }
     if absent("idempotency-key") {
         add("idempotency-key", key.to_string().as_bytes());

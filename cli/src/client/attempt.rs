@@ -4,72 +4,109 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::{
-    Conditions, IdempotencyKey, OwnRequest, PROOF_HEADER, ReceivedResponse, Verified, VerifyError,
-    encode_header, verify,
+    Conditions, Digest, Headers, IdempotencyKey, OwnRequest, PROOF_HEADER, Pending,
+    ReceivedResponse, Verified, VerifyError, encode_header, verify_head,
 };
 use http::{Request, Response};
 
 use super::refusal::{Refusal, is_refusal};
-use super::{Certified, Client, Failure, Gateway, Key};
-use crate::http_client::{document, header};
+use super::{Certified, Client, Failure, Gateway, Hashed, Key};
+use crate::http_client::{Download, TransferError, document, header};
 use crate::instant::max_age;
 use crate::request::borrowed;
+use crate::spool::{self, Body, MEMORY_BYTES, Spool, SpoolError};
+
+/// How much of a body is read before its proof: enough for a gateway's own error.
+const READ_AHEAD_BYTES: usize = 64 << 10;
 
 /// What a gateway's own error says at most in a report.
 const LONGEST_DETAIL: usize = 300;
 
 impl Client {
+    /// The proof is checked before a long body is read, so a gateway cannot make the client store
+    /// more than the replicas certified.
     pub(super) async fn attempt(
         &self,
         gateway: &Gateway,
-        request: &Request<Bytes>,
+        request: &Hashed<'_>,
         key: &Key,
     ) -> Result<Certified, Failure> {
-        let outgoing = addressed(request.clone(), gateway, key);
-        let incoming = self.http.send(&outgoing, *self.options.timeout).await;
-        let incoming = incoming.map_err(Failure::unanswered)?;
+        let outgoing = addressed(request.request.clone(), gateway, key);
+        let transfer =
+            self.http
+                .transfer(outgoing.clone(), *self.options.timeout, self.shows_progress);
+        let (head, mut download) = transfer.await?;
+        let start = Bytes::copy_from_slice(download.read_ahead(READ_AHEAD_BYTES).await?);
+        let incoming = Response::from_parts(head, start);
+        let verify = |proof| self.verify(&outgoing, request.content, &key.value, &incoming, proof);
         let inline = incoming.headers().get(PROOF_HEADER);
         let mut proof = inline.map(|it| it.as_bytes().to_vec()).unwrap_or_default();
-        let mut result = self.verify(&outgoing, &key.value, &incoming, None);
+        let (mut result, text) = (verify(None), &mut None);
         if let Err(VerifyError::NoProof { link: Some(link) }) = &result {
-            let text = self.fetch(gateway, link).await?;
-            let text = text.ok_or_else(|| Failure::unanswered("the linked proof was not found"))?;
-            proof = encode_header(&text).into_bytes();
-            result = self.verify(&outgoing, &key.value, &incoming, Some(&text));
+            *text = self.fetch(gateway, link).await?;
+            let text = text
+                .as_deref()
+                .ok_or_else(|| Failure::unanswered("the linked proof was not found"))?;
+            proof = encode_header(text).into_bytes();
+            result = verify(Some(text));
         }
-        let verified = result.map_err(|error| match error {
+        let pending = result.map_err(|error| match error {
             VerifyError::NoProof { link: None } if is_refusal(incoming.status()) => {
                 refused(&incoming)
             }
             VerifyError::NoProof { link: None } if is_own_error(&incoming) => own_error(&incoming),
             error => error.into(),
         })?;
+        let codings = received(&incoming, &borrowed(incoming.headers())).codings();
+        drop(incoming);
+        let body = self
+            .download(download, pending.certified().length, &codings)
+            .await?;
+        let (verified, body) = spool::complete(pending, body, &codings, &self.quota)??;
         self.follow(gateway, &verified).await?;
-        Ok(Certified { verified, proof })
+        Ok(Certified {
+            verified,
+            body,
+            proof,
+        })
+    }
+
+    async fn download(
+        &self,
+        download: Download,
+        certified: u64,
+        codings: &str,
+    ) -> Result<Body, Failure> {
+        // A short body is read in any case, so that the error can describe it.
+        let limit = spool::longest_on_the_wire(certified, codings).max(MEMORY_BYTES as u64);
+        let mut spool = Spool::new(limit, &self.quota);
+        spool.reserve(certified)?;
+        download.finish(spool).await.map_err(|error| match error {
+            TransferError::Spool(SpoolError::TooLong { .. }) => Failure::unverified(format_args!(
+                "E_BODY: the body is longer than the {certified} bytes that the replicas certified"
+            )),
+            error => error.into(),
+        })
     }
 
     fn verify(
         &self,
-        outgoing: &Request<Bytes>,
+        outgoing: &Request<Body>,
+        content: Digest,
         key: &IdempotencyKey,
         incoming: &Response<Bytes>,
         proof: Option<&str>,
-    ) -> Result<Verified, VerifyError> {
-        let (sent, received) = (borrowed(outgoing.headers()), borrowed(incoming.headers()));
+    ) -> Result<Pending<Verified>, VerifyError> {
+        let (sent, fields) = (borrowed(outgoing.headers()), borrowed(incoming.headers()));
         let url = outgoing.uri().to_string();
         let request = OwnRequest {
             method: outgoing.method().as_str(),
             url: &url,
             headers: &sent,
             partial: false,
-            body: outgoing.body(),
+            body: &[],
             key: Some(key),
             client: byzantine_proof::Client::Anonymous,
-        };
-        let response = ReceivedResponse {
-            status: incoming.status().as_u16(),
-            headers: &received,
-            body: incoming.body(),
         };
         let conditions = Conditions {
             request: Some(request),
@@ -78,7 +115,12 @@ impl Client {
             max_age: self.options.max_age.map(max_age),
             seen: None,
         };
-        verify(&self.policy, &response, &conditions)
+        verify_head(
+            &self.policy,
+            &received(incoming, &fields),
+            &conditions,
+            Some(content),
+        )
     }
 
     /// A text that a gateway serves; `None` where it says that it has none.
@@ -98,7 +140,15 @@ impl Client {
     }
 }
 
-fn addressed(mut request: Request<Bytes>, gateway: &Gateway, key: &Key) -> Request<Bytes> {
+fn received<'a>(incoming: &Response<Bytes>, headers: Headers<'a>) -> ReceivedResponse<'a> {
+    ReceivedResponse {
+        status: incoming.status().as_u16(),
+        headers,
+        body: &[],
+    }
+}
+
+fn addressed(mut request: Request<Body>, gateway: &Gateway, key: &Key) -> Request<Body> {
     let target = request.uri().path_and_query();
     *request.uri_mut() = gateway.url(&target.map_or("/".into(), ToString::to_string));
     request

@@ -67,8 +67,12 @@ fn connects(path: &str, checkpoint: &Checkpoint, new: &Checkpoint) -> bool {
 /// The report holds the signed note: with the one that is kept, it is the evidence.
 fn fork(seen: &Checkpoint, note: &SignedNote) -> Failure {
     let (seen, proof) = (seen.size, note.checkpoint.size);
-    let error = VerifyError::Rollback { seen, proof };
-    Failure::unverified(format_args!(
-        "{error}; one is in the --checkpoint file, the other is\n{note}"
-    ))
+    let mut failure = Failure::from(VerifyError::Rollback { seen, proof });
+    let note = note.to_string();
+    failure.why = format!(
+        "{}\n  the earlier checkpoint is in the --checkpoint file, and the other is\n{}",
+        failure.why,
+        note.trim_end()
+    );
+    failure
 }

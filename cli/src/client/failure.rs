@@ -7,6 +7,8 @@ use byzantine_proof::{Origin, VerifyError};
 use http::Uri;
 
 use super::refusal::Refusal;
+use crate::http_client::TransferError;
+use crate::spool::SpoolError;
 
 /// Why one attempt at one gateway failed.
 #[derive(Default)]
@@ -19,6 +21,10 @@ pub(super) struct Failure {
     pub(super) refusal: Option<Box<Refusal>>,
     /// The origin of a proof that is not for the policy's.
     pub(super) foreign_origin: Option<Origin>,
+    /// The next step, where repeating the request with its key cannot help.
+    pub(super) advice: Option<&'static str>,
+    /// A failure of this machine, which another gateway would not avoid.
+    pub(super) local: Option<Box<SpoolError>>,
 }
 
 impl Failure {
@@ -44,14 +50,46 @@ impl Failure {
 
 impl From<VerifyError> for Failure {
     fn from(error: VerifyError) -> Self {
-        let failure = Self::unverified(&error);
+        // A call has one next step, however many attempts failed.
+        let lines = [
+            Some(format!("{}: {}", error.name(), error.meaning())),
+            error.certified().map(|it| format!("certified: {it}")),
+            error.received().map(|it| format!("received:  {it}")),
+        ];
+        let lines: Vec<String> = lines.into_iter().flatten().collect();
+        let failure = Self::unverified(lines.join("\n  "));
+        let lasting = matches!(
+            error,
+            VerifyError::Rollback { .. } | VerifyError::Stale { .. }
+        );
+        let advice = lasting.then(|| error.next_step());
         let foreign_origin = match error {
             VerifyError::Origin { proof, .. } => Some(proof),
             _ => None,
         };
         Self {
             foreign_origin,
+            advice,
             ..failure
+        }
+    }
+}
+
+impl From<SpoolError> for Failure {
+    fn from(error: SpoolError) -> Self {
+        let local = Some(Box::new(error));
+        Self {
+            local,
+            ..Self::default()
+        }
+    }
+}
+
+impl From<TransferError> for Failure {
+    fn from(error: TransferError) -> Self {
+        match error {
+            TransferError::Transport(error) => Self::unanswered(error),
+            TransferError::Spool(error) => error.into(),
         }
     }
 }
@@ -62,9 +100,26 @@ pub(crate) struct CallFailure {
     pub(super) failures: Vec<(Uri, Failure)>,
     /// The refusal that the gateways agree on; it is not verified.
     pub(crate) refusal: Option<Refusal>,
+    /// The failure of this machine that ended the call.
+    pub(crate) local: Option<SpoolError>,
+}
+
+impl From<SpoolError> for CallFailure {
+    fn from(error: SpoolError) -> Self {
+        Self {
+            failures: Vec::new(),
+            refusal: None,
+            local: Some(error),
+        }
+    }
 }
 
 impl CallFailure {
+    /// The next step, where repeating the request with its key cannot help.
+    pub(crate) fn advice(&self) -> Option<&'static str> {
+        self.failures.iter().find_map(|(_, it)| it.advice)
+    }
+
     /// Whether a response came that is not what it claims to be.
     pub(crate) fn is_unverified(&self) -> bool {
         self.failures.iter().any(|(_, it)| it.unverified)
@@ -82,6 +137,9 @@ impl CallFailure {
 /// Each reason once, after the gateways that it applies to.
 impl Display for CallFailure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(error) = &self.local {
+            return error.fmt(formatter);
+        }
         let mut reasons: Vec<(String, &str)> = Vec::new();
         for (gateway, failure) in &self.failures {
             match reasons.iter_mut().find(|(_, why)| *why == failure.why) {

@@ -1,10 +1,9 @@
 //! The key of a call, which a lying gateway can take by having an altered request ordered under it.
 
-use bytes::Bytes;
 use byzantine_proof::{IdempotencyKey, LeafKind, ProofError};
-use http::{HeaderValue, Method, Request};
+use http::{HeaderValue, Method};
 
-use super::{Certified, Client, Failure, Gateway};
+use super::{Certified, Client, Failure, Gateway, Hashed};
 
 const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
     altered copy of yours; check what it changed before you send yours with a new key";
@@ -43,13 +42,13 @@ impl Client {
     pub(super) async fn attempt_under(
         &self,
         gateway: &Gateway,
-        request: &Request<Bytes>,
+        request: &Hashed<'_>,
         key: &mut Key,
     ) -> Result<Certified, Failure> {
         let fresh = key.fresh;
         let taken = |answer: &Certified| fresh && answer.verified.leaf.kind == LeafKind::Reused;
         let mut answer = self.attempt(gateway, request, key).await?;
-        if taken(&answer) && matches!(*request.method(), Method::GET | Method::HEAD) {
+        if taken(&answer) && matches!(*request.request.method(), Method::GET | Method::HEAD) {
             *key = Key::fresh();
             answer = self.attempt(gateway, request, key).await?;
         }

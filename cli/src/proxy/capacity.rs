@@ -1,9 +1,9 @@
-//! How much the proxy serves at a time. Whatever exceeds a limit waits; nothing is refused.
+//! How much the proxy serves at a time. Whatever exceeds one of these limits waits.
 
 /// The most connections of clients, busy or idle.
 const CONNECTIONS: usize = 8192;
 
-/// The most requests in progress. Each holds its bodies in memory and one connection to a gateway.
+/// The most requests in progress. Each holds a connection to a gateway, and up to two temporary files.
 pub(super) const REQUESTS: usize = 256;
 
 /// File descriptors for the listener, the runtime and the checkpoint file.
@@ -11,7 +11,7 @@ const RESERVED: usize = 32;
 
 /// Raises the limit of open files, and returns how many connections of clients it has room for.
 pub(super) fn connections(gateways: usize) -> usize {
-    let other = RESERVED + gateways * REQUESTS;
+    let other = RESERVED + (gateways + 2) * REQUESTS;
     let files = rlimit::increase_nofile_limit((other + CONNECTIONS) as u64).unwrap_or(1024);
     let free = usize::try_from(files).map_or(CONNECTIONS, |files| files.saturating_sub(other));
     free.clamp(REQUESTS, CONNECTIONS)

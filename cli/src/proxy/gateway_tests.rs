@@ -99,6 +99,8 @@ fn the_other_problems_have_the_same_types() {
         (&problem::INVALID_KEY, Kind::InvalidIdempotencyKey),
         (&problem::SLOW_REQUEST, Kind::SlowRequest),
         (&problem::BODY_TOO_LARGE, Kind::BodyTooLarge),
+        (&problem::NO_SPACE, Kind::NotAccepted),
+        (&problem::UNSENT, Kind::Unsent),
         (&problem::UNVERIFIED, Kind::Unverified),
     ] {
         let expected = theirs(&GatewayProblem::new(kind, ""));

@@ -10,7 +10,7 @@ use crate::client::Key;
 use crate::request::borrowed;
 
 /// The fields for a request that has passed the proxy's own cross-origin check.
-pub(super) fn fields(head: &Parts, body: &[u8]) -> HeaderMap {
+pub(super) fn fields(head: &Parts, body_bytes: u64) -> HeaderMap {
     let sent = &head.headers;
     let for_app = forwarded(&borrowed(sent), &FieldNames::default());
     let field = |(name, value): (String, Vec<u8>)| {
@@ -23,7 +23,7 @@ pub(super) fn fields(head: &Parts, body: &[u8]) -> HeaderMap {
     add_page(&mut fields, head);
     let framing = [header::CONTENT_LENGTH, header::TRANSFER_ENCODING];
     if framing.iter().any(|name| sent.contains_key(name)) {
-        fields.insert(header::CONTENT_LENGTH, body.len().into());
+        fields.insert(header::CONTENT_LENGTH, body_bytes.into());
     }
     fields
 }

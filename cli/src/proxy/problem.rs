@@ -47,7 +47,7 @@ pub(super) const SLOW_REQUEST: ProblemKind = ProblemKind {
     name: "slow-request",
     status: StatusCode::REQUEST_TIMEOUT,
     title: "The request did not arrive in time",
-    next_step: "Send the whole request at once.",
+    next_step: "Send the request without long pauses.",
 };
 
 pub(super) const BODY_TOO_LARGE: ProblemKind = ProblemKind {
@@ -77,6 +77,21 @@ pub(super) const UNVERIFIED: ProblemKind = ProblemKind {
     title: "No gateway returned a verified response",
     next_step: "The request may still run. Send it again with the same Idempotency-Key, never a \
                 new one: it runs once, and you receive its response.",
+};
+
+pub(super) const NO_SPACE: ProblemKind = ProblemKind {
+    name: "not-accepted",
+    status: StatusCode::SERVICE_UNAVAILABLE,
+    title: "The proxy has no space for the request",
+    next_step: "The request did not run. Send it again later.",
+};
+
+pub(super) const UNSENT: ProblemKind = ProblemKind {
+    name: "unsent",
+    status: StatusCode::SERVICE_UNAVAILABLE,
+    title: "The proxy has no space for the response",
+    next_step: "Send the request again later with the same Idempotency-Key, never a new one: it \
+                runs once, and you receive its response.",
 };
 
 /// An error with its details.

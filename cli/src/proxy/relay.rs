@@ -1,77 +1,91 @@
 //! One request through the proxy.
 
-use std::time::Duration;
-
-use bytes::Bytes;
-use byzantine_proof::Verified;
+use http::request::Parts;
 use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use tokio::sync::Semaphore;
 
-use super::problem::{BODY_TOO_LARGE, MALFORMED_REQUEST, Problem, SLOW_REQUEST};
+use super::problem::Problem;
+use super::upload::Upload;
 use super::{admission, capacity, outgoing, unverified};
-use crate::client::{Client, Key};
-
-/// The most that any service takes.
-const MAX_BODY_BYTES: usize = 8 << 20;
-
-/// How long a body may take to arrive.
-const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+use crate::client::{CallFailure, Certified, Client, Key};
+use crate::spool::{Body, Quota};
 
 pub(super) struct Relay {
     client: Client,
     port: u16,
     requests: Semaphore,
+    quota: Quota,
 }
 
 impl Relay {
-    pub(super) fn new(client: Client, port: u16) -> Self {
+    pub(super) fn new(client: Client, port: u16, quota: Quota) -> Self {
         Self {
             client,
             port,
             requests: Semaphore::new(capacity::REQUESTS),
+            quota,
         }
     }
 
-    pub(super) async fn answer(&self, request: Request<Incoming>) -> Response<Bytes> {
+    pub(super) async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
         let _turn = self.requests.acquire().await;
-        let (request, mut key) = match self.accept(request).await {
-            Ok(accepted) => accepted,
-            Err(problem) => return unverified::problem(&problem),
+        let relayed = self.relay(request).await;
+        relayed.unwrap_or_else(|problem| unverified::problem(&problem))
+    }
+
+    /// Whatever can be refused without the body is refused before it is read.
+    async fn relay(&self, request: Request<Incoming>) -> Result<Response<Body>, Problem> {
+        let (head, body) = request.into_parts();
+        admission::check_sender(&head, self.port)?;
+        let upload = Upload::new(body, &head.headers);
+        let mut key = outgoing::key(&head.headers)?;
+        let target = admission::target(&head, &key)?;
+        if let Err(failure) = self.client.check_size(upload.announced()).await {
+            return Ok(self.respond(Err(failure), &key));
+        }
+        let body = upload.read(&self.quota).await?;
+        let result = async {
+            // The length of a chunked body is known only now.
+            if !head.headers.contains_key(http::header::CONTENT_LENGTH) {
+                self.client.check_size(body.len()).await?;
+            }
+            self.client
+                .call(&for_gateways(head, target, body), &mut key)
+                .await
         };
-        let mut reply = match self.client.call(&request, &mut key).await {
-            Ok(answer) => certified(answer.verified),
+        let result = result.await;
+        Ok(self.respond(result, &key))
+    }
+
+    fn respond(&self, result: Result<Certified, CallFailure>, key: &Key) -> Response<Body> {
+        let mut response = match result {
+            Ok(response) => certified(response),
             Err(failure) => {
                 self.client.note(&failure);
                 unverified::failed(&failure, &key.value)
             }
         };
         if let Ok(value) = HeaderValue::from_str(&key.value.to_string()) {
-            let headers = reply.headers_mut();
+            let headers = response.headers_mut();
             headers.entry("idempotency-key").or_insert(value);
         }
-        reply
-    }
-
-    /// The request as the app is to see it, and the program's key or a random one.
-    async fn accept(&self, request: Request<Incoming>) -> Result<(Request<Bytes>, Key), Problem> {
-        let (head, body) = request.into_parts();
-        admission::check_sender(&head, self.port)?;
-        let body = read(body).await?;
-        let key = outgoing::key(&head.headers)?;
-        let target = admission::target(&head, &key)?;
-        let fields = outgoing::fields(&head, &body);
-        let request = Request::builder().method(head.method).uri(target);
-        let mut request = request.body(body).expect("its parts were HTTP");
-        *request.headers_mut() = fields;
-        Ok((request, key))
+        response
     }
 }
 
+/// The request as the app is to see it.
+fn for_gateways(head: Parts, target: String, body: Body) -> Request<Body> {
+    let fields = outgoing::fields(&head, body.len());
+    let request = Request::builder().method(head.method).uri(target);
+    let mut request = request.body(body).expect("its parts were HTTP");
+    *request.headers_mut() = fields;
+    request
+}
+
 /// The certified status, headers and body, and nothing else.
-fn certified(verified: Verified) -> Response<Bytes> {
-    let mut response = Response::new(Bytes::from(verified.body));
+fn certified(Certified { verified, body, .. }: Certified) -> Response<Body> {
+    let mut response = Response::new(body);
     let status = StatusCode::from_u16(verified.leaf.status);
     *response.status_mut() = status.unwrap_or(StatusCode::BAD_GATEWAY);
     for field in verified.fields {
@@ -81,23 +95,4 @@ fn certified(verified: Verified) -> Response<Bytes> {
         }
     }
     response
-}
-
-async fn read(mut body: Incoming) -> Result<Bytes, Problem> {
-    let whole = Limited::new(&mut body, MAX_BODY_BYTES).collect();
-    let kind = match tokio::time::timeout(BODY_TIMEOUT, whole).await {
-        Ok(Ok(body)) => return Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => {
-            // Many clients read no response until they have sent everything.
-            let rest = async { while let Some(Ok(_)) = body.frame().await {} };
-            let _ = tokio::time::timeout(BODY_TIMEOUT, rest).await;
-            &BODY_TOO_LARGE
-        }
-        Ok(Err(_)) => &MALFORMED_REQUEST,
-        Err(_) => &SLOW_REQUEST,
-    };
-    let detail = format!(
-        "The body must be at most {MAX_BODY_BYTES} bytes and arrive within {BODY_TIMEOUT:?}."
-    );
-    Err(Problem::new(kind, detail))
 }

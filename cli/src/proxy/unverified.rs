@@ -6,8 +6,9 @@ use byzantine_proof::IdempotencyKey;
 use http::{HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 
-use super::problem::{Problem, UNVERIFIED};
+use super::problem::{Problem, UNSENT, UNVERIFIED};
 use crate::client::{CallFailure, Refusal};
+use crate::spool::Body;
 
 /// No app can send the last one, because `byzantine-*` headers are never certified.
 const HEADERS: [(&str, &str); 4] = [
@@ -18,27 +19,32 @@ const HEADERS: [(&str, &str); 4] = [
 ];
 
 /// A request that the proxy itself refuses.
-pub(super) fn problem(problem: &Problem) -> Response<Bytes> {
+pub(super) fn problem(problem: &Problem) -> Response<Body> {
     response(problem.status(), &problem.document())
 }
 
-/// The refusal that the gateways agree on, or else a 502 that says how each one failed.
-pub(super) fn failed(failure: &CallFailure, key: &IdempotencyKey) -> Response<Bytes> {
-    let unverified = Problem {
-        kind: &UNVERIFIED,
-        detail: failure.to_string(),
+/// The refusal that the gateways agree on, a 503 if the response cannot be stored, or else a 502
+/// that says how each gateway failed.
+pub(super) fn failed(failure: &CallFailure, key: &IdempotencyKey) -> Response<Body> {
+    let (kind, detail) = match &failure.local {
+        Some(error) => (&UNSENT, format!("{error}; {}.", error.next_step())),
+        None => (&UNVERIFIED, failure.to_string()),
     };
+    let unverified = Problem { kind, detail };
     let (status, mut document) = match &failure.refusal {
         Some(refusal) => (refusal.status, refused(refusal)),
         None => (unverified.status(), unverified.document()),
     };
+    if let (Some(advice), None) = (failure.advice(), &failure.refusal) {
+        document["nextStep"] = advice.into();
+    }
     document["verified"] = false.into();
     document["idempotencyKey"] = key.as_str().into();
     response(status, &document)
 }
 
-fn response(status: StatusCode, document: &Value) -> Response<Bytes> {
-    let mut response = Response::new(Bytes::from(document.to_string()));
+fn response(status: StatusCode, document: &Value) -> Response<Body> {
+    let mut response = Response::new(Bytes::from(document.to_string()).into());
     *response.status_mut() = status;
     for (name, value) in HEADERS {
         let value = HeaderValue::from_static(value);
