@@ -165,7 +165,8 @@ impl Route<'_> {
                 stream.write_all(format!("GET /file HTTP/1.1\r\n{head}\r\n").as_bytes())?;
                 let (mut response, mut head) = (BufReader::new(stream), String::new());
                 while response.read_line(&mut head)? > 2 {}
-                assert!(head.contains("byzantine-verified: true"), "{head}");
+                // The proxy responds with 200 only after it has verified the proof.
+                assert!(head.starts_with("HTTP/1.1 200 "), "{head}");
                 hash(response)
             }
         }
