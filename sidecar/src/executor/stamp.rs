@@ -89,6 +89,7 @@ pub(super) const fn ordinal(item: &ExecutionItem) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use byzantine_consensus::Body;
 
     use byzantine_consensus::Sequence;
