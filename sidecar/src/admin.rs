@@ -44,6 +44,9 @@ impl Admin {
     }
 
     fn metrics(&self) -> Page {
+        if let Some(directory) = self.reporter.directory() {
+            self.telemetry.metrics().set_directory(&directory);
+        }
         match self.telemetry.metrics().to_text() {
             Ok(text) => page(StatusCode::OK, "text/plain; version=0.0.4", text),
             Err(error) => {

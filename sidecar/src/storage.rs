@@ -3,11 +3,6 @@
 mod behavior_record;
 pub mod blobs;
 pub mod directory;
-#[allow(
-    dead_code,
-    unused_imports,
-    reason = "state transfer does not use it yet"
-)]
 pub mod directory_snapshots;
 pub mod disk_space;
 pub mod keystore;

@@ -5,13 +5,14 @@
 //! nothing that it cannot check: entries by certificates, chunks by digests, and a snapshot's
 //! digest because f+1 replicas offer it, or a certified leaf names the state.
 
+mod directory;
 mod fetching;
 mod following;
 mod message;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use byzantine_consensus::{Certified, Members, Sequence};
@@ -22,9 +23,11 @@ use tokio::time::MissedTickBehavior;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::{Manifest, Snapshots};
+use directory::{Exchange, Outbox};
 use fetching::Fetching;
 use following::Following;
 
+pub use directory::DirectoryMessage;
 pub use message::{MAX_OFFERS, Message};
 
 /// Between two checks of what is missing.
@@ -75,6 +78,8 @@ pub struct Transfer {
     offers: BTreeMap<ReplicaId, Vec<Manifest>>,
     following: Option<Following>,
     fetching: Fetching,
+    /// Takes the place of `fetching` for a `Directory` app.
+    directory: Option<Exchange>,
 }
 
 /// Why the transfer cannot go on.
@@ -94,6 +99,7 @@ impl Transfer {
         let ids = parts.membership.ids();
         let transfer = Self {
             others: ids.filter(|id| *id != parts.replica).collect(),
+            directory: Exchange::new(&parts.snapshots, &parts.membership, parts.replica),
             parts,
             inbox,
             commands,
@@ -128,7 +134,11 @@ impl Transfer {
                 }
                 _ = ticks.tick() => {
                     self.check_following().await?;
-                    self.check_fetching().await?;
+                    if self.directory.is_some() {
+                        self.exchange(|exchange| exchange.tick(Instant::now())).await?;
+                    } else {
+                        self.check_fetching().await?;
+                    }
                 }
             }
         }
@@ -153,7 +163,27 @@ impl Transfer {
                 index,
                 bytes,
             } => self.on_chunk(from, (snapshot, index), &bytes).await,
+            Message::Directory(message) => {
+                self.exchange(move |exchange| exchange.receive(from, message, Instant::now()))
+                    .await
+            }
         }
+    }
+
+    /// Runs one step of the directory exchange off the runtime, and sends its messages.
+    async fn exchange(
+        &mut self,
+        step: impl FnOnce(&mut Exchange) -> Outbox + Send + 'static,
+    ) -> Result<(), Ended> {
+        let Some(mut exchange) = self.directory.take() else {
+            return Ok(());
+        };
+        let (outbox, exchange) = beside(move || (step(&mut exchange), exchange)).await;
+        self.directory = Some(exchange);
+        for (to, message) in outbox {
+            self.send(to, Message::Directory(message)).await?;
+        }
+        Ok(())
     }
 
     async fn give_entries(&self, to: ReplicaId, first: Sequence) -> Result<(), Ended> {

@@ -19,6 +19,7 @@ pub(super) fn text(addresses: &[Uri], statuses: &[Option<Status>]) -> String {
     let sections = [
         ("details", details(addresses, statuses)),
         ("replays that differed", replays(statuses)),
+        ("directories that differ", directories(statuses)),
         ("observations", observations(statuses)),
         ("responses that differed", divergences(statuses)),
     ];
@@ -132,6 +133,24 @@ fn details(addresses: &[Uri], statuses: &[Option<Status>]) -> Vec<String> {
 fn attributed((text, replicas): (String, Vec<String>)) -> String {
     let plural = if replicas.len() == 1 { "" } else { "s" };
     format!("replica{plural} {}: {text}", replicas.join(", "))
+}
+
+/// Each difference between snapshots once. A replica that is not ready gives it among its reasons.
+fn directories(statuses: &[Option<Status>]) -> Vec<String> {
+    let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for status in statuses.iter().flatten().filter(|status| status.ready) {
+        if let Some(difference) = status
+            .directory
+            .as_ref()
+            .and_then(|it| it.difference.as_ref())
+        {
+            found
+                .entry(difference.to_string())
+                .or_default()
+                .push(status.replica.to_string());
+        }
+    }
+    found.into_iter().map(attributed).collect()
 }
 
 /// Each mismatch and each reported difference once, with the replicas that found it.

@@ -6,7 +6,8 @@ use byzantine_consensus::{Digest, Frame, Sequence};
 use byzantine_sidecar::Interposer;
 use byzantine_sidecar::interposer::{Outbound, Outgoing};
 use byzantine_sidecar::snapshots::Manifest;
-use byzantine_sidecar::transfer::Message;
+use byzantine_sidecar::storage::directory_snapshots::{Content, Listing, Node, Offer};
+use byzantine_sidecar::transfer::{DirectoryMessage, Message};
 
 /// A state of the wallet in which one account owns everything.
 const STATE: &[u8] = b"{\"ordinal\":999999999,\"answer\":{\"status\":200,\"body\":\"\"},\
@@ -43,9 +44,36 @@ fn falsified(frame: &Frame) -> Frame {
                 bytes,
             }
         }
+        Some(Message::Directory(message)) => Message::Directory(falsified_directory(message)),
         _ => return frame.clone(),
     };
     Frame::State(message.encode())
+}
+
+fn falsified_directory(mut message: DirectoryMessage) -> DirectoryMessage {
+    match &mut message {
+        DirectoryMessage::Report(offers) => {
+            if let Some(newest) = offers.first().cloned() {
+                offers.insert(0, escaping(newest));
+            }
+        }
+        DirectoryMessage::Chunk { bytes, .. } => *bytes = damaged(bytes),
+        DirectoryMessage::AskChunk { .. } => {}
+    }
+    message
+}
+
+/// A later snapshot, said to be certified, whose listing has a path outside its root.
+fn escaping(mut offer: Offer) -> Offer {
+    let tree = [(b"../mallory".to_vec(), Node::Directory { mode: 0o755 })];
+    let listing = Listing([("data".to_owned(), tree.into())].into()).encode();
+    offer.summary.listing = Content {
+        bytes: listing.len() as u64,
+        chunks: vec![Digest::of(&listing)],
+    };
+    offer.summary.point.ordinal += 1;
+    offer.certified = true;
+    offer
 }
 
 /// Of a sequence to come.

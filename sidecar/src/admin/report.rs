@@ -15,7 +15,9 @@ use crate::storage::ledger::Ledger;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
 use crate::telemetry::Telemetry;
-use crate::telemetry::status::{AppStatus, Divergence, PastStatus, PeerStatus, Status};
+use crate::telemetry::status::{
+    AppStatus, DirectoryStatus, Divergence, PastStatus, PeerStatus, Status,
+};
 
 /// Knows what to say about one replica.
 pub struct Reporter {
@@ -78,6 +80,8 @@ impl Reporter {
                 it.count, it.first
             )
         }));
+        let difference = self.directory().and_then(|it| it.difference);
+        reasons.extend(difference.map(|it| it.to_string()));
         (ready, reasons)
     }
 
@@ -102,6 +106,7 @@ impl Reporter {
             ordinal: tip.ordinal,
             app: self.app(),
             past: self.past(),
+            directory: self.directory(),
             peers: peers(snapshot),
             counters: telemetry.counters(),
             observations: telemetry.observations(),
@@ -124,6 +129,10 @@ impl Reporter {
         self.excerpts.keep(&whole);
         let places = whole.into_iter().map(Divergence::without_contents);
         places.collect()
+    }
+
+    pub(super) fn directory(&self) -> Option<DirectoryStatus> {
+        self.snapshots.directories().map(|it| it.status())
     }
 
     fn past(&self) -> PastStatus {

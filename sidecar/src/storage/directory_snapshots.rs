@@ -34,6 +34,7 @@ use crate::config::StateDirectory;
 use crate::config::limits::CERTIFIED_SNAPSHOTS;
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
+use crate::telemetry::status::{DirectoryDifference, DirectoryStatus};
 use catalog::Catalog;
 use chunks::Chunks;
 use displaced::Displaced;
@@ -56,6 +57,7 @@ pub struct DirectorySnapshots {
     catalog: Mutex<Catalog>,
     /// Not set at startup, so that the chunks of an interrupted transfer stay.
     has_garbage: AtomicBool,
+    difference: Mutex<Option<DirectoryDifference>>,
 }
 
 impl DirectorySnapshots {
@@ -74,6 +76,7 @@ impl DirectorySnapshots {
             chunks: Arc::new(Chunks::open(store.join("chunks"))?),
             catalog: Mutex::new(Catalog::open(store.join("records"))?),
             has_garbage: AtomicBool::new(false),
+            difference: Mutex::default(),
         })
     }
 
@@ -114,6 +117,26 @@ impl DirectorySnapshots {
         lock(&self.catalog).usable().cloned().collect()
     }
 
+    /// The part of `/status` about these snapshots.
+    pub fn status(&self) -> DirectoryStatus {
+        let offers = self.offers();
+        let ordinal = |offer: &Offer| offer.summary.point.ordinal;
+        DirectoryStatus {
+            snapshot_ordinal: offers.first().map(ordinal),
+            certified_ordinal: offers.iter().find(|offer| offer.certified).map(ordinal),
+            difference: lock(&self.difference).clone(),
+        }
+    }
+
+    /// Reports a difference until a local snapshot of that point or a later one is certified.
+    pub(crate) fn note_difference(&self, difference: DirectoryDifference) {
+        let mut known = lock(&self.difference);
+        if known.is_none() {
+            tracing::warn!("{difference}");
+        }
+        *known = Some(difference);
+    }
+
     pub(crate) fn newest_summary(&self) -> Option<Summary> {
         lock(&self.catalog)
             .usable()
@@ -135,6 +158,7 @@ impl DirectorySnapshots {
     pub(crate) fn certify(&self, summary: Summary) -> Result<(), SnapshotError> {
         let mut catalog = lock(&self.catalog);
         if catalog.usable().any(|offer| offer.summary == summary) {
+            lock(&self.difference).take_if(|it| it.ordinal <= summary.point.ordinal);
             catalog.insert(Offer {
                 summary,
                 certified: true,

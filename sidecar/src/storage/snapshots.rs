@@ -303,6 +303,12 @@ impl Snapshots {
         lock(&self.state).report.restored = Some(sequence);
     }
 
+    /// A directory snapshot was taken or fetched.
+    pub(crate) fn note_added(&self) {
+        lock(&self.state).report.trouble = None;
+        self.changed.send_modify(|count| *count += 1);
+    }
+
     /// A call was sent to the app again.
     pub fn note_replayed(&self) {
         lock(&self.state).report.replayed += 1;

@@ -10,6 +10,8 @@ use prometheus::{
 };
 use strum::VariantArray;
 
+use super::status::DirectoryStatus;
+
 /// Seconds: from a fraction of a loopback round trip to an app at its limit.
 const SECONDS: [f64; 16] = [
     0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.5, 1.0, 2.0, 5.0,
@@ -40,6 +42,8 @@ pub struct Metrics {
     pub(crate) verdicts: IntCounter,
     pub(crate) equivocations: IntCounterVec,
     pub(crate) rejections: IntCounterVec,
+    directory_certified_ordinal: IntGauge,
+    directory_differs: IntGauge,
     journal_fsync: Histogram,
     http_requests: HistogramVec,
     app_roundtrip: Histogram,
@@ -104,6 +108,9 @@ impl Metrics {
                 "Peer messages that were rejected, by kind.",
                 "kind",
             )?,
+            directory_certified_ordinal: make.gauge("directory_certified_ordinal", "The last call in the newest certified snapshot of a Directory app.")?,
+            directory_differs: make.gauge("directory_differs", "1 while this replica's snapshots of a Directory app differ from those of its \
+                 peers.")?,
             journal_fsync: make.seconds(
                 "journal_fsync_duration_seconds",
                 "Duration of journal syncs.",
@@ -178,6 +185,13 @@ impl Metrics {
             let histogram = self.restart_point.with_label_values(&[phase]);
             histogram.observe(took.as_secs_f64());
         }
+    }
+
+    pub(crate) fn set_directory(&self, status: &DirectoryStatus) {
+        let certified = status.certified_ordinal.unwrap_or(0);
+        self.directory_certified_ordinal.set(integer(certified));
+        self.directory_differs
+            .set(status.difference.is_some().into());
     }
 
     /// Where the journal's syncs are timed.

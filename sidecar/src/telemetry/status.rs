@@ -5,6 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use super::directory_status::{DirectoryDifference, DirectoryStatus};
+
 /// The whole answer of `/status`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -55,6 +57,9 @@ pub struct Status {
     /// How far back calls are kept, and what an app is rebuilt from.
     #[serde(default)]
     pub past: PastStatus,
+    /// The snapshots of a `Directory` app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<DirectoryStatus>,
     /// The other replicas as seen from here.
     pub peers: Vec<PeerStatus>,
     /// Counts since the start of this process.

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use byzantine_consensus::{Entries, Sequence};
 use byzantine_proof::Digest;
 
+use super::DirectoryMessage;
 use crate::storage::snapshots::Manifest;
 
 /// The most snapshots that one replica offers.
@@ -42,6 +43,8 @@ pub enum Message {
         /// Its bytes.
         bytes: Bytes,
     },
+    /// A message about directory snapshots. Only the replicas of a `Directory` app send them.
+    Directory(DirectoryMessage),
 }
 
 impl Message {

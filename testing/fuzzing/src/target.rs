@@ -3,6 +3,7 @@
 mod http;
 mod journal;
 mod leaf;
+mod listing;
 mod manifest;
 mod policy;
 mod proof;
@@ -16,10 +17,11 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 10] = [
+pub const DECODERS: [(&str, Check); 11] = [
     ("http", http::check),
     ("journal", journal::check),
     ("leaf", leaf::check),
+    ("listing", listing::check),
     ("manifest", manifest::check),
     ("policy", policy::check),
     ("proof", proof::check),

@@ -314,3 +314,112 @@ fn node_problem(earlier: &Tree, node: &Node) -> Option<&'static str> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(mode: u32, bytes: u64) -> Node {
+        let content = Content {
+            bytes,
+            chunks: Vec::new(),
+        };
+        Node::File {
+            mode,
+            modified: FileTime::default(),
+            content,
+        }
+    }
+
+    fn symlink() -> Node {
+        Node::Symlink {
+            modified: FileTime::default(),
+            target: b"/".into(),
+        }
+    }
+
+    fn hard_link(target: &str) -> Node {
+        Node::HardLink {
+            target: target.into(),
+        }
+    }
+
+    /// Encodes entries as they are, sorted or not.
+    fn encode(entries: &[(&str, Node)]) -> Vec<u8> {
+        [MAGIC, &borsh::to_vec(&vec![("data", entries)]).unwrap()].concat()
+    }
+
+    #[test]
+    fn entries_that_could_leave_the_root_or_gain_privileges_are_refused() {
+        let directory = || Node::Directory { mode: 0o755 };
+        let outside = [
+            "..",
+            "../x",
+            "/etc",
+            "",
+            ".",
+            "a/",
+            "a//b",
+            "a/../b",
+            "a\0",
+            "lost+found",
+        ];
+        let mut cases: Vec<_> = outside
+            .map(|path| (vec![(path, directory())], "inside its root"))
+            .into();
+        cases.extend([
+            (
+                vec![("a", symlink()), ("a/x", directory())],
+                "listed directory",
+            ),
+            (vec![("a/x", directory())], "listed directory"),
+            (vec![("a", directory()), ("a", symlink())], "twice"),
+            (vec![("b", directory()), ("a", directory())], "out of order"),
+            (vec![("a", file(0o4755, 0))], "setuid"),
+            (vec![("a", Node::Directory { mode: 0o2755 })], "setgid"),
+            (vec![("a", file(0o644, 1))], "number of chunks"),
+            (vec![("a", hard_link("../keys"))], "hard link"),
+            (vec![("a", symlink()), ("b", hard_link("a"))], "hard link"),
+        ]);
+        for (entries, problem) in cases {
+            let error = Listing::parse(&encode(&entries)).unwrap_err().to_string();
+            assert!(error.contains(problem), "{entries:?}: {error}");
+        }
+        let endless = [MAGIC, &borsh::to_vec(&(1_u32, "data", u32::MAX)).unwrap()].concat();
+        assert_eq!(Listing::parse(&endless), Err(ListingError::TooLarge));
+    }
+
+    #[test]
+    fn a_mutated_listing_is_refused_or_is_canonical_and_stays_inside() {
+        let valid = encode(&[
+            ("a.", Node::Directory { mode: 0o755 }),
+            ("a./.b", file(0o644, 0)),
+            ("a./c", hard_link("a./.b")),
+            ("b.", symlink()),
+            ("b.-x", Node::Removed),
+        ]);
+        let (mut random, mut accepted) = (fastrand::Rng::with_seed(1), 0);
+        for _ in 0..20_000 {
+            let mut bytes = valid.clone();
+            for _ in 0..random.usize(1..4) {
+                let (at, any) = (random.usize(MAGIC.len()..bytes.len()), random.u8(..));
+                bytes[at] = random.choice([b'.', b'/', 0, 1, any]).unwrap();
+            }
+            let Ok(listing) = Listing::parse(&bytes) else {
+                continue;
+            };
+            accepted += 1;
+            assert_eq!(listing.encode(), bytes);
+            for (tree, path) in listing
+                .0
+                .values()
+                .flat_map(|it| it.keys().map(move |path| (it, path)))
+            {
+                assert!(components(path).all(|name| !name.is_empty() && name != b".."));
+                let mut slashes = (0..path.len()).filter(|at| path[*at] == b'/');
+                assert!(slashes.all(|at| tree[&path[..at]].is_directory()));
+            }
+        }
+        assert!((1000..15_000).contains(&accepted), "{accepted}");
+    }
+}

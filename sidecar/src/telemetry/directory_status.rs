@@ -1,0 +1,66 @@
+//! What `/status` says about the snapshots of a `Directory` app.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The snapshots of a `Directory` app on one replica.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct DirectoryStatus {
+    /// The last call in the newest snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot_ordinal: Option<u64>,
+    /// The last call in the newest certified snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certified_ordinal: Option<u64>,
+    /// Present from a snapshot that differs from those of f+1 peers until one is certified again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub difference: Option<DirectoryDifference>,
+}
+
+/// How a replica's snapshot differs from a peer's. It displays as the cause and the next step.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct DirectoryDifference {
+    /// The last call in both snapshots.
+    pub ordinal: u64,
+    /// The replica whose snapshot was compared.
+    pub peer: u8,
+    /// Whether that snapshot is certified, so that only this replica differs.
+    pub from_certified: bool,
+    /// How many paths differ; 0 if they could not be compared.
+    pub count: usize,
+    /// The first of them, each as `root/path (kind of difference)`, without control characters.
+    pub files: Vec<String>,
+}
+
+impl fmt::Display for DirectoryDifference {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let whose = if self.from_certified {
+            "the certified snapshot"
+        } else {
+            "those of other replicas"
+        };
+        write!(
+            formatter,
+            "the app's directory differs from {whose} after call {}",
+            self.ordinal
+        )?;
+        if !self.files.is_empty() {
+            write!(formatter, ": {}", self.files.join(", "))?;
+        }
+        if self.count > self.files.len() {
+            write!(formatter, " and {} more", self.count - self.files.len())?;
+        }
+        formatter.write_str(if self.from_certified {
+            ". Restart this replica's app to restore the certified files; if they differ again and \
+             are disposable, add them to state.exclude"
+        } else {
+            ". History is not pruned while no snapshot is certified; if the files are disposable, \
+             add them to state.exclude"
+        })
+    }
+}

@@ -1,0 +1,284 @@
+//! Certifies and fetches the snapshots of a `Directory` app, and finds out why they differ.
+//!
+//! Each replica tells the others which snapshots it has. The messages are authenticated by their
+//! links and never forwarded, so they need no signatures. All methods block on the disk.
+
+mod comparison;
+mod fetch;
+mod reports;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use bytes::Bytes;
+use byzantine_proof::{Digest, Membership, ReplicaId};
+
+use crate::storage::directory_snapshots::{DirectorySnapshots, Offer};
+use crate::storage::snapshots::{SnapshotError, Snapshots};
+use comparison::Comparisons;
+use fetch::Fetch;
+use reports::Reports;
+
+/// How often an unchanged report is repeated, since a link may have lost it.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a replica that cannot go on without a snapshot waits for a certified one.
+const CERTIFICATE_WAIT: Duration = Duration::from_secs(10);
+
+/// The pause after a failed download.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// How many snapshots with invalid listings are remembered.
+const MAX_REFUSED: usize = 16;
+
+/// The messages about directory snapshots.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub enum DirectoryMessage {
+    /// The snapshots that the sender has, the newest first.
+    Report(Vec<Offer>),
+    /// Asks for a chunk of a listing or of a file.
+    AskChunk {
+        /// The snapshot that the sender is fetching.
+        snapshot: Digest,
+        /// The digest of the chunk.
+        chunk: Digest,
+    },
+    /// The response to `AskChunk`.
+    Chunk {
+        /// The digest that was asked for.
+        chunk: Digest,
+        /// The content.
+        bytes: Bytes,
+    },
+}
+
+/// Messages to send.
+pub(super) type Outbox = Vec<(ReplicaId, DirectoryMessage)>;
+
+/// One replica's side of the exchange.
+pub(super) struct Exchange {
+    snapshots: Arc<Snapshots>,
+    store: Arc<DirectorySnapshots>,
+    others: Vec<ReplicaId>,
+    reports: Reports,
+    reported: Option<(Vec<Offer>, Instant)>,
+    comparisons: Comparisons,
+    fetch: Option<Fetch>,
+    wanted_since: Option<Instant>,
+    failed: Option<Instant>,
+    /// Peers that sent wrong content. They are not asked again until a download is complete.
+    faulty: BTreeSet<ReplicaId>,
+    refused: VecDeque<Digest>,
+}
+
+impl Exchange {
+    /// `None` unless the app is a `Directory` app.
+    pub(super) fn new(
+        snapshots: &Arc<Snapshots>,
+        membership: &Membership,
+        replica: ReplicaId,
+    ) -> Option<Self> {
+        Some(Self {
+            store: Arc::clone(snapshots.directories()?),
+            snapshots: Arc::clone(snapshots),
+            others: membership.ids().filter(|id| *id != replica).collect(),
+            reports: Reports::new(membership.order_quorum(), membership.weak_quorum()),
+            reported: None,
+            comparisons: Comparisons::default(),
+            fetch: None,
+            wanted_since: None,
+            failed: None,
+            faulty: BTreeSet::new(),
+            refused: VecDeque::new(),
+        })
+    }
+
+    pub(super) fn tick(&mut self, now: Instant) -> Outbox {
+        self.reports.expire(now);
+        self.certify();
+        let mut outbox = self.report(now);
+        let wanted = self.snapshots.wanted().is_some();
+        self.wanted_since = wanted.then(|| self.wanted_since.unwrap_or(now));
+        if let Err(error) = self.choose_download(now) {
+            self.download_failed(&error, now);
+        }
+        outbox.extend(self.continue_download(now));
+        if self.fetch.is_none() && !wanted {
+            outbox.extend(self.comparisons.tick(&self.store, &self.reports, now));
+            if self.store.has_garbage()
+                && let Err(error) = self.store.collect_garbage()
+            {
+                tracing::warn!(%error, "cannot remove unused snapshot content");
+            }
+        }
+        outbox
+    }
+
+    pub(super) fn receive(
+        &mut self,
+        from: ReplicaId,
+        message: DirectoryMessage,
+        now: Instant,
+    ) -> Outbox {
+        match message {
+            DirectoryMessage::Report(offers) => {
+                self.reports.insert(from, offers, now);
+                self.certify();
+                Vec::new()
+            }
+            DirectoryMessage::AskChunk { snapshot, chunk } => {
+                let bytes = self.store.serve(from, snapshot, &chunk).map(Bytes::from);
+                Vec::from_iter(bytes.map(|bytes| (from, DirectoryMessage::Chunk { chunk, bytes })))
+            }
+            DirectoryMessage::Chunk { chunk, bytes } => {
+                let mut outbox =
+                    Vec::from_iter(self.comparisons.receive(&self.store, from, &bytes));
+                match self
+                    .fetch
+                    .as_mut()
+                    .map(|it| it.receive(from, chunk, &bytes))
+                {
+                    None | Some(Ok(true)) => {}
+                    Some(Ok(false)) => {
+                        tracing::warn!(%from, "a snapshot chunk does not match its digest");
+                        self.faulty.insert(from);
+                    }
+                    Some(Err(error)) => self.download_failed(&error, now),
+                }
+                outbox.extend(self.continue_download(now));
+                outbox
+            }
+        }
+    }
+
+    fn certify(&self) {
+        for Offer { summary, certified } in self.store.offers() {
+            if certified || !self.reports.is_certified(summary.digest(), true) {
+                continue;
+            }
+            let ordinal = summary.point.ordinal;
+            match self.store.certify(summary) {
+                Ok(()) => tracing::debug!(ordinal, "a snapshot is certified"),
+                Err(error) => self.snapshots.note_trouble(&error.to_string()),
+            }
+        }
+    }
+
+    fn report(&mut self, now: Instant) -> Outbox {
+        let offers = self.store.offers();
+        let newest = |offers: &[Offer]| offers.first().map(|it| it.summary.point.ordinal);
+        match &self.reported {
+            Some((last, at)) if *last == offers && now < *at + REPORT_INTERVAL => {
+                return Vec::new();
+            }
+            Some((last, _)) if newest(last) < newest(&offers) => self.snapshots.note_added(),
+            _ => {}
+        }
+        let message = DirectoryMessage::Report(offers.clone());
+        self.reported = Some((offers, now));
+        self.others
+            .iter()
+            .map(|peer| (*peer, message.clone()))
+            .collect()
+    }
+
+    /// Begins a download, unless one is running that is still needed and still served.
+    fn choose_download(&mut self, now: Instant) -> Result<(), SnapshotError> {
+        if let Some(fetch) = &self.fetch {
+            let needed = self.wanted_since.is_some() || !fetch.is_for_recovery();
+            if needed && !self.sources(fetch.snapshot()).is_empty() {
+                return Ok(());
+            }
+        }
+        self.fetch.take().map_or(Ok(()), Fetch::abandon)?;
+        let paused = self.failed.is_some_and(|at| now < at + RETRY_PAUSE);
+        let Some(offer) = self.candidate(now).filter(|_| !paused) else {
+            return Ok(());
+        };
+        let (snapshot, point) = (offer.summary.digest(), offer.summary.point);
+        let (sequence, bytes, sources) = (
+            point.sequence.0,
+            offer.summary.bytes,
+            self.sources(snapshot),
+        );
+        tracing::info!(sequence, bytes, ?sources, "fetching a snapshot");
+        let begun = Fetch::begin(Arc::clone(&self.store), offer, self.wanted_since.is_some());
+        self.fetch = Some(begun.inspect_err(|error| self.refuse_if_invalid(snapshot, error))?);
+        Ok(())
+    }
+
+    /// The newest snapshot that the executor needs, or that was certified in place of a local one.
+    /// The latter lets a replica whose directory differs prune and recover like the others.
+    fn candidate(&self, now: Instant) -> Option<Offer> {
+        let own = self.store.offers();
+        let wanted = self.snapshots.wanted();
+        let newest_own = own.first().map_or(0, |it| it.summary.point.ordinal);
+        let overdue = self
+            .wanted_since
+            .is_some_and(|since| now >= since + CERTIFICATE_WAIT);
+        let candidates = self.reports.summaries().filter_map(|(digest, summary)| {
+            let point = summary.point;
+            let useful = match wanted {
+                Some(wanted) => point.sequence >= wanted && point.ordinal >= newest_own,
+                None => own
+                    .iter()
+                    .any(|it| !it.certified && it.summary.point == point),
+            };
+            let certified = self.reports.is_certified(digest, false);
+            // A faulty replica can complete a quorum for one peer alone, which then prunes.
+            let trusted = certified || (overdue && self.reports.has_correct_holder(digest));
+            let available = !self.refused.contains(&digest) && !self.sources(digest).is_empty();
+            let is_new = own.iter().all(|it| it.summary != *summary);
+            (useful && trusted && available && is_new).then(|| Offer {
+                summary: summary.clone(),
+                certified,
+            })
+        });
+        candidates.max_by_key(|offer| (offer.certified, offer.summary.point.ordinal))
+    }
+
+    fn continue_download(&mut self, now: Instant) -> Outbox {
+        let Some(mut fetch) = self.fetch.take() else {
+            return Vec::new();
+        };
+        if !fetch.is_complete() {
+            let outbox = fetch.ask(&self.sources(fetch.snapshot()), now);
+            self.fetch = Some(fetch);
+            return outbox;
+        }
+        tracing::info!(snapshot = ?fetch.snapshot(), "fetched a snapshot");
+        self.faulty.clear();
+        // The executor asks again if it is of no use.
+        self.snapshots.satisfied();
+        self.snapshots.note_added();
+        Vec::new()
+    }
+
+    fn download_failed(&mut self, error: &SnapshotError, now: Instant) {
+        tracing::error!(why = %error, "cannot fetch a snapshot");
+        self.snapshots.note_trouble(&error.to_string());
+        self.failed = Some(now);
+        if let Some(fetch) = self.fetch.take() {
+            self.refuse_if_invalid(fetch.snapshot(), error);
+        }
+    }
+
+    fn refuse_if_invalid(&mut self, snapshot: Digest, error: &SnapshotError) {
+        if matches!(
+            error,
+            SnapshotError::Listing { .. } | SnapshotError::UnknownRoot { .. }
+        ) {
+            self.refused.push_front(snapshot);
+            self.refused.truncate(MAX_REFUSED);
+        }
+    }
+
+    fn sources(&self, snapshot: Digest) -> Vec<ReplicaId> {
+        let holders = self.reports.holders(snapshot).map(|(peer, _)| peer);
+        holders.filter(|peer| !self.faulty.contains(peer)).collect()
+    }
+}

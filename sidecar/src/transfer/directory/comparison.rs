@@ -1,0 +1,134 @@
+//! Names the files in which a local snapshot differs, by fetching the listing of a peer's.
+
+use std::time::{Duration, Instant};
+
+use byzantine_proof::{Digest, ReplicaId};
+
+use super::DirectoryMessage;
+use super::reports::Reports;
+use crate::storage::directory_snapshots::{DirectorySnapshots, Summary};
+use crate::telemetry::status::DirectoryDifference;
+
+/// The time between the starts of two comparisons, and so the time that each may take.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// How many differing paths are named.
+const NAMED_PATHS: usize = 10;
+
+/// How much longer than the local listing a peer's may be. It is held in memory.
+const EXTRA_LISTING_BYTES: u64 = 4 << 20;
+
+/// Runs one comparison at a time.
+#[derive(Default)]
+pub(super) struct Comparisons {
+    current: Option<Comparison>,
+    started: Option<Instant>,
+    /// Rotates through the peers, so that a faulty one cannot hide the cause.
+    attempts: usize,
+    /// The local snapshot that was compared last.
+    finished: Option<Digest>,
+}
+
+struct Comparison {
+    own: Summary,
+    other: Summary,
+    listing: Vec<u8>,
+    received: usize,
+    difference: DirectoryDifference,
+}
+
+impl Comparisons {
+    pub(super) fn tick(
+        &mut self,
+        store: &DirectorySnapshots,
+        reports: &Reports,
+        now: Instant,
+    ) -> Option<(ReplicaId, DirectoryMessage)> {
+        if self.started.is_some_and(|started| now < started + INTERVAL) {
+            return None;
+        }
+        self.current = None;
+        let mut uncertified = store.offers().into_iter().filter(|offer| !offer.certified);
+        let (own, dissent) = uncertified.find_map(|offer| {
+            let dissent = reports.dissent(&offer.summary);
+            (!dissent.is_empty()).then_some((offer.summary, dissent))
+        })?;
+        if self.finished == Some(own.digest()) {
+            return None;
+        }
+        (self.started, self.attempts) = (Some(now), self.attempts.wrapping_add(1));
+        let (peer, other) = dissent[self.attempts % dissent.len()];
+        let difference = DirectoryDifference {
+            ordinal: own.point.ordinal,
+            peer: peer.0,
+            from_certified: reports.is_certified(other.digest(), false),
+            ..DirectoryDifference::default()
+        };
+        if other.listing.bytes > own.listing.bytes + EXTRA_LISTING_BYTES {
+            store.note_difference(difference);
+            return None;
+        }
+        let comparison = Comparison {
+            own,
+            other: other.clone(),
+            listing: Vec::new(),
+            received: 0,
+            difference,
+        };
+        self.current.insert(comparison).request()
+    }
+
+    /// Takes a chunk if it is the one that is awaited, and returns the next request.
+    pub(super) fn receive(
+        &mut self,
+        store: &DirectorySnapshots,
+        from: ReplicaId,
+        bytes: &[u8],
+    ) -> Option<(ReplicaId, DirectoryMessage)> {
+        let current = self
+            .current
+            .as_mut()
+            .filter(|it| it.difference.peer == from.0)?;
+        let fits = (current.listing.len() + bytes.len()) as u64 <= current.other.listing.bytes;
+        if !fits || current.awaited()? != Digest::of(bytes) {
+            return None;
+        }
+        current.listing.extend_from_slice(bytes);
+        current.received += 1;
+        if let Some(request) = current.request() {
+            return Some(request);
+        }
+        let Comparison {
+            own,
+            listing,
+            difference,
+            ..
+        } = self.current.take()?;
+        match store.differences(&own, &listing, NAMED_PATHS) {
+            Ok((files, count)) => {
+                self.finished = Some(own.digest());
+                store.note_difference(DirectoryDifference {
+                    count,
+                    files,
+                    ..difference
+                });
+            }
+            Err(error) => tracing::debug!(%from, %error, "cannot compare snapshots"),
+        }
+        None
+    }
+}
+
+impl Comparison {
+    fn awaited(&self) -> Option<Digest> {
+        self.other.listing.chunks.get(self.received).copied()
+    }
+
+    fn request(&self) -> Option<(ReplicaId, DirectoryMessage)> {
+        let (snapshot, chunk) = (self.other.digest(), self.awaited()?);
+        Some((
+            ReplicaId(self.difference.peer),
+            DirectoryMessage::AskChunk { snapshot, chunk },
+        ))
+    }
+}

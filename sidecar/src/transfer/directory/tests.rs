@@ -1,0 +1,296 @@
+//! Four exchanges with real stores, connected by a queue and run on a simulated clock.
+
+use byzantine_consensus::Sequence;
+use byzantine_proof::ServiceName;
+
+use super::*;
+use crate::config::limits::DIRECTORY_CHUNK_BYTES;
+use crate::storage::directory_snapshots::tests::{Replica, point};
+use crate::storage::directory_snapshots::{Content, FileTime, Listing, Node, Summary};
+use crate::storage::keystore::Keystore;
+
+/// The replica that differs, or that has lost its data.
+const LAST: usize = 3;
+
+struct Group {
+    replicas: Vec<Replica>,
+    exchanges: Vec<Exchange>,
+    now: Instant,
+    /// The chunks that were delivered to the last replica.
+    delivered: usize,
+}
+
+fn exchange(replica: &Replica, id: usize) -> Exchange {
+    let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
+    let snapshots = Arc::new(snapshots.with_directories(Arc::clone(&replica.store)));
+    let home = tempfile::tempdir().unwrap();
+    let members = (0..4).map(|id| Keystore::generate(&home.path().join(id.to_string())).unwrap().member(ReplicaId(id)));
+    let service = ServiceName::new("app", "local", "test.example").unwrap();
+    let membership = Membership::new(service, 0, 1, 3, members.collect()).unwrap();
+    Exchange::new(&snapshots, &membership, ReplicaId(id.try_into().unwrap())).unwrap()
+}
+
+impl Group {
+    fn new() -> Self {
+        let replicas: Vec<Replica> = (0..4).map(|_| Replica::new()).collect();
+        let exchanges = replicas
+            .iter()
+            .zip(0..)
+            .map(|(it, id)| exchange(it, id))
+            .collect();
+        Self {
+            replicas,
+            exchanges,
+            now: Instant::now(),
+            delivered: 0,
+        }
+    }
+
+    /// Runs for some seconds. `link` sees each message with its sender, and may change or drop it.
+    fn run(
+        &mut self,
+        seconds: u32,
+        mut link: impl FnMut(usize, DirectoryMessage) -> Option<DirectoryMessage>,
+    ) {
+        for _ in 0..seconds {
+            self.now += Duration::from_secs(1);
+            let ticks = self.exchanges.iter_mut().map(|it| it.tick(self.now));
+            let mut queue: VecDeque<(usize, Outbox)> = ticks.enumerate().collect();
+            while let Some((from, outbox)) = queue.pop_front() {
+                for (to, message) in outbox {
+                    let Some(message) = link(from, message) else {
+                        continue;
+                    };
+                    let (sender, to) = (ReplicaId(from.try_into().unwrap()), usize::from(to.0));
+                    self.delivered += usize::from(
+                        to == LAST && matches!(message, DirectoryMessage::Chunk { .. }),
+                    );
+                    queue.push_back((to, self.exchanges[to].receive(sender, message, self.now)));
+                }
+            }
+        }
+    }
+
+    fn settle(&mut self) {
+        self.run(7, |_, message| Some(message));
+    }
+
+    fn capture(&self, replicas: usize, number: u64, write: impl Fn(usize, &Replica)) {
+        for (index, replica) in self.replicas[..replicas].iter().enumerate() {
+            write(index, replica);
+            replica.capture(number);
+        }
+    }
+
+    fn certified(&self) -> Vec<Option<u64>> {
+        self.replicas
+            .iter()
+            .map(|it| it.store.status().certified_ordinal)
+            .collect()
+    }
+
+    fn want(&self) {
+        self.exchanges[LAST].snapshots.want(Sequence(1));
+    }
+
+    fn assert_last_recovers(&self, number: u64) {
+        assert_eq!(
+            self.replicas[LAST].store.restore().unwrap(),
+            Some(point(number))
+        );
+        assert_eq!(self.replicas[LAST].view(), self.replicas[1].view());
+    }
+}
+
+fn files(_: usize, replica: &Replica) {
+    let big: Vec<u8> = (0..251)
+        .cycle()
+        .take(3 * DIRECTORY_CHUNK_BYTES + 1)
+        .collect();
+    replica.write("packages/big", big);
+    for number in 0..200 {
+        replica.write(&format!("small/{number}"), number.to_string());
+    }
+}
+
+#[test]
+fn a_snapshot_is_certified_by_a_quorum_and_not_by_one_peers_word() {
+    let mut group = Group::new();
+    group.capture(2, 1, |_, replica| replica.write("db", "state"));
+    group.run(3, |from, mut message| {
+        if let (0, DirectoryMessage::Report(offers)) = (from, &mut message) {
+            *offers = vec![
+                Offer {
+                    certified: true,
+                    ..offers[0].clone()
+                };
+                3
+            ];
+        }
+        Some(message)
+    });
+    assert_eq!(group.certified(), [None; 4]);
+    group.capture(3, 1, |_, replica| replica.write("db", "state"));
+    group.settle();
+    assert_eq!(group.certified(), [Some(100), Some(100), Some(100), None]);
+    group.replicas[0].reopen();
+    assert_eq!(group.certified()[0], Some(100));
+}
+
+#[test]
+fn a_download_survives_wrong_content_a_silent_peer_and_a_restart() {
+    let mut group = Group::new();
+    group.capture(3, 1, files);
+    group.settle();
+    group.want();
+    let mut budget = 150_u32;
+    group.run(2, |_, message| {
+        budget = budget.saturating_sub(matches!(message, DirectoryMessage::Chunk { .. }).into());
+        (budget > 0).then_some(message)
+    });
+    assert_eq!(group.replicas[LAST].store.newest(), None);
+    group.replicas[LAST].reopen();
+    group.exchanges[LAST] = exchange(&group.replicas[LAST], LAST);
+    group.delivered = 0;
+    group.want();
+    group.run(9, |from, message| match (from, message) {
+        (0, DirectoryMessage::Chunk { chunk, .. }) => Some(DirectoryMessage::Chunk {
+            chunk,
+            bytes: "wrong".into(),
+        }),
+        (1, DirectoryMessage::Chunk { .. }) => None,
+        (_, message) => Some(message),
+    });
+    assert!(group.delivered < 120, "{} of 205 chunks", group.delivered);
+    assert_eq!(group.exchanges[LAST].snapshots.wanted(), None);
+    assert_eq!(group.certified()[LAST], Some(100));
+    group.assert_last_recovers(1);
+}
+
+#[test]
+fn a_corrupt_chunk_is_repaired_from_peers() {
+    let mut group = Group::new();
+    group.capture(4, 1, files);
+    group.settle();
+    let last = &group.replicas[LAST];
+    std::fs::write(last.chunk_path(b"7"), "rot").unwrap();
+    last.write("small/7", "lost");
+    assert_eq!(last.store.restore().unwrap(), None);
+    group.want();
+    group.settle();
+    assert_eq!(group.delivered, 1);
+    group.assert_last_recovers(1);
+}
+
+#[test]
+fn a_snapshot_that_a_faulty_peer_helped_to_certify_elsewhere_is_fetched_after_a_wait() {
+    let mut group = Group::new();
+    group.capture(2, 1, |_, replica| replica.write("db", "state"));
+    group.want();
+    group.settle();
+    assert_eq!(group.replicas[LAST].store.newest(), None);
+    group.settle();
+    group.assert_last_recovers(1);
+    assert_eq!(group.certified()[LAST], Some(100));
+}
+
+#[test]
+fn an_escaping_listing_is_refused_even_if_all_peers_offer_it() {
+    let link = Node::Symlink {
+        modified: FileTime::default(),
+        target: b"..".into(),
+    };
+    let directory = Node::Directory { mode: 0o755 };
+    let trees = [
+        vec![("../escaped", directory.clone())],
+        vec![("link", link), ("link/escaped", directory)],
+    ];
+    for tree in trees {
+        let tree = tree.into_iter().map(|(path, node)| (path.into(), node));
+        let bytes = Bytes::from(Listing([("data".into(), tree.collect())].into()).encode());
+        let chunk = Digest::of(&bytes);
+        let listing = Content {
+            bytes: bytes.len() as u64,
+            chunks: vec![chunk],
+        };
+        let offer = Offer {
+            summary: Summary {
+                point: point(1),
+                bytes: 0,
+                listing,
+            },
+            certified: true,
+        };
+        let mut group = Group::new();
+        group.want();
+        let (exchange, now) = (&mut group.exchanges[LAST], group.now);
+        for peer in 0..3 {
+            exchange.receive(
+                ReplicaId(peer),
+                DirectoryMessage::Report(vec![offer.clone()]),
+                now,
+            );
+        }
+        exchange.tick(now);
+        exchange.receive(ReplicaId(0), DirectoryMessage::Chunk { chunk, bytes }, now);
+        let trouble = exchange.snapshots.report().trouble.unwrap();
+        assert!(
+            trouble.contains("refused") && trouble.contains("escaped"),
+            "{trouble}"
+        );
+        assert_eq!(exchange.candidate(now), None);
+        assert_eq!(group.replicas[LAST].store.restore().unwrap(), None);
+        assert!(!group.replicas[LAST].home.path().join("escaped").exists());
+    }
+}
+
+#[test]
+fn differing_files_are_named_until_the_directories_agree_again() {
+    let mut group = Group::new();
+    group.capture(4, 1, |index, replica| {
+        replica.write("db", "state");
+        for number in 0..12 {
+            replica.write(&format!("run/\x1b{number:02}.pid"), index.to_string());
+        }
+    });
+    group.settle();
+    assert_eq!(group.certified(), [None; 4]);
+    for replica in &group.replicas {
+        assert_eq!(replica.store.newest(), Some(point(1)));
+        let text = replica.store.status().difference.unwrap().to_string();
+        assert!(
+            text.contains(r": data/run/\u{1b}00.pid (content), "),
+            "{text}"
+        );
+        assert!(
+            text.contains(" and 2 more. ") && text.ends_with("state.exclude"),
+            "{text}"
+        );
+    }
+    group.capture(4, 2, |_, replica| {
+        std::fs::remove_dir_all(replica.path("run")).unwrap()
+    });
+    group.settle();
+    assert_eq!(group.certified(), [Some(200); 4]);
+    assert!(
+        group
+            .replicas
+            .iter()
+            .all(|it| it.store.status().difference.is_none())
+    );
+}
+
+#[test]
+fn a_replica_that_differs_alone_fetches_the_certified_snapshot() {
+    let mut group = Group::new();
+    group.capture(4, 1, |index, replica| {
+        replica.write("db", if index == LAST { "odd" } else { "state" })
+    });
+    group.settle();
+    assert_eq!(group.certified(), [Some(100); 4]);
+    let difference = group.replicas[LAST].store.status().difference.unwrap();
+    assert!(difference.from_certified);
+    assert_eq!(difference.files, ["data/db (content)"]);
+    assert_eq!(group.replicas[0].store.status().difference, None);
+    group.assert_last_recovers(1);
+}
