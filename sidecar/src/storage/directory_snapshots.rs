@@ -15,6 +15,7 @@ mod exclude;
 mod files;
 mod hashes;
 mod listing;
+mod place;
 mod roots;
 mod scan;
 mod summary;

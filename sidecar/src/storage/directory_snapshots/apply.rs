@@ -1,7 +1,7 @@
 //! Makes a root equal to a tree, in place, and rewrites only what differs.
 //!
 //! Nothing is synced, and an interrupted run leaves a mixture: the root is restored again before
-//! the app starts. Every directory on a path is checked or created first, so no link is followed.
+//! the app starts.
 
 use std::collections::{HashMap, HashSet};
 use std::ffi::OsStr;
@@ -20,6 +20,7 @@ use super::exclude::Exclude;
 use super::files::{self, MODE_BITS, Unlocked, failed};
 use super::hashes::Hashes;
 use super::listing::{Content, FileTime, Node, Tree};
+use super::place::{Child, Place, children};
 use super::scan::link_target;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
 use crate::error::SnapshotError;
@@ -50,9 +51,9 @@ impl Apply<'_> {
     pub(super) fn run(mut self, changes: &Tree, time: FileTime) -> Result<(), SnapshotError> {
         let tree = self.base.with(changes, self.exclude);
         let top = files::inspect(self.root)?;
-        let mut unlocked = Unlocked::default();
-        let mut unlocked_root = Unlocked::default();
-        unlocked_root.unlock(self.root, &top)?;
+        let mut unlocked = Unlocked::new(self.root);
+        let mut unlocked_root = Unlocked::new(self.root);
+        unlocked_root.unlock(b"", &top)?;
         let kept = self.clear(&tree, &mut unlocked)?;
         for (path, node) in tree
             .iter()
@@ -76,16 +77,15 @@ impl Apply<'_> {
     fn clear<'t>(
         &mut self,
         tree: &'t Tree,
-        unlocked: &mut Unlocked,
+        unlocked: &mut Unlocked<'_>,
     ) -> Result<HashSet<&'t [u8]>, SnapshotError> {
         let mut kept = HashSet::new();
         let mut linked: HashMap<u64, Vec<(&[u8], u64)>> = HashMap::new();
         let mut pending = vec![(&b""[..], false)];
         while let Some((directory, in_excluded)) = pending.pop() {
-            for child in files::children(self.root, directory)? {
-                let (path, about) = child?;
+            for child in children(self.root, directory)? {
+                let Child { path, place, about } = child?;
                 let excluded = in_excluded || self.exclude.matches(&path, about.is_dir());
-                let place = files::join(self.root, &path);
                 let Some((path, node)) = tree.get_key_value(&path) else {
                     self.evict(&path, &about, excluded)?;
                     continue;
@@ -93,7 +93,7 @@ impl Apply<'_> {
                 if !self.is_reusable(&place, &about, file_of(node, tree))? {
                     self.evict(path, &about, excluded)?;
                 } else if about.is_dir() {
-                    unlocked.unlock(&place, &about)?;
+                    unlocked.unlock(path, &about)?;
                     pending.push((path, excluded));
                     kept.insert(path.as_slice());
                 } else if about.is_file() && about.nlink() > 1 {
@@ -136,7 +136,7 @@ impl Apply<'_> {
             fits && *links == names.len() as u64
         });
         for (path, _) in names {
-            let (place, node) = (files::join(self.root, path), &tree[*path]);
+            let (place, node) = (Place::new(self.root, path)?, &tree[*path]);
             let is_link = matches!(node, Node::HardLink { .. });
             if is_link && !intact {
                 fs::remove_file(&place).map_err(failed(&place))?;
@@ -182,7 +182,7 @@ impl Apply<'_> {
         about: &Metadata,
         excluded: bool,
     ) -> Result<(), SnapshotError> {
-        let place = files::join(self.root, path);
+        let place = Place::new(self.root, path)?;
         match &mut self.displaced {
             Some(displaced) if !excluded && !about.file_type().is_socket() => {
                 displaced.take(&place, self.name, path)
@@ -192,19 +192,19 @@ impl Apply<'_> {
     }
 
     fn create(&mut self, path: &[u8], node: &Node, tree: &Tree) -> Result<(), SnapshotError> {
-        let place = files::join(self.root, path);
+        let place = Place::new(self.root, path)?;
         match node {
             Node::Removed => return Ok(()),
             Node::Directory { .. } => return fs::create_dir(&place).map_err(failed(&place)),
             Node::File { content, .. } => self.write(path, &place, content)?,
             Node::HardLink { target } => {
-                fs::hard_link(files::join(self.root, target), &place).map_err(failed(&place))?;
+                fs::hard_link(Place::new(self.root, target)?, &place).map_err(failed(&place))?;
             }
             Node::Symlink { target, .. } => {
                 symlink(OsStr::from_bytes(target), &place).map_err(failed(&place))?;
             }
             Node::Fifo { .. } => {
-                let made = nix::unistd::mkfifo(&place, Mode::S_IRUSR);
+                let made = nix::unistd::mkfifo(&*place, Mode::S_IRUSR);
                 made.map_err(|errno| failed(&place)(errno.into()))?;
             }
         }
@@ -270,7 +270,7 @@ impl Apply<'_> {
             } else {
                 self.base.directory_time(path)
             };
-            let place = files::join(self.root, path);
+            let place = Place::new(self.root, path)?;
             let about = files::inspect(&place)?;
             correct(&place, &about, Some(mode | inherited), time).map_err(failed(&place))?;
         }

@@ -8,6 +8,7 @@ use super::exclude::Exclude;
 use super::files::{self, failed};
 use super::hashes::Hashes;
 use super::listing::{Content, FileTime, Node, Tree, has_parent, parent};
+use super::place::Child;
 use super::scan::{describe, walk};
 use crate::error::SnapshotError;
 
@@ -30,18 +31,25 @@ impl Base {
         };
         base.directory_times
             .insert(Vec::new(), files::modified(&top));
-        walk(path, |relative, about| {
-            let (place, modified) = (files::join(path, relative), files::modified(about));
-            let content = || hashes.content(&place, about, &mut |_, _| {});
-            if let Some(node) = describe(&place, about, modified, content)? {
-                base.file_times.extend(node.modified());
-                base.tree.insert(relative.to_vec(), node);
-            }
-            if about.is_dir() {
-                base.directory_times.insert(relative.to_vec(), modified);
-            }
-            Ok(true)
-        })?;
+        walk(
+            path,
+            |Child {
+                 path: relative,
+                 place,
+                 about,
+             }| {
+                let modified = files::modified(about);
+                let content = || hashes.content(place, about, &mut |_, _| {});
+                if let Some(node) = describe(place, about, modified, content)? {
+                    base.file_times.extend(node.modified());
+                    base.tree.insert(relative.clone(), node);
+                }
+                if about.is_dir() {
+                    base.directory_times.insert(relative.clone(), modified);
+                }
+                Ok(true)
+            },
+        )?;
         Ok(base)
     }
 

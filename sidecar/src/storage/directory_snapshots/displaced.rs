@@ -6,6 +6,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use super::files::{self, failed};
+use super::place::shown;
 use crate::config::limits::DISPLACED_COPY_BYTES;
 use crate::error::SnapshotError;
 
@@ -56,12 +57,12 @@ impl Displaced {
             let _ = files::remove(&to);
             if self.irreplaceable {
                 return Err(SnapshotError::Displace {
-                    from: from.to_owned(),
+                    from: shown(from),
                     to,
                     source,
                 });
             }
-            tracing::warn!(path = ?from, error = %source, "a displaced file is not kept");
+            tracing::warn!(path = ?shown(from), error = %source, "a displaced file is not kept");
         }
         files::remove(from).map_err(failed(from))
     }

@@ -4,14 +4,15 @@ use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::AT_FDCWD;
+use nix::fcntl::{AT_FDCWD, OFlag};
 use nix::sys::stat::{UtimensatFlags, utimensat};
 use nix::sys::time::TimeSpec;
 
-use super::listing::{FileTime, LOST_AND_FOUND};
+use super::listing::FileTime;
+use super::place::{Place, path_of, shown};
 use crate::error::SnapshotError;
 
 const OWNER_ALL: u32 = 0o700;
@@ -19,29 +20,39 @@ const OWNER_READ: u32 = 0o400;
 pub(super) const MODE_BITS: u32 = 0o7777;
 
 /// Directories that were opened to their owner. They get their modes back when this is dropped.
-#[derive(Default)]
-pub(super) struct Unlocked(Vec<(PathBuf, Metadata)>);
+pub(super) struct Unlocked<'a> {
+    root: &'a Path,
+    modes: Vec<(Vec<u8>, u32)>,
+}
 
-impl Unlocked {
-    pub(super) fn unlock(&mut self, path: &Path, about: &Metadata) -> Result<(), SnapshotError> {
+impl<'a> Unlocked<'a> {
+    pub(super) const fn new(root: &'a Path) -> Self {
+        Self {
+            root,
+            modes: Vec::new(),
+        }
+    }
+
+    pub(super) fn unlock(&mut self, path: &[u8], about: &Metadata) -> Result<(), SnapshotError> {
         if about.mode() & OWNER_ALL != OWNER_ALL {
-            set_mode(path, about.mode() | OWNER_ALL).map_err(failed(path))?;
-            self.0.push((path.to_owned(), about.clone()));
+            let place = Place::new(self.root, path)?;
+            set_mode(&place, about.mode() | OWNER_ALL).map_err(failed(&place))?;
+            self.modes.push((path.to_vec(), about.mode()));
         }
         Ok(())
     }
 
     /// Leaves the directories with the modes that they have now.
     pub(super) fn keep(mut self) {
-        self.0.clear();
+        self.modes.clear();
     }
 }
 
-impl Drop for Unlocked {
+impl Drop for Unlocked<'_> {
     fn drop(&mut self) {
-        for (path, about) in self.0.iter().rev() {
+        for (path, mode) in self.modes.iter().rev() {
             // The next restore corrects a mode that cannot be set now.
-            let _ = set_mode(path, about.mode());
+            let _ = Place::new(self.root, path).map(|place| set_mode(&place, *mode));
         }
     }
 }
@@ -49,7 +60,7 @@ impl Drop for Unlocked {
 /// For `map_err` after a file operation.
 pub(super) fn failed(path: &Path) -> impl FnOnce(io::Error) -> SnapshotError {
     move |source| SnapshotError::File {
-        path: path.to_owned(),
+        path: shown(path),
         source,
     }
 }
@@ -72,29 +83,6 @@ pub(super) fn resolve(path: &Path) -> PathBuf {
     resolved.unwrap_or(path)
 }
 
-/// The entries of the directory `path`, each with its path relative to `root`.
-pub(super) fn children(
-    root: &Path,
-    path: &[u8],
-) -> Result<impl Iterator<Item = Result<(Vec<u8>, Metadata), SnapshotError>> + use<>, SnapshotError>
-{
-    let directory = join(root, path);
-    let prefix = if path.is_empty() {
-        Vec::new()
-    } else {
-        [path, b"/"].concat()
-    };
-    let entries = fs::read_dir(&directory).map_err(failed(&directory))?;
-    let entries = entries.map(move |entry| {
-        let entry = entry.map_err(failed(&directory))?;
-        let about = entry
-            .metadata()
-            .map_err(|error| failed(&entry.path())(error))?;
-        Ok(([&prefix, entry.file_name().as_bytes()].concat(), about))
-    });
-    Ok(entries.filter(|entry| !matches!(entry, Ok((path, _)) if path == LOST_AND_FOUND)))
-}
-
 pub(super) fn inspect(path: &Path) -> Result<Metadata, SnapshotError> {
     fs::symlink_metadata(path).map_err(failed(path))
 }
@@ -115,9 +103,16 @@ fn time(seconds: i64, nanoseconds: i64) -> FileTime {
     }
 }
 
-/// `path` must not be a symbolic link.
+/// Fails for a symbolic link.
 pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
-    fs::set_permissions(path, Permissions::from_mode(mode & MODE_BITS))
+    let file = open_with(path, OFlag::O_PATH)?;
+    if file.metadata()?.is_symlink() {
+        return Err(nix::Error::ELOOP.into());
+    }
+    fs::set_permissions(
+        path_of(&file.into()),
+        Permissions::from_mode(mode & MODE_BITS),
+    )
 }
 
 /// Sets the modification time and the access time.
@@ -134,15 +129,24 @@ pub(super) fn set_times(path: &Path, time: FileTime) -> io::Result<()> {
 
 /// Opens a regular file for reading, even if its mode denies that to its owner.
 pub(super) fn open(path: &Path) -> io::Result<File> {
-    match File::open(path) {
+    // Opening a pipe must not wait for a writer.
+    let open = || open_with(path, OFlag::O_NONBLOCK);
+    match open() {
         Err(denied) if denied.kind() == ErrorKind::PermissionDenied => {
             let mode = fs::symlink_metadata(path)?.mode();
             set_mode(path, mode | OWNER_READ).map_err(|_| denied)?;
-            let opened = File::open(path);
+            let opened = open();
             set_mode(path, mode).and(opened)
         }
         opened => opened,
     }
+}
+
+fn open_with(path: &Path, flags: OFlag) -> io::Result<File> {
+    File::options()
+        .read(true)
+        .custom_flags((flags | OFlag::O_NOFOLLOW).bits())
+        .open(path)
 }
 
 /// Removes a file or a whole directory, if there is one.

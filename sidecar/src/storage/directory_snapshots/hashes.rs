@@ -16,6 +16,7 @@ use byzantine_proof::Digest;
 
 use super::files::{self, failed};
 use super::listing::{Content, FileTime};
+use super::place::shown;
 use crate::config::limits::{DIRECTORY_CHUNK_BYTES, DIRECTORY_FILE_BYTES};
 use crate::error::SnapshotError;
 
@@ -75,7 +76,7 @@ impl Hashes {
         if about.len() > DIRECTORY_FILE_BYTES {
             let limit = format!("is larger than {DIRECTORY_FILE_BYTES} bytes");
             return Err(SnapshotError::Limit {
-                path: path.to_owned(),
+                path: shown(path),
                 limit,
             });
         }

@@ -16,6 +16,7 @@ use super::exclude::Exclude;
 use super::files::{self, Unlocked, failed};
 use super::hashes::{Hashes, hash};
 use super::listing::{FileTime, Listing, Node, Tree};
+use super::place::{Child, Place, shown};
 use super::scan::{describe, walk};
 use super::summary::RestartPoint;
 use super::times::Times;
@@ -109,11 +110,10 @@ impl Roots {
         staging: &mut Staging,
     ) -> Result<(), SnapshotError> {
         for root in &self.roots {
-            let mut unlocked = Unlocked::default();
+            let mut unlocked = Unlocked::new(&root.path);
             for (path, node) in listing.0.get(&root.name).into_iter().flatten() {
-                let place = files::join(&root.path, path);
                 if node.is_directory() {
-                    unlocked.unlock(&place, &files::inspect(&place)?)?;
+                    unlocked.unlock(path, &files::inspect(&Place::new(&root.path, path)?)?)?;
                 }
                 let Some(content) = node.content() else {
                     continue;
@@ -121,6 +121,7 @@ impl Roots {
                 if content.chunks.iter().all(|digest| staging.has(digest)) {
                     continue;
                 }
+                let place = Place::new(&root.path, path)?;
                 let mut stored = Ok(());
                 let read = hash(&place, &mut |digest, bytes| {
                     if stored.is_ok() {
@@ -128,7 +129,9 @@ impl Roots {
                     }
                 });
                 if read.map_err(failed(&place))? != *content {
-                    return Err(SnapshotError::Changing { path: place });
+                    return Err(SnapshotError::Changing {
+                        path: shown(&place),
+                    });
                 }
                 stored?;
             }
@@ -174,24 +177,24 @@ impl Root {
         hashes: &mut Hashes,
         sink: &mut dyn FnMut(Digest, &[u8]),
     ) -> Result<Tree, SnapshotError> {
-        let (mut tree, mut unlocked) = (Tree::new(), Unlocked::default());
+        let (mut tree, mut unlocked) = (Tree::new(), Unlocked::new(&self.path));
         let mut linked: HashMap<(u64, u64), Vec<Vec<u8>>> = HashMap::new();
-        unlocked.unlock(&self.path, &files::inspect(&self.path)?)?;
-        walk(&self.path, |path, about| {
+        unlocked.unlock(b"", &files::inspect(&self.path)?)?;
+        walk(&self.path, |Child { path, place, about }| {
             if exclude.matches(path, about.is_dir()) {
                 return Ok(false);
             }
-            let (place, mut modified) = (files::join(&self.path, path), files::modified(about));
+            let mut modified = files::modified(about);
             if !self.base.has_time(modified) {
                 modified = times.agreed(modified, files::changed(about));
             }
             if about.is_dir() {
-                unlocked.unlock(&place, about)?;
+                unlocked.unlock(path, about)?;
             } else if about.is_file() && about.nlink() > 1 {
                 linked
                     .entry((about.dev(), about.ino()))
                     .or_default()
-                    .push(path.to_vec());
+                    .push(path.clone());
             }
             let wanted = !self.base.may_have(path, about.len());
             let mut sink = |digest, bytes: &[u8]| {
@@ -199,10 +202,10 @@ impl Root {
                     sink(digest, bytes);
                 }
             };
-            let node = describe(&place, about, modified, || {
-                hashes.content(&place, about, &mut sink)
+            let node = describe(place, about, modified, || {
+                hashes.content(place, about, &mut sink)
             })?;
-            tree.extend(node.map(|node| (path.to_vec(), node)));
+            tree.extend(node.map(|node| (path.clone(), node)));
             Ok(true)
         })?;
         for mut names in linked.into_values() {

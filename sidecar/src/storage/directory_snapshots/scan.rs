@@ -5,8 +5,9 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
-use super::files::{self, failed};
+use super::files::failed;
 use super::listing::{Content, DIRECTORY_MODE, FILE_MODE, FileTime, Node, is_within_limits};
+use super::place::{Child, children, shown};
 use crate::config::limits::{DIRECTORY_DEPTH, DIRECTORY_ENTRIES, DIRECTORY_PATH_BYTES};
 use crate::error::SnapshotError;
 
@@ -14,15 +15,16 @@ use crate::error::SnapshotError;
 /// counts; a directory that does not count is not entered.
 pub(super) fn walk(
     root: &Path,
-    mut visit: impl FnMut(&[u8], &Metadata) -> Result<bool, SnapshotError>,
+    mut visit: impl FnMut(&Child) -> Result<bool, SnapshotError>,
 ) -> Result<(), SnapshotError> {
     let (mut pending, mut count) = (vec![Vec::new()], 0);
     while let Some(directory) = pending.pop() {
-        for child in files::children(root, &directory)? {
-            let (path, about) = child?;
-            if !visit(&path, &about)? {
+        for child in children(root, &directory)? {
+            let child = child?;
+            if !visit(&child)? {
                 continue;
             }
+            let Child { path, place, about } = child;
             count += 1;
             if count > DIRECTORY_ENTRIES {
                 let limit = format!("has more than {DIRECTORY_ENTRIES} entries");
@@ -37,7 +39,7 @@ pub(super) fn walk(
                      {DIRECTORY_PATH_BYTES} bytes"
                 );
                 return Err(SnapshotError::Limit {
-                    path: files::join(root, &path),
+                    path: shown(&place),
                     limit,
                 });
             }
