@@ -140,7 +140,7 @@ fn page() -> String {
         megabytes(sum)
     )
     .unwrap();
-    page + &long_fields() + &streaming() + &backpressure() + &others()
+    page + &long_fields() + &streaming() + &backpressure() + &others() + &directories()
 }
 
 fn long_fields() -> String {
@@ -227,6 +227,25 @@ fn others() -> String {
          request from an address whose stored bodies exceed the free space gets 503. All clients behind an ingress share one address.\n\n\
          Bodies that peers stream leave half of the reserve free. A faulty replica can therefore use up the space for large bodies, but\n\
          cannot take that half with them.\n"
+    )
+}
+
+fn directories() -> String {
+    format!(
+        "\n## Directory apps\n\n\
+         Beyond the first four limits no [snapshot](../internals/directory-snapshots.md) is taken, and `/status` names the cause.\n\
+         Files that match `state.exclude` do not count. The total size is limited by the listing, which has 32 bytes for each\n\
+         {} KiB of content.\n\n| Item | Limit |\n|---|---|\n\
+         | files, links and directories | {DIRECTORY_ENTRIES} |\n\
+         | a path, relative to the directory | {DIRECTORY_PATH_BYTES} bytes, {DIRECTORY_DEPTH} levels |\n\
+         | a file | {} GiB |\n\
+         | the listing of a snapshot | {} MiB |\n\
+         | snapshots kept | {CERTIFIED_SNAPSHOTS} certified, {UNCERTIFIED_SNAPSHOTS} uncertified, 1 that awaits repair, and 1 for each peer that is fetching |\n\
+         | replaced files that a restore copies to another file system | {} GiB; the rest is deleted |\n",
+        DIRECTORY_CHUNK_BYTES >> 10,
+        DIRECTORY_FILE_BYTES >> 30,
+        DIRECTORY_LISTING_BYTES >> 20,
+        DISPLACED_COPY_BYTES >> 30,
     )
 }
 

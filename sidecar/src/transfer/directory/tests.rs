@@ -24,7 +24,11 @@ fn exchange(replica: &Replica, id: usize) -> Exchange {
     let snapshots = Snapshots::open(replica.home.path().join("snapshots")).unwrap();
     let snapshots = Arc::new(snapshots.with_directories(Arc::clone(&replica.store)));
     let home = tempfile::tempdir().unwrap();
-    let members = (0..4).map(|id| Keystore::generate(&home.path().join(id.to_string())).unwrap().member(ReplicaId(id)));
+    let members = (0..4).map(|id| {
+        Keystore::generate(&home.path().join(id.to_string()))
+            .unwrap()
+            .member(ReplicaId(id))
+    });
     let service = ServiceName::new("app", "local", "test.example").unwrap();
     let membership = Membership::new(service, 0, 1, 3, members.collect()).unwrap();
     Exchange::new(&snapshots, &membership, ReplicaId(id.try_into().unwrap())).unwrap()
