@@ -8,6 +8,7 @@ mod crashes;
 mod damage;
 mod differential;
 mod directory;
+mod directory_transfer;
 mod doctor;
 mod failover;
 mod faults;

@@ -1,0 +1,180 @@
+//! The snapshots of a `Directory` app: a replica recovers from a certified one although a peer is
+//! faulty, and files that differ between replicas are named.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal, votes_again};
+use byzantine_acceptance::eventually::until;
+use byzantine_acceptance::programs::{byz, repository};
+use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_adversary::Fault;
+use byzantine_sidecar::status::{ObservationKind, Status};
+use serde_json::json;
+
+const VICTIM: u8 = 2;
+
+/// Offers a snapshot with an escaping path, and corrupts the chunks of real ones.
+const FAULTY: u8 = 0;
+
+const RESTART_EVERY: usize = 20;
+
+/// Bodies are kept for a minute, the shortest time allowed. By now they must have been pruned.
+const PRUNING_DEADLINE: Duration = Duration::from_mins(4);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_lost_all_but_its_keys_recovers_although_a_peer_is_faulty() {
+    let project = tempfile::tempdir().unwrap();
+    let launch = shelf(project.path()).with_fault(FAULTY, Fault::FalseSnapshot);
+    let mut service = launch.start().await;
+    let mut uploads = 0;
+    upload(&service, &mut uploads, 600_000, 1).await;
+    upload(&service, &mut uploads, 100, 2 * RESTART_EVERY).await;
+    let started = Instant::now();
+    while !all(&service, |status| status.past.first_bodies > 1).await {
+        assert!(started.elapsed() < PRUNING_DEADLINE, "nothing was pruned");
+        // Agreed time advances only with requests.
+        upload(&service, &mut uploads, 100, 1).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+
+    service.stop().await;
+    remove_all_but_keys(&service.data().join(format!("replica-{VICTIM}")));
+    service.start().await;
+    caught_up(&mut service, VICTIM).await;
+    let status = service.status(VICTIM).await.unwrap();
+    assert!(
+        status.past.first_bodies > 1 && status.past.restored_sequence.is_some(),
+        "{status:?}"
+    );
+    assert!(
+        status.past.replayed_calls <= 2 * RESTART_EVERY as u64,
+        "{status:?}"
+    );
+    let logs = service.logs();
+    assert!(logs.contains("a snapshot chunk does not match its digest"));
+    assert!(!logs.contains("mallory"));
+
+    upload(&service, &mut uploads, 100, RESTART_EVERY).await;
+    let before = status.directory.unwrap().certified_ordinal;
+    let certified = async || service.status(VICTIM).await?.directory?.certified_ordinal;
+    until("its own snapshot is certified", certified, |now| {
+        *now > before
+    })
+    .await;
+    votes_again(&service, VICTIM).await;
+    // Without another replica, this response is certified only if the victim's files are right.
+    service.pause(VICTIM + 1);
+    let files = service
+        .client()
+        .call(&Call::get("/files", "all-the-files"), VICTIM.into())
+        .await;
+    service.resume(VICTIM + 1);
+    assert_eq!(files.json().as_array().map(Vec::len), Some(uploads));
+    let observed = service.observed(None).await;
+    assert!(
+        observed
+            .iter()
+            .all(|it| it.1 != ObservationKind::WrongAnswer),
+        "{observed:?}"
+    );
+    service.stop().await;
+    ledgers_are_equal(&service);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_a_file_that_differs_between_replicas() {
+    let project = tempfile::tempdir().unwrap();
+    let mut service = shelf(project.path()).start().await;
+    service
+        .client()
+        .call(&Call::post("/pid", &json!({}), "write-a-pid-file"), 0)
+        .await;
+    upload(&service, &mut 0, 100, RESTART_EVERY).await;
+    let differs = |status: &Status| {
+        let directory = status.directory.as_ref().unwrap();
+        status.ready && directory.certified_ordinal.is_none() && directory.difference.is_some()
+    };
+    until(
+        "all report a difference",
+        async || all(&service, differs).await,
+        |all| *all,
+    )
+    .await;
+    let shown = byz(["status", "--admin", &service.administration(0)]).output;
+    assert!(
+        shown.contains("/app.pid (content)") && shown.contains("state.exclude"),
+        "{shown}"
+    );
+    let metrics = service.metrics(0).await.unwrap();
+    assert_eq!(metrics.value("byzantine_directory_differs"), Some(1.0));
+    service.stop().await;
+}
+
+fn shelf(project: &Path) -> Launch {
+    fs::copy(
+        repository().join("testing/acceptance/apps/shelf.py"),
+        project.join("shelf.py"),
+    )
+    .unwrap();
+    let manifest = json!({
+        "apiVersion": "byzantine.dev/v1alpha1",
+        "kind": "ByzantineService",
+        "metadata": {
+            "name": "shelf",
+            "annotations": {"byzantine.dev/local-command": "python3 shelf.py {data}"},
+        },
+        "spec": {
+            "app": {
+                "image": "shelf",
+                "command": ["python3", "shelf.py", "/data"],
+                "port": 8080,
+                "state": {"type": "Directory", "path": "/data", "restartEvery": RESTART_EVERY},
+            },
+            "http": {"keyRetention": "1m"},
+            "consensus": {"checkpointInterval": 8},
+            "storage": {"ledger": {"keepBodies": "1m"}},
+        },
+    });
+    fs::write(project.join("shelf.yaml"), manifest.to_string()).unwrap();
+    let launch = Launch::command(&[]).with_options(&["-f", "shelf.yaml"]);
+    launch.in_project(project).beside_others()
+}
+
+async fn upload(service: &Service, uploads: &mut usize, bytes: usize, count: usize) {
+    let client = service.client();
+    for _ in 0..count {
+        *uploads += 1;
+        let body = json!([*uploads, "x".repeat(bytes)]);
+        let call = Call::post(
+            format!("/{uploads}"),
+            &body,
+            format!("upload-number-{uploads}"),
+        );
+        assert_eq!(client.call(&call, *uploads % 4).await.status(), 200);
+    }
+}
+
+async fn all(service: &Service, holds: impl Fn(&Status) -> bool) -> bool {
+    let mut all = true;
+    for replica in service.replicas() {
+        all &= service
+            .status(replica)
+            .await
+            .is_some_and(|status| holds(&status));
+    }
+    all
+}
+
+fn remove_all_but_keys(replica: &Path) {
+    for entry in fs::read_dir(replica).unwrap() {
+        let path = entry.unwrap().path();
+        if !path.is_dir() {
+            fs::remove_file(path).unwrap();
+        } else if !path.ends_with("keys") {
+            fs::remove_dir_all(path).unwrap();
+        }
+    }
+}
