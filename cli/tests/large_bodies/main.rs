@@ -177,10 +177,7 @@ fn a_body_over_the_limit_is_not_sent_if_enough_gateways_agree() {
     let file = File::create(scene.path("input")).unwrap();
     let call = |length: usize, other: &Gateway| {
         file.set_len(length as u64).unwrap();
-        scene.run(&format!(
-            "call -T input {}/make/1 {}",
-            first.url, other.url
-        ))
+        scene.run(&format!("call -T input {}/make/1 {}", first.url, other.url))
     };
     expect(call(9 * MIB, &second), 3, "accepts at most 1000.");
     expect(
