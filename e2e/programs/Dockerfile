@@ -1,4 +1,4 @@
-# Two programs from public registries on Debian's runtimes, without a byte of Byzantine.
+# Programs from public registries on Debian's runtimes, and a Go program. None knows of Byzantine.
 # `install`, beside this file, makes the directories that are copied.
 
 FROM scratch AS json-server
@@ -12,3 +12,20 @@ COPY httpbin /
 USER 65532:65532
 ENV PYTHONPATH=/app
 ENTRYPOINT ["/usr/bin/python3", "-m", "waitress", "--listen=127.0.0.1:8080", "httpbin:app"]
+
+FROM scratch AS pypiserver
+COPY pypiserver /
+# The pod's security context overrides an image's user.
+USER 9898:9898
+ENV PYTHONPATH=/app
+ENTRYPOINT ["/usr/bin/python3", "-m", "pypiserver"]
+
+FROM scratch AS django
+COPY django /
+WORKDIR /site
+ENV PYTHONPATH=/app
+ENTRYPOINT ["/usr/bin/python3", "start_django.py"]
+
+FROM scratch AS orders
+COPY orders /
+ENTRYPOINT ["/orders"]

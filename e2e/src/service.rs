@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, eventually};
 use crate::door::Door;
 use crate::forward::Forward;
 
-const ADMIN_PORT: u16 = 15082;
+pub const ADMIN_PORT: u16 = 15082;
 
 /// The image with liars and the switch.
 pub const TEST_SIDECAR: &str = "byzantine/sidecar-test:dev";

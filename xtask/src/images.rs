@@ -47,7 +47,10 @@ pub(crate) fn third_party() -> Result<Vec<PathBuf>, String> {
     let _ = fs::remove_dir_all(&context);
     output(command("bash e2e/programs/install").arg(&context))?;
     let build = |name| builder.build("e2e/programs", name, &context);
-    ["json-server", "httpbin"].into_iter().map(build).collect()
+    // Only the long tests need Django, and `install` leaves it out otherwise.
+    let long = context.join("django").exists().then_some("django");
+    let names = ["json-server", "httpbin", "pypiserver", "orders"].into_iter();
+    names.chain(long).map(build).collect()
 }
 
 /// The archives that [`run`] writes.

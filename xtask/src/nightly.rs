@@ -25,6 +25,7 @@ const SEARCHES: &str = "
     launcher and Go releases: env BYZANTINE_GO=go1.22.12,go1.23.12,go1.24.9,go1.25.5,go1.26.8,go1.27.0 \
      cargo test --locked --workspace --test launcher -- --ignored --skip fuzzing
     fuzzing the launcher: cargo test --locked --workspace --test launcher -- --ignored fuzzing
+    Directory apps on a cluster: env BYZANTINE_REQUESTS=100000 cargo xtask e2e s12_long
     upgrades and old clients: cargo xtask releases
     JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
     Python client: env BYZANTINE_FULL=1 bash clients/python/check -s
