@@ -1,10 +1,16 @@
 //! Forks: every answer's tree must be consistent with the largest one seen (step 16).
 
+use std::time::Duration;
+
 use byzantine_proof::{
     Checkpoint, Digest, SeenCheckpoint, SignedNote, Verified, VerifyError, check_continuity,
 };
 
 use super::{Client, Failure, Gateway};
+
+/// Milliseconds between attempts while the only gateway does not know the larger tree. Its address
+/// may be a load balancer, which can lead to a correct replica that is slightly behind.
+const LAG_PAUSES: [u64; 8] = [20, 50, 100, 200, 400, 800, 1500, 2000];
 
 impl Client {
     /// No lock is held while gateways are asked, or a slow one would hold up all calls. So the
@@ -41,20 +47,27 @@ impl Client {
         let target = format!("/.well-known/byzantine/consistency/{small}/{large}");
         let mut gateways: Vec<&Gateway> = self.gateways.iter().collect();
         gateways.sort_by_cached_key(|it| (it.is_shunned(), it.address != first.address));
-        let mut denials = 0;
-        for gateway in gateways {
-            match self.fetch(gateway, &target).await {
-                Ok(Some(path)) if connects(&path, seen, new) => return Ok(()),
-                Ok(_) => denials += 1,
-                Err(_) => gateway.shun(),
+        let mut pauses = LAG_PAUSES.into_iter();
+        loop {
+            let (mut denials, mut unknown) = (0, false);
+            for gateway in &gateways {
+                match self.fetch(gateway, &target).await {
+                    Ok(Some(path)) if connects(&path, seen, new) => return Ok(()),
+                    Ok(path) => (denials, unknown) = (denials + 1, unknown || path.is_none()),
+                    Err(_) => gateway.shun(),
+                }
             }
+            if 3 * denials >= self.policy.cosigners().len() {
+                return Err(fork(seen, note));
+            }
+            if denials < gateways.len() {
+                let why = format!("too few gateways responded to {target}");
+                return Err(Failure::unanswered(why));
+            }
+            let pause = pauses.next().filter(|_| unknown);
+            let pause = pause.ok_or_else(|| fork(seen, note))?;
+            tokio::time::sleep(Duration::from_millis(pause)).await;
         }
-        if 3 * denials >= self.policy.cosigners().len() || denials == self.gateways.len() {
-            return Err(fork(seen, note));
-        }
-        Err(Failure::unanswered(format!(
-            "too few gateways responded to {target}"
-        )))
     }
 }
 

@@ -26,7 +26,12 @@ pub(crate) enum Behavior {
     ClaimsLimit,
     /// Never responds to a request.
     Silent,
+    /// Does not know the tree of the first two requests for a consistency proof.
+    Lags,
 }
+
+/// Requests for consistency proofs at the gateway that lags.
+static LAGGED: AtomicUsize = AtomicUsize::new(0);
 
 pub(crate) struct Gateway {
     pub(crate) url: String,
@@ -80,6 +85,13 @@ impl Service {
         let head: &'static str = head.leak();
         let path = head.split(' ').nth(1).unwrap_or_default();
         if let Some(page) = path.strip_prefix("/.well-known/byzantine/") {
+            let lags = behavior == Behavior::Lags && page.starts_with("consistency/");
+            if lags && LAGGED.fetch_add(1, Relaxed) < 2 {
+                return write!(
+                    stream,
+                    "HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n"
+                );
+            }
             let text = self.page(page, behavior);
             return write!(stream, "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{text}");
         }

@@ -206,6 +206,15 @@ fn without_a_temporary_directory_only_large_bodies_fail() {
 }
 
 #[test]
+fn a_lagging_replica_behind_one_address_is_not_a_rollback() {
+    let (scene, gateway) = (Scene::new(), Service::new().gateway(Behavior::Lags));
+    for _ in 0..2 {
+        let called = scene.run(&format!("call {}/make/1", gateway.url));
+        expect(called, 0, "verified");
+    }
+}
+
+#[test]
 fn a_rollback_has_one_next_step() {
     let scene = Scene::new();
     for (code, words) in [(0, "verified"), (1, "next: keep both checkpoints")] {
