@@ -80,7 +80,7 @@ impl Chunks {
     /// Reads content that fits into memory.
     pub(super) fn read_all(&self, content: &Content) -> Result<Vec<u8>, SnapshotError> {
         let mut bytes = Vec::new();
-        for digest in content.chunks.iter() {
+        for digest in &content.chunks {
             bytes.extend(self.read(digest)?);
         }
         Ok(bytes)

@@ -7,7 +7,7 @@ use byzantine_proof::Digest;
 
 use super::DirectorySnapshots;
 use super::chunks::Staging;
-use super::listing::ListingError;
+use super::listing::{Content, ListingError};
 use super::summary::Offer;
 use crate::error::SnapshotError;
 
@@ -76,7 +76,7 @@ impl Download {
         }
         if self.missing.is_empty() && !self.has_listing {
             let listing = self.store.listing(&self.offer.summary)?;
-            let pieces = listing.contents().flat_map(|content| content.pieces());
+            let pieces = listing.contents().flat_map(Content::pieces);
             self.missing = pieces
                 .filter(|(digest, _)| !self.staging.has(digest))
                 .collect();

@@ -25,7 +25,7 @@ use crate::error::SnapshotError;
 
 /// All roots of one app.
 pub(super) struct Roots {
-    roots: Vec<Root>,
+    all: Vec<Root>,
     exclude: Exclude,
     hashes: Hashes,
     base_hashes: PathBuf,
@@ -52,7 +52,7 @@ impl Roots {
             base: Base::default(),
         });
         Ok(Self {
-            roots: roots.collect(),
+            all: roots.collect(),
             exclude: Exclude::new(&settings.exclude)?,
             hashes: Hashes::load(store.join("root-hashes")),
             base_hashes: store.join("base-hashes"),
@@ -65,7 +65,7 @@ impl Roots {
     pub(super) fn prepare(&mut self, reread: bool) -> Result<(), SnapshotError> {
         if reread || !self.has_bases {
             let mut hashes = Hashes::load(self.base_hashes.clone());
-            for root in &mut self.roots {
+            for root in &mut self.all {
                 if let Some(path) = &root.base_path {
                     root.base = Base::read(path, &mut hashes)?;
                 }
@@ -73,7 +73,7 @@ impl Roots {
             hashes.save();
             self.has_bases = true;
         }
-        for Root { path, .. } in &self.roots {
+        for Root { path, .. } in &self.all {
             let directory = path.components().as_path();
             fs::create_dir_all(directory).map_err(failed(directory))?;
             // A write through a memory map need not change any time on tmpfs.
@@ -93,7 +93,7 @@ impl Roots {
     ) -> Result<Listing, SnapshotError> {
         let times = Times::new(point, self.started_at.replace(point));
         let mut listing = Listing::default();
-        for root in &self.roots {
+        for root in &self.all {
             let found = root.scan(&self.exclude, &times, &mut self.hashes, sink)?;
             let changes = root.base.changes_in(found, &self.exclude);
             if !changes.is_empty() {
@@ -109,7 +109,7 @@ impl Roots {
         listing: &Listing,
         staging: &mut Staging,
     ) -> Result<(), SnapshotError> {
-        for root in &self.roots {
+        for root in &self.all {
             let mut unlocked = Unlocked::new(&root.path);
             for (path, node) in listing.0.get(&root.name).into_iter().flatten() {
                 if node.is_directory() {
@@ -148,7 +148,7 @@ impl Roots {
     ) -> Result<(), SnapshotError> {
         let time = FileTime::from_millis(point.map_or(0, |point| point.time));
         self.started_at = point;
-        for root in &self.roots {
+        for root in &self.all {
             let apply = Apply {
                 name: &root.name,
                 root: &root.path,

@@ -272,7 +272,7 @@ fn differing_files_are_named_until_the_directories_agree_again() {
         );
     }
     group.capture(4, 2, |_, replica| {
-        std::fs::remove_dir_all(replica.path("run")).unwrap()
+        std::fs::remove_dir_all(replica.path("run")).unwrap();
     });
     group.settle();
     assert_eq!(group.certified(), [Some(200); 4]);
@@ -288,7 +288,7 @@ fn differing_files_are_named_until_the_directories_agree_again() {
 fn a_replica_that_differs_alone_fetches_the_certified_snapshot() {
     let mut group = Group::new();
     group.capture(4, 1, |index, replica| {
-        replica.write("db", if index == LAST { "odd" } else { "state" })
+        replica.write("db", if index == LAST { "odd" } else { "state" });
     });
     group.settle();
     assert_eq!(group.certified(), [Some(100); 4]);
