@@ -361,7 +361,7 @@ spec:
                         default: Memory
                         description: |-
                           `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
-                          requests. `Directory`: the app keeps files or SQLite databases in one directory, which is
+                          requests. `Directory`: the app keeps its state in one directory, which is
                           snapshotted at restart points. `Durable`: the app stores its state on a volume, together
                           with the ordinal of the last request applied.
                         enum:

@@ -159,7 +159,7 @@ enum StateOption {
     None,
     /// In memory: requests are replayed to a restarted app
     Memory,
-    /// In files, such as SQLite: a restarted app gets the last snapshot and the later requests
+    /// In files: a restarted app gets the last snapshot and the later requests
     Directory,
     /// On disk, together with the number of the last request
     Durable,

@@ -160,7 +160,7 @@ pub struct FileMount {
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct State {
     /// `None`: the app is stateless. `Memory`: state is lost on restart and rebuilt by replaying
-    /// requests. `Directory`: the app keeps files or SQLite databases in one directory, which is
+    /// requests. `Directory`: the app keeps its state in one directory, which is
     /// snapshotted at restart points. `Durable`: the app stores its state on a volume, together
     /// with the ordinal of the last request applied.
     #[serde(rename = "type")]

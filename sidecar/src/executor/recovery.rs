@@ -262,7 +262,7 @@ impl Recovery {
         match app.kind() {
             StateKind::None => self.state.set_applied(instance, 0),
             StateKind::Memory | StateKind::Directory => {
-                self.reconcile_memory(app, instance, end).await
+                self.reconcile_memory(app, instance, end).await;
             }
             StateKind::Durable => self.reconcile_durable(app, instance, end).await,
         }
