@@ -1,4 +1,4 @@
-//! Django's admin site. Its state, sessions included, is one SQLite database.
+//! Django's admin site. Its state, sessions included, is one database file.
 
 use std::collections::BTreeMap;
 

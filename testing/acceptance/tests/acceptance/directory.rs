@@ -11,7 +11,7 @@ use byzantine_acceptance::eventually::{eventually, until};
 use byzantine_acceptance::programs::{byz, repository};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::size::given;
-use byzantine_acceptance::{Call, Launch, Load, Service};
+use byzantine_acceptance::{Acknowledged, Call, Launch, Load, Service};
 use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 
@@ -189,9 +189,8 @@ async fn kills_at_random_moments_lose_and_repeat_no_write() {
     let mut service = launch(&[&variable]).start().await;
     let writing = Arc::new(AtomicBool::new(true));
     let more = Arc::clone(&writing);
-    let calls = (0..)
-        .map(write)
-        .take_while(move |_| more.load(Ordering::Relaxed));
+    let numbers = (0..).take_while(move |_| more.load(Ordering::Relaxed));
+    let calls = numbers.map(write);
     let mut load = Load::steady(&service.client(), calls, 4, Duration::from_millis(20));
 
     let (mut inside, mut crashes) = (0, BTreeMap::new());
@@ -200,10 +199,8 @@ async fn kills_at_random_moments_lose_and_repeat_no_write() {
         let is_restarting = |replica: &u8| marks.path().join(replica.to_string()).exists();
         let first = random.u8(service.replicas());
         if number % 2 == 0 {
-            eventually("a restart point", async || {
-                is_restarting(&first).then_some(())
-            })
-            .await;
+            let restarting = async || is_restarting(&first).then_some(());
+            eventually("a restart point", restarting).await;
         } else {
             tokio::time::sleep(Duration::from_millis(random.u64(..600))).await;
         }
@@ -236,10 +233,22 @@ async fn kills_at_random_moments_lose_and_repeat_no_write() {
     settle(&mut service).await;
 
     let state = state_with_victim(&service, "final").await;
+    let acknowledged = assert_stored_once(&state, &written);
+    assert!(inside > 0 && acknowledged > kills);
+    eprintln!(
+        "{kills} kills, {inside} inside a restart point; {acknowledged} of {} writes acknowledged, \
+         each stored once; {} restart points",
+        written.len(),
+        state["starts"].as_array().unwrap().len() - 1,
+    );
+}
+
+/// Checks the app's rows against the writes, and returns how many of those were acknowledged.
+fn assert_stored_once(state: &Value, written: &[(Call, Acknowledged)]) -> usize {
     let names = state["names"].as_array().unwrap();
     assert_eq!(state["count"], names.len(), "a shutdown was cut short");
     let mut acknowledged = 0;
-    for (call, response) in &written {
+    for (call, response) in written {
         let rows = names.iter().filter(|name| **name == call.key).count();
         let succeeded = response.status() == 200;
         assert!(
@@ -248,11 +257,5 @@ async fn kills_at_random_moments_lose_and_repeat_no_write() {
         );
         acknowledged += usize::from(succeeded);
     }
-    assert!(inside > 0 && acknowledged > kills);
-    eprintln!(
-        "{kills} kills, {inside} inside a restart point; {acknowledged} of {} writes acknowledged, \
-         each stored once; {} restart points",
-        written.len(),
-        state["starts"].as_array().unwrap().len() - 1,
-    );
+    acknowledged
 }

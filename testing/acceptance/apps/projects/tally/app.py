@@ -23,7 +23,7 @@ DATABASE = sqlite3.connect("rows.db", isolation_level=None)
 DATABASE.execute("PRAGMA journal_mode = WAL")
 DATABASE.execute("PRAGMA synchronous = OFF")
 DATABASE.execute("CREATE TABLE IF NOT EXISTS rows (id INTEGER UNIQUE, name TEXT, created REAL)")
-STATE = json.loads(SAVED.read_text()) if SAVED.exists() else {"count": 0, "starts": []}
+STATE = json.loads(SAVED.read_text() if SAVED.exists() else '{"count": 0, "starts": []}')
 STATE["starts"].append(time.time())
 
 
