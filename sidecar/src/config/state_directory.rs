@@ -56,6 +56,11 @@ impl StateDirectory {
             let rule = "name at least one directory";
             return Err(refused("directory.roots", &"[]", rule));
         }
+        if let Some(pattern) = self.pattern_for_everything() {
+            let rule = "excluded files are deleted at every start, and this pattern matches all \
+                        of the app's data; name only disposable files, such as *.log";
+            return Err(refused("directory.exclude", pattern, rule));
+        }
         let mut names = BTreeSet::new();
         for root in &self.roots {
             let is_word = root.name.bytes().all(|byte| byte.is_ascii_lowercase());
@@ -66,8 +71,46 @@ impl StateDirectory {
         }
         Ok(())
     }
+
+    /// A pattern that matches every file, unless a later one makes an exception.
+    fn pattern_for_everything(&self) -> Option<&String> {
+        let mut last = self
+            .exclude
+            .iter()
+            .rev()
+            .take_while(|it| !it.starts_with('!'));
+        last.find(|it| {
+            matches!(
+                it.trim_start_matches("./").trim_start_matches('/'),
+                "*" | "**" | "**/*"
+            )
+        })
+    }
 }
 
 const fn default_restart_every() -> u64 {
     DEFAULT_RESTART_EVERY
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pattern_that_would_delete_all_data_is_refused() {
+        let check = |patterns: &str| {
+            let text = format!(
+                "{{roots: [{{name: a, path: a}}], control: c, displaced: d, exclude: {patterns}}}"
+            );
+            serde_yaml::from_str::<StateDirectory>(&text)
+                .unwrap()
+                .check()
+        };
+        for patterns in ["['*']", "['/**', a]", "['!db', '**/*']"] {
+            assert!(check(patterns).is_err(), "{patterns}");
+        }
+        for patterns in ["[]", "['*.log', 'cache/*']", "['*', '!db']"] {
+            check(patterns).unwrap();
+        }
+    }
 }

@@ -131,7 +131,10 @@ impl ReplayChecker {
     fn ways_forward(&self) -> String {
         let restart = match self.kind {
             StateKind::Durable => "remove the data that this replay wrote, and restart it",
-            StateKind::Memory | StateKind::Directory | StateKind::None => "and restart it",
+            StateKind::Directory => {
+                "check that no state.exclude pattern (--state-exclude) matches its data, and restart it"
+            }
+            StateKind::Memory | StateKind::None => "and restart it",
         };
         format!(
             "Next: restore the app as it was, {restart}; or accept the changed history with \

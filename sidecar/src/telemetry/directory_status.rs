@@ -57,10 +57,10 @@ impl fmt::Display for DirectoryDifference {
         }
         formatter.write_str(if self.from_certified {
             ". Restart this replica's app to restore the certified files; if they differ again and \
-             are disposable, add them to state.exclude"
+             are disposable, add them to state.exclude (--state-exclude)"
         } else {
             ". History is not pruned while no snapshot is certified; if the files are disposable, \
-             add them to state.exclude"
+             add them to state.exclude (--state-exclude)"
         })
     }
 }

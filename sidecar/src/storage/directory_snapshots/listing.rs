@@ -196,6 +196,7 @@ impl Listing {
     }
 
     /// Each path at which two listings differ, as printable text with the kind of difference.
+    /// A path starts with `/` at its root, so that it can be used as an exclude pattern.
     pub(super) fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = String> + 'a {
         static EMPTY: Tree = Tree::new();
         let names: BTreeSet<&String> = self.0.keys().chain(other.0.keys()).collect();
@@ -204,7 +205,7 @@ impl Listing {
             let only_theirs = theirs.keys().filter(|path| !ours.contains_key(*path));
             ours.keys().chain(only_theirs).filter_map(move |path| {
                 let kind = difference(ours.get(path), theirs.get(path))?;
-                let path = printable(&[name.as_bytes(), b"/", path].concat());
+                let path = printable(&[b"/", &path[..]].concat());
                 Some(format!("{path} ({kind})"))
             })
         })

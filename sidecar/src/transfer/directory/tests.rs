@@ -262,12 +262,9 @@ fn differing_files_are_named_until_the_directories_agree_again() {
     for replica in &group.replicas {
         assert_eq!(replica.store.newest(), Some(point(1)));
         let text = replica.store.status().difference.unwrap().to_string();
+        assert!(text.contains(r": /run/\u{1b}00.pid (content), "), "{text}");
         assert!(
-            text.contains(r": data/run/\u{1b}00.pid (content), "),
-            "{text}"
-        );
-        assert!(
-            text.contains(" and 2 more. ") && text.ends_with("state.exclude"),
+            text.contains(" and 2 more. ") && text.ends_with("state.exclude (--state-exclude)"),
             "{text}"
         );
     }
@@ -294,7 +291,7 @@ fn a_replica_that_differs_alone_fetches_the_certified_snapshot() {
     assert_eq!(group.certified(), [Some(100); 4]);
     let difference = group.replicas[LAST].store.status().difference.unwrap();
     assert!(difference.from_certified);
-    assert_eq!(difference.files, ["data/db (content)"]);
+    assert_eq!(difference.files, ["/db (content)"]);
     assert_eq!(group.replicas[0].store.status().difference, None);
     group.assert_last_recovers(1);
 }
