@@ -48,6 +48,14 @@ impl Identity {
             let name = "http.hosts (--host)".to_owned();
             return Some([name, json!(before).to_string(), json!(now).to_string()]);
         }
+        // Other fields depend on the state type, so it is named before them.
+        if self.state != other.state {
+            return Some([
+                "state".to_owned(),
+                json!(self.state).to_string(),
+                json!(other.state).to_string(),
+            ]);
+        }
         let (ours, theirs) = (self.parts(), other.parts());
         let mut all = ours.as_object().into_iter().flatten();
         let (name, ours) = all.find(|(name, value)| theirs[*name] != **value)?;

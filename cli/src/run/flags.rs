@@ -70,7 +70,7 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
             "--max-body-bytes",
             given,
             "the limit is out of range",
-            &problem.next_step,
+            "choose a size from 1 byte to 1GiB",
         ),
         path if path.starts_with("spec.http.hosts") => unchanged("--host"),
         _ => return None,
