@@ -16,7 +16,7 @@ const belongsTo = (line, key) => line.name === key.name && line.id === key.id
  * Returns the replicas that signed.
  * @param {ParsedPolicy} policy
  * @param {Proof} proof
- * @param {Conditions['onSignature']} onSignature
+ * @param {Conditions['onSignature']} [onSignature]
  * @returns {Promise<number[]>}
  */
 export async function checkSignatures(
