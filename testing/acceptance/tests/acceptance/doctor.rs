@@ -190,7 +190,8 @@ fn another_host_can_be_tried() {
 #[test]
 fn incomplete_and_oversized_responses_are_reported() {
     let requests = ["GET /events", "GET /drop", "GET /large"];
-    let (code, report) = Project::new().json(&requests, &[NO_PAUSE]);
+    let options = [NO_PAUSE, "--max-body-bytes=1MiB"];
+    let (code, report) = Project::new().json(&requests, &options);
     let expected = ["event-stream GET /events", "dropped-connection GET /drop"];
     assert_eq!(kinds(&report["findings"]), expected, "{report:#}");
     assert!(report["findings"][0]["message"].to_string().contains("405"));
@@ -216,7 +217,7 @@ fn constant_server(flags: &[&str], prefix: &str) -> String {
     assert!(built.unwrap().success());
     let script = format!("{prefix} {}; exit", text(&server));
     let (code, printed) = project.doctor(&[NO_PAUSE], &["sh", "-c", &script]);
-    assert!(code == 0 && !printed.contains(RECOMMENDATION), "{printed}");
+    assert_eq!(code, 0, "{printed}");
     printed
 }
 
@@ -225,12 +226,14 @@ fn constant_server(flags: &[&str], prefix: &str) -> String {
 fn a_static_binary_behind_a_script_gets_the_launcher() {
     let printed = constant_server(&["-static"], "");
     assert!(!printed.contains("static binary"), "{printed}");
+    assert!(printed.contains(RECOMMENDATION), "{printed}");
 }
 
 #[test]
 fn a_static_binary_that_the_launcher_misses_is_named() {
     let printed = constant_server(&["-static"], "unset BYZANTINE_LAUNCHER; env");
     assert!(printed.contains("/server is a static binary"), "{printed}");
+    assert!(!printed.contains(RECOMMENDATION), "{printed}");
     assert!(printed.contains("Byzantine-Seed"), "{printed}");
 }
 
@@ -239,4 +242,5 @@ fn a_launcher_that_drops_the_library_is_reported() {
     let printed = constant_server(&[], "env -u LD_PRELOAD");
     let expected = "/server was started without the preloaded library";
     assert!(printed.contains(expected), "{printed}");
+    assert!(!printed.contains(RECOMMENDATION), "{printed}");
 }
