@@ -502,6 +502,12 @@ spec:
                     maximum: 2.0
                     minimum: 2.0
                     type: integer
+                  clientSignatures:
+                    description: |-
+                      Whether every replica verifies client signatures (RFC 9421) and gives the app the client's key
+                      in `Byzantine-Client`. Unsigned requests are still served. Needs a `keyRetention` of at least
+                      10m.
+                    type: boolean
                   cors:
                     default: {}
                     description: Cross-origin access from browsers.
@@ -589,6 +595,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'http.dropRequestHeaders: proofs depend on idempotency-key, content-digest, content-type, authorization and host; remove them from this list'
                   rule: '!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, !(h in [''authorization'', ''idempotency-key'', ''content-digest'', ''content-type'', ''host'']))'
+                - message: 'http.keyRetention: signed requests expire five minutes ahead; set it to at least 10m, or remove clientSignatures'
+                  rule: '!has(self.clientSignatures) || !self.clientSignatures || duration(self.keyRetention.replace('' '', '''')) >= duration(''10m'')'
               keyGeneration:
                 default: 1
                 description: |-

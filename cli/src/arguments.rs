@@ -132,7 +132,7 @@ pub(crate) enum Command {
     Audit(AuditArguments),
     /// Compare latency and throughput with the unreplicated app
     Bench(BenchArguments),
-    /// Generate the three secret keys of a replica
+    /// Generate the secret keys of a replica or a client
     Keygen(KeygenArguments),
     /// Convert the data of release ab6b100 to the current format
     Migrate(MigrateArguments),

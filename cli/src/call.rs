@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_proof::{IdempotencyKey, Policy};
+use byzantine_proof::{ClientSignatureError, IdempotencyKey, Policy};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
-use crate::client::{CallFailure, Client, ClientOptions, Key};
+use crate::client::{CallFailure, Client, ClientOptions, Key, SignError};
 use crate::error::CliError;
 use crate::explanation;
 use crate::http_client::{is_readable, parse_url};
@@ -75,6 +75,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     let mut request = request(&arguments, &urls[0], &client)?;
     *request.method_mut() = method;
     let mut key = key(&arguments, request.headers())?;
+    client.sign(&mut request, &mut key).map_err(unsigned)?;
     warn_of_readers(request.headers(), &urls);
     // As in curl, 0 means no limit.
     let limit = arguments.max_time.filter(|limit| !limit.is_zero());
@@ -92,7 +93,9 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     let code = report.write(&response, &key.value, arguments.head)?;
     if report.is_text() && !arguments.client.quiet {
         let facts = (&response.verified).into();
-        output::note(explanation::summary(&facts, &response.policy));
+        let summary = explanation::summary(&facts, &response.policy);
+        let sender = client.identity().map(|it| format!(", for client {it}"));
+        output::note(summary + &sender.unwrap_or_default());
     }
     Ok(code)
 }
@@ -213,6 +216,23 @@ fn untyped_body(data: &Body, sent: &str) -> Option<String> {
     Some(format!(
         "the body is not JSON, so it is sent as {sent}\n  next: {next}"
     ))
+}
+
+fn unsigned(error: SignError) -> CliError {
+    let error = match error {
+        SignError::Invalid(error) => error,
+        SignError::Unreadable(error) => return error.into(),
+    };
+    CliError::Usage {
+        problem: format!("cannot sign the request: {error}"),
+        next: match error {
+            ClientSignatureError::NoExpiry => {
+                "omit the key, or write --key until-$(($(date +%s) + 300))000-NAME and reuse that \
+                 exact key for retries"
+            }
+            _ => "correct the request, or send it without --identity",
+        },
+    }
 }
 
 fn no_answer(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> CliError {

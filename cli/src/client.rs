@@ -11,6 +11,7 @@ mod key;
 mod largest;
 mod patience;
 mod refusal;
+mod signing;
 mod size;
 
 use std::fmt::Display;
@@ -26,8 +27,8 @@ use crate::epochs::KnownEpochs;
 use crate::error::CliError;
 use crate::http_client::HttpClient;
 use crate::instant::now_ms;
-use crate::output;
 use crate::spool::{Body, Quota};
+use crate::{identity, output};
 pub(crate) use failure::CallFailure;
 use failure::Failure;
 pub(crate) use key::Key;
@@ -37,6 +38,8 @@ use largest::Largest;
 use patience::Patience;
 pub(crate) use refusal::Refusal;
 use refusal::Tally;
+pub(crate) use signing::SignError;
+use signing::Signer;
 
 /// The least time between two rounds.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(200);
@@ -61,6 +64,10 @@ pub(crate) struct ClientOptions {
     /// path with .epochs appended]
     #[arg(long, env = "BYZANTINE_EPOCHS", value_name = "FILE")]
     epochs: Option<PathBuf>,
+    /// Sign requests with this Ed25519 key, from `byz keygen --client`; the service must have
+    /// client signatures on
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
     /// How long a request waits if the service is paused for an app switch
     #[arg(long, default_value = "150s", value_name = "DURATION")]
     max_pause: humantime::Duration,
@@ -109,6 +116,7 @@ pub(crate) struct Client {
     largest: Largest,
     quota: Quota,
     shows_progress: bool,
+    signer: Option<Signer>,
 }
 
 struct Gateway {
@@ -126,7 +134,14 @@ impl Client {
             address: address.clone(),
             failed_at_ms: AtomicU64::new(0),
         };
+        let secret = options
+            .identity
+            .as_deref()
+            .map(identity::read)
+            .transpose()?;
+        let origin = epochs.get().first().origin().clone();
         Ok(Self {
+            signer: secret.map(|secret| Signer { secret, origin }),
             largest: Largest::open(options.checkpoint.clone().or(beside))?,
             epochs,
             options: options.clone(),

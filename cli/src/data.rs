@@ -107,6 +107,8 @@ impl Identity {
             && let Value::Object(fields) = json!(http)
         {
             parts["http"] = Value::Null;
+            // It is not serialized while it is off.
+            parts["http.clientSignatures"] = http.client_signatures.into();
             for (name, value) in fields.into_iter().filter(|(name, _)| name != "hosts") {
                 parts[format!("http.{name}")] = value;
             }

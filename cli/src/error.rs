@@ -106,6 +106,12 @@ pub(crate) enum CliError {
              or a string in double quotes"
     )]
     Key { key: String },
+    #[error(
+        "cannot sign with {}: {why}\n  next: give an unencrypted Ed25519 key in PKCS #8, as \
+         `byz keygen --client FILE` or `openssl genpkey -algorithm ed25519` writes it",
+        .path.display()
+    )]
+    Identity { path: PathBuf, why: &'static str },
     #[error("no verified response:\n{attempts}\n  next: {next}")]
     NoAnswer {
         attempts: String,
@@ -363,6 +369,7 @@ impl CliError {
             | Self::Spool(_)
             | Self::NotText { .. }
             | Self::Policy { .. }
+            | Self::Identity { .. }
             | Self::Checkpoint { .. }
             | Self::Epochs { .. }
             | Self::NoData { .. }

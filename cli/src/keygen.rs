@@ -1,4 +1,4 @@
-//! `byz keygen`: the three secret keys of a replica.
+//! `byz keygen`: the three secret keys of a replica, or the signing key of a client.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
-use crate::{files, removal};
+use crate::{files, identity, removal};
 
 /// Arguments of `byz keygen`.
 #[derive(Debug, Args)]
@@ -23,10 +23,15 @@ The output holds only public keys. Send it to whoever runs `byz reconfigure prop
 
 Examples:
   byz keygen /var/lib/byzantine/keys > r2.pub
-  byz keygen --next /var/lib/byzantine/keys > r2.pub")]
+  byz keygen --next /var/lib/byzantine/keys > r2.pub
+  byz keygen --client ada.pem")]
 pub(crate) struct KeygenArguments {
     /// The directory for the keys; created if missing
-    directory: PathBuf,
+    #[arg(required_unless_present = "client")]
+    directory: Option<PathBuf>,
+    /// Instead, write a client's signing key to this file, for --identity, and print its public key
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["directory", "next"])]
+    client: Option<PathBuf>,
     /// Generate the keys that replace those in the directory once a reconfiguration lists them;
     /// if they exist already, print them again
     #[arg(long, conflicts_with = "show")]
@@ -40,13 +45,34 @@ pub(crate) struct KeygenArguments {
 }
 
 pub(crate) fn execute(arguments: &KeygenArguments) -> Result<ExitCode, CliError> {
-    let given = &arguments.directory;
+    match (&arguments.client, &arguments.directory) {
+        (Some(file), _) => of_client(arguments, file),
+        (None, Some(directory)) => of_replica(arguments, directory),
+        (None, None) => unreachable!("clap requires one of them"),
+    }
+}
+
+fn of_client(arguments: &KeygenArguments, file: &Path) -> Result<ExitCode, CliError> {
+    let secret = if arguments.show {
+        identity::read(file)?
+    } else {
+        identity::generate(file)?
+    };
+    let client = secret.public_key().to_base64();
+    match arguments.output {
+        OutputFormat::Json => output::print_json(&json!({"client": client})),
+        OutputFormat::Text => output::print(client),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<ExitCode, CliError> {
     let (keys, directory) = if arguments.next {
         (next_keys(given)?, given.join(NEXT_KEYS))
     } else if arguments.show {
-        (Keystore::load(given)?, given.clone())
+        (Keystore::load(given)?, given.to_owned())
     } else {
-        (Keystore::generate(given)?, given.clone())
+        (Keystore::generate(given)?, given.to_owned())
     };
     let member = keys.member(ReplicaId(0));
     let (vote, cosigner) = (member.vote.to_base64(), member.cosigner.to_base64());

@@ -30,6 +30,7 @@ mod error;
 mod explanation;
 mod files;
 mod http_client;
+mod identity;
 mod instant;
 #[cfg(target_os = "linux")]
 mod keygen;

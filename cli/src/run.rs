@@ -152,6 +152,10 @@ pub(crate) struct RunArguments {
     #[arg(long, visible_alias = "max-body", value_name = "SIZE")]
     #[arg(value_parser = crate::byte_size::parse)]
     max_body_bytes: Option<u64>,
+    /// Verify signed requests on every replica, and give the app the client's key in
+    /// Byzantine-Client
+    #[arg(long)]
+    client_signatures: bool,
     #[command(flatten)]
     project: ProjectArguments,
     #[command(flatten)]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use byzantine_proof::{
-    Client, Conditions, Digest, IdempotencyKey, OwnRequest, Pending, Policy, SavedFile,
+    Client, Conditions, Digest, IdempotencyKey, OwnRequest, Pending, Policy, PublicKey, SavedFile,
     SavedResponse, VerifiedSaved, VerifyError, claimed_origin, decode_text, verify_saved_head,
 };
 use clap::Args;
@@ -74,6 +74,9 @@ pub(crate) struct VerifyArguments {
     /// Reject the proof if the request had headers that are not given here
     #[arg(long, requires = "url")]
     all_headers: bool,
+    /// The public key of the client that signed the request, in base64
+    #[arg(long, value_name = "KEY", requires = "url", value_parser = PublicKey::from_base64)]
+    client: Option<PublicKey>,
     /// The proof, if the response only links to it
     #[arg(long, value_name = "FILE")]
     proof: Option<PathBuf>,
@@ -308,7 +311,7 @@ impl<'a> Inputs<'a> {
             partial: !arguments.all_headers,
             body: &[],
             key: self.key.as_ref(),
-            client: Client::Anonymous,
+            client: arguments.client.map_or(Client::Anonymous, Client::Signer),
         });
         let conditions = Conditions {
             request,

@@ -26,6 +26,11 @@ export interface ClientOptions {
   servers: Iterable<string | URL>
   /** The policy, as {@link parsePolicy} takes it. Get it from whoever operates the service. */
   policy: string | Uint8Array
+  /**
+   * An Ed25519 key pair that signs every request; the private key need not be extractable. The
+   * service must have `http.clientSignatures` on.
+   */
+  identity?: { privateKey: SigningKey; publicKey: SigningKey }
   /** The timeout per gateway in the first round; it doubles in each later one. Default: 3000. */
   timeoutMs?: number
   /** How long a request is retried with one idempotency key. Default: 30000. */
@@ -43,6 +48,9 @@ export interface ClientOptions {
   /** Replaces the global `fetch`. It must not add header fields that reach the app. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>
 }
+
+/** A `CryptoKey`, under whichever name the runtime's declarations have it. */
+type SigningKey = Parameters<typeof crypto.subtle.sign>[1]
 
 export interface Client {
   /** Like the global `fetch`, for a path, or a URL at any of the servers. */

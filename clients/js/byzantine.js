@@ -1,7 +1,8 @@
 // A `fetch` that accepts only responses that a quorum of a Byzantine service's replicas signed.
 //
 // Generated from src/ by `npm run build`; do not edit. It has no dependencies, and loads
-// byzantine-epochs.js from its own directory to follow a reconfigured service.
+// byzantine-epochs.js from its own directory to follow a reconfigured service, and
+// byzantine-identity.js to sign requests.
 // Sections (§) and steps refer to docs/proof-format.md.
 // Keys, hashes and field values are byte strings, as in `atob` and `Headers`: one character per byte.
 //
@@ -1335,6 +1336,7 @@ async function policyFor(client, gateway, proof, signal) {
  * @property {Uint8Array<ArrayBuffer>} body
  * @property {RequestCredentials} credentials
  * @property {string} [key] The caller's idempotency key.
+ * @property {string} [expiry] The start of that key in a signed call, kept across redirects.
  */
 
 /** @typedef {{ response: Received, proof?: string, policy: Policy }} Delivery */
@@ -1728,6 +1730,13 @@ class Call {
 }
 
 /**
+ * Loads the module that signs only if the client has an identity.
+ * @type {(settings: Settings, request: Outgoing) => Promise<Outgoing>}
+ */
+const signed = async (settings, request) =>
+  settings.identity ? (await import('./byzantine-identity.js')).sign(settings, request) : request
+
+/**
  * Makes a call, and detects that a faulty gateway ordered another request under its random key.
  * @param {Context} client
  * @param {Outgoing} request
@@ -1738,7 +1747,7 @@ async function callWithOwnKey(client, request, signal) {
   const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
-    const answer = await new Call(client, request).run(lap, signal)
+    const answer = await new Call(client, await signed(client.settings, request)).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +

@@ -1,4 +1,4 @@
-// Bundles src/ into byzantine.js and byzantine-epochs.js, which are released and which gateways serve.
+// Bundles src/ into byzantine.js and the two modules that it loads. Gateways serve all three.
 
 import { relative, resolve } from 'node:path'
 import { format, resolveConfig } from 'prettier'
@@ -6,7 +6,8 @@ import { format, resolveConfig } from 'prettier'
 const banner = `// A \`fetch\` that accepts only responses that a quorum of a Byzantine service's replicas signed.
 //
 // Generated from src/ by \`npm run build\`; do not edit. It has no dependencies, and loads
-// byzantine-epochs.js from its own directory to follow a reconfigured service.
+// byzantine-epochs.js from its own directory to follow a reconfigured service, and
+// byzantine-identity.js to sign requests.
 // Sections (§) and steps refer to docs/proof-format.md.
 // Keys, hashes and field values are byte strings, as in \`atob\` and \`Headers\`: one character per byte.
 //
@@ -21,6 +22,13 @@ const epochsBanner = `// Follows a Byzantine service from one epoch to the next.
 // SPDX-License-Identifier: Apache-2.0
 // @ts-self-types="./byzantine-epochs.d.ts"
 /* eslint no-unused-vars: ["error", { "args": "none" }] -- Tree shaking leaves some parameters. */
+`
+
+const identityBanner = `// Signs the requests of a client that has an \`identity\`. Keep it beside byzantine.js.
+//
+// Generated from src/ by \`npm run build\`; do not edit.
+//
+// SPDX-License-Identifier: Apache-2.0
 `
 
 /**
@@ -64,14 +72,26 @@ function bundle(input, name, banner, shared) {
 }
 
 const epochs = { 'src/epochs/index.js': './byzantine-epochs.js' }
+const identity = { 'src/identity/index.js': './byzantine-identity.js' }
+const treeshake = { moduleSideEffects: false, manualPureFunctions: ['grammar', 'RegExp'] }
 
 export default [
-  { ...bundle('src/index.js', 'byzantine.js', banner, epochs), treeshake: false },
+  {
+    ...bundle('src/index.js', 'byzantine.js', banner, { ...epochs, ...identity }),
+    treeshake: false,
+  },
   {
     ...bundle('src/epochs/index.js', 'byzantine-epochs.js', epochsBanner, {
       ...epochs,
       'src/error.js': './byzantine.js',
     }),
-    treeshake: { moduleSideEffects: false, manualPureFunctions: ['grammar', 'RegExp'] },
+    treeshake,
+  },
+  {
+    ...bundle('src/identity/index.js', 'byzantine-identity.js', identityBanner, {
+      'src/error.js': './byzantine.js',
+      'src/policy.js': './byzantine.js',
+    }),
+    treeshake,
   },
 ]

@@ -206,6 +206,9 @@ pub struct Http {
     /// The hosts that the app may see, as `[scheme://]host[:port]`; the first is the default.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
+    /// Whether replicas verify client signatures.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub client_signatures: bool,
     /// Origins whose pages may read responses.
     pub cors_allow_origins: Vec<String>,
     /// The ports of all gateways, where they listen on loopback alone: then only loopback names
@@ -222,6 +225,7 @@ impl Default for Http {
             drop_response_headers: Vec::new(),
             unordered_paths: Vec::new(),
             hosts: Vec::new(),
+            client_signatures: false,
             cors_allow_origins: Vec::new(),
             loopback_ports: Vec::new(),
         }
@@ -393,6 +397,7 @@ impl Config {
             drop_request_headers: http.drop_request_headers.clone(),
             drop_response_headers: http.drop_response_headers.clone(),
             hosts: hosts.cloned().collect(),
+            client_signatures: http.client_signatures,
         };
         settings.normalized()
     }

@@ -7,3 +7,4 @@ pub mod problem;
 pub mod request;
 pub mod response;
 pub(crate) mod rules;
+pub(crate) mod signature_cache;

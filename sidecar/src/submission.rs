@@ -16,6 +16,7 @@ use byzantine_proof::{Digest, Membership};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use crate::config::limits::DISPATCH_WAIT;
+use crate::message::request::ClientSignatures;
 use crate::runtime::tasks::beside;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::RoomWatch;
@@ -109,6 +110,7 @@ pub struct Driver {
     timeout: Duration,
     /// The last sequence of the configuration before.
     start: Sequence,
+    signatures: ClientSignatures,
 }
 
 impl Driver {
@@ -131,6 +133,7 @@ impl Driver {
             submissions,
             timeout,
             start: Sequence(0),
+            signatures: ClientSignatures::default(),
         };
         (driver, received)
     }
@@ -139,6 +142,11 @@ impl Driver {
     pub(crate) fn starting_after(self, start: u64) -> Self {
         let start = Sequence(start);
         Self { start, ..self }
+    }
+
+    /// The same in a configuration with this setting for client signatures.
+    pub(crate) fn signing(self, signatures: ClientSignatures) -> Self {
+        Self { signatures, ..self }
     }
 
     /// Whether the driver has ended, at a reconfiguration or for good.
@@ -159,13 +167,19 @@ impl Driver {
     }
 
     /// The answer that an earlier configuration gave to a request; `None` if it did not run there.
-    pub(crate) async fn recall(&self, request: Request) -> Result<Option<Proved>, SubmitError> {
+    /// `then` is that configuration's setting.
+    pub(crate) async fn recall(
+        &self,
+        request: Request,
+        then: &ClientSignatures,
+    ) -> Result<Option<Proved>, SubmitError> {
+        let signer = then.signer_key_hash(&request);
         let known = KnownRequest::parse(&set_apart(request).0.encode());
         let known = known.ok_or(SubmitError::NotAccepted(NotAccepted::Invalid))?;
         if !self.await_start(self.timeout, || false).await {
             return Err(SubmitError::Undecided);
         }
-        let (key, id) = (known.key_hash, known.identity);
+        let (key, id) = (signer.unwrap_or(known.key_hash), known.identity);
         match self.ledger.remembered(&key, id) {
             Ok(None) => Ok(None),
             _ => self
@@ -185,7 +199,9 @@ impl Driver {
         // Here, since many gateway tasks run at once and the driver's thread is one.
         let known = KnownRequest::parse(&request.encode());
         let known = known.ok_or(SubmitError::NotAccepted(NotAccepted::Invalid))?;
-        let (id, key_hash, length) = (known.identity, known.key_hash, known.bytes.len());
+        let signer = self.signatures.signer_key_hash(&request);
+        let key_hash = signer.unwrap_or(known.key_hash);
+        let (id, length) = (known.identity, known.bytes.len());
         if !self.await_start(DISPATCH_WAIT, || self.has_stopped()).await && !self.has_stopped() {
             return Err(SubmitError::NotAccepted(NotAccepted::CatchingUp));
         }

@@ -22,6 +22,7 @@ pub(super) fn longest(
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures: false,
     };
     let (mut holder, mut longest) = (0, Chain::new(first.clone(), http.clone()));
     for replica in 0..replicas {

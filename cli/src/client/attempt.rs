@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::{
-    Conditions, Digest, Headers, IdempotencyKey, OwnRequest, PROOF_HEADER, Pending, Policy,
-    ReceivedResponse, Verified, VerifyError, encode_header, verify_head,
+    Client as Sender, Conditions, Digest, Headers, IdempotencyKey, OwnRequest, PROOF_HEADER,
+    Pending, Policy, ReceivedResponse, Verified, VerifyError, encode_header, verify_head,
 };
-use http::{Request, Response};
+use http::{Request, Response, StatusCode};
 
 use super::refusal::{Refusal, is_refusal};
 use super::{Certified, Client, Failure, Gateway, Hashed, Key};
@@ -59,7 +59,7 @@ impl Client {
             result = verify(&policy, text.as_deref());
         }
         let pending = result.map_err(|error| match error {
-            VerifyError::NoProof { link: None } if is_refusal(incoming.status()) => {
+            VerifyError::NoProof { link: None } if self.is_refusal(incoming.status()) => {
                 refused(&incoming)
             }
             VerifyError::NoProof { link: None } if is_own_error(&incoming) => own_error(&incoming),
@@ -78,6 +78,11 @@ impl Client {
             proof,
             policy,
         })
+    }
+
+    /// Gateways send a 401 only for a signed request.
+    fn is_refusal(&self, status: StatusCode) -> bool {
+        is_refusal(status) || (status == StatusCode::UNAUTHORIZED && self.signer.is_some())
     }
 
     async fn download(
@@ -114,7 +119,7 @@ impl Client {
             partial: false,
             body: &[],
             key: Some(key),
-            client: byzantine_proof::Client::Anonymous,
+            client: self.identity().map_or(Sender::Anonymous, Sender::Signer),
         };
         let conditions = Conditions {
             request: Some(request),

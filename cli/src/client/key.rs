@@ -1,9 +1,10 @@
 //! The key of a call, which a lying gateway can take by having an altered request ordered under it.
 
-use byzantine_proof::{IdempotencyKey, LeafKind, ProofError};
+use byzantine_proof::{IdempotencyKey, LeafKind, ProofError, SIGNED_LIFETIME_MS};
 use http::{HeaderValue, Method};
 
 use super::{Certified, Client, Failure, Gateway, Hashed};
+use crate::instant::now_ms;
 
 const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
     altered copy of yours; check what it changed before you send yours with a new key";
@@ -35,6 +36,18 @@ impl Key {
             spelling: text.parse().map_err(|_| ProofError::IdempotencyKey)?,
         })
     }
+
+    /// Quotes it, and gives a random key an expiry. A caller's key must bring its own: an expiry that
+    /// differs between the caller's retries would make each of them run.
+    pub(super) fn prepare_for_signing(&mut self) {
+        if self.fresh {
+            let expiry = now_ms() + SIGNED_LIFETIME_MS;
+            let text = format!("until-{expiry:013}-{}", fresh_key().as_str());
+            self.value = IdempotencyKey::new(&text).expect("digits and hyphens are a key");
+        }
+        let quoted = self.value.to_string().parse();
+        self.spelling = quoted.expect("a key is printable ASCII");
+    }
 }
 
 impl Client {
@@ -45,7 +58,8 @@ impl Client {
         request: &Hashed<'_>,
         key: &mut Key,
     ) -> Result<Certified, Failure> {
-        let fresh = key.fresh;
+        // Nobody else can take the key of a signed request.
+        let fresh = key.fresh && self.signer.is_none();
         let taken = |answer: &Certified| fresh && answer.verified.leaf.kind == LeafKind::Reused;
         let mut answer = self.attempt(gateway, request, key).await?;
         if taken(&answer) && matches!(*request.request.method(), Method::GET | Method::HEAD) {

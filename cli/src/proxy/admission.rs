@@ -44,6 +44,13 @@ pub(super) fn check_sender(head: &Parts, port: u16) -> Result<(), Problem> {
     Err(Problem::new(&CROSS_ORIGIN, detail))
 }
 
+/// A proxy that signs lends its identity, so another site's page may not even read through it.
+pub(super) fn check_signed_sender(head: &Parts, port: u16) -> Result<(), Problem> {
+    let detail = "A page of another site sent this request, and the proxy would sign it.";
+    let refused = || Problem::new(&CROSS_ORIGIN, detail);
+    is_same_origin(head, port).then_some(()).ok_or_else(refused)
+}
+
 /// Browsers send `Sec-Fetch-Site`, `Origin` or both; other clients send neither.
 fn is_same_origin(head: &Parts, port: u16) -> bool {
     let site = head.headers.get("sec-fetch-site");

@@ -36,6 +36,13 @@ pub(super) const INVALID_KEY: ProblemKind = ProblemKind {
     next_step: "Send one key of 1 to 255 visible ASCII characters, or none.",
 };
 
+pub(super) const UNSIGNABLE: ProblemKind = ProblemKind {
+    name: "unsignable",
+    status: StatusCode::BAD_REQUEST,
+    title: "The proxy cannot sign this request",
+    next_step: "Correct what the detail names, or use a proxy without --identity.",
+};
+
 pub(super) const CROSS_ORIGIN: ProblemKind = ProblemKind {
     name: "cross-origin",
     status: StatusCode::FORBIDDEN,

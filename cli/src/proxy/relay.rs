@@ -5,10 +5,10 @@ use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use tokio::sync::Semaphore;
 
-use super::problem::Problem;
+use super::problem::{Problem, UNSIGNABLE};
 use super::upload::Upload;
 use super::{admission, capacity, outgoing, unverified};
-use crate::client::{CallFailure, Certified, Client, Key};
+use crate::client::{CallFailure, Certified, Client, Key, SignError};
 use crate::spool::{Body, Quota};
 
 pub(super) struct Relay {
@@ -38,6 +38,9 @@ impl Relay {
     async fn relay(&self, request: Request<Incoming>) -> Result<Response<Body>, Problem> {
         let (head, body) = request.into_parts();
         admission::check_sender(&head, self.port)?;
+        if self.client.identity().is_some() {
+            admission::check_signed_sender(&head, self.port)?;
+        }
         let upload = Upload::new(body, &head.headers);
         let mut key = outgoing::key(&head.headers)?;
         let target = admission::target(&head, &key)?;
@@ -45,16 +48,21 @@ impl Relay {
             return Ok(self.respond(Err(failure), &key));
         }
         let body = upload.read(&self.quota).await?;
-        let result = async {
-            // The length of a chunked body is known only now.
-            if !head.headers.contains_key(http::header::CONTENT_LENGTH) {
-                self.client.check_size(body.len()).await?;
+        // The length of a chunked body is known only now.
+        if !head.headers.contains_key(http::header::CONTENT_LENGTH)
+            && let Err(failure) = self.client.check_size(body.len()).await
+        {
+            return Ok(self.respond(Err(failure), &key));
+        }
+        let mut request = for_gateways(head, target, body);
+        let result = match self.client.sign(&mut request, &mut key) {
+            Ok(()) => self.client.call(&request, &mut key).await,
+            Err(SignError::Unreadable(error)) => Err(error.into()),
+            Err(SignError::Invalid(error)) => {
+                let detail = format!("The request was not sent: {error}.");
+                return Err(Problem::new(&UNSIGNABLE, detail));
             }
-            self.client
-                .call(&for_gateways(head, target, body), &mut key)
-                .await
         };
-        let result = result.await;
         Ok(self.respond(result, &key))
     }
 

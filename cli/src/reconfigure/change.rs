@@ -62,6 +62,9 @@ pub(super) struct ChangeArguments {
     /// All hosts by which clients reach the service, separated by commas; '' for the default
     #[arg(long, value_name = "HOSTS", help_heading = HTTP)]
     hosts: Option<String>,
+    /// Whether replicas verify client signatures
+    #[arg(long, value_name = "SETTING", value_parser = ["on", "off"], help_heading = HTTP)]
+    client_signatures: Option<String>,
     /// The version of the HTTP rules; cannot be lowered
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=2), help_heading = HTTP)]
     behavior: Option<u32>,
@@ -165,6 +168,7 @@ impl ChangeArguments {
             || self.max_body_bytes.is_some()
             || self.key_retention.is_some()
             || self.behavior.is_some()
+            || self.client_signatures.is_some()
     }
 
     fn switch(&self) -> Option<Switch> {
@@ -188,6 +192,7 @@ impl ChangeArguments {
             }
         };
         let retention = self.key_retention.map(milliseconds);
+        let signs = self.client_signatures.as_ref().map(|it| it == "on");
         let settings = HttpSettings {
             behavior: self.behavior.unwrap_or(current.behavior),
             max_body_bytes: self.max_body_bytes.unwrap_or(current.max_body_bytes),
@@ -198,6 +203,7 @@ impl ChangeArguments {
                 &current.drop_response_headers,
             ),
             hosts: list(&self.hosts, &current.hosts),
+            client_signatures: signs.unwrap_or(current.client_signatures),
         };
         check_http(&settings).map(|()| settings)
     }
@@ -330,6 +336,7 @@ pub(super) fn check_http(settings: &HttpSettings) -> Result<(), CliError> {
     http.drop_response_headers
         .clone_from(&settings.drop_response_headers);
     http.hosts.clone_from(&settings.hosts);
+    http.client_signatures = settings.client_signatures;
     let Some(problem) = service.problems().into_iter().next() else {
         return Ok(());
     };

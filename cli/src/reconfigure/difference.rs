@@ -74,7 +74,7 @@ fn sizes(membership: &Membership) -> [(&'static str, String); 4] {
     ]
 }
 
-fn http(settings: &HttpSettings) -> [(&'static str, String); 6] {
+fn http(settings: &HttpSettings) -> [(&'static str, String); 7] {
     let list = |items: &[String]| format!("[{}]", items.join(", "));
     [
         ("HTTP behavior", settings.behavior.to_string()),
@@ -83,6 +83,7 @@ fn http(settings: &HttpSettings) -> [(&'static str, String); 6] {
         ("dropRequestHeaders", list(&settings.drop_request_headers)),
         ("dropResponseHeaders", list(&settings.drop_response_headers)),
         ("hosts", list(&settings.hosts)),
+        ("clientSignatures", settings.client_signatures.to_string()),
     ]
 }
 

@@ -142,6 +142,7 @@ pub(super) fn stored_chain(keys: &Path, first: Membership) -> Result<Option<Chai
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures: false,
     };
     let chain = Configurations::new(keys).load(first, unknown)?;
     Ok((chain.current().number() > 0).then_some(chain))

@@ -145,6 +145,11 @@ pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpS
         &old.drop_response_headers,
         new.drop_response_headers,
     );
+    update(
+        &mut next.client_signatures,
+        &old.client_signatures,
+        new.client_signatures,
+    );
     if next.behavior > current.behavior {
         // Version 1 ignored them.
         next.hosts.clone_from(&new.hosts);
@@ -241,6 +246,7 @@ pub(super) fn settings(http: &Http, behavior: u32) -> HttpSettings {
         drop_request_headers: http.drop_request_headers.clone(),
         drop_response_headers: http.drop_response_headers.clone(),
         hosts: http.hosts.clone(),
+        client_signatures: http.client_signatures,
     };
     settings.normalized()
 }

@@ -102,6 +102,7 @@ pub(super) fn changed([field, earlier, now]: [String; 3]) -> [String; 3] {
         "restartEvery" => "--restart-every",
         "determinism" => "--determinism",
         "http.maxBodyBytes" => "--max-body-bytes",
+        "http.clientSignatures" => "--client-signatures",
         "http.hosts (--host)" => "--host",
         _ => return [field, earlier, now],
     };

@@ -281,6 +281,7 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
         let hosts = arguments.hosts.iter();
         spec.http.hosts = hosts.map(|host| host.to_ascii_lowercase()).collect();
     }
+    spec.http.client_signatures |= arguments.client_signatures;
     if let Some(bytes) = arguments.max_body_bytes {
         spec.http.max_body_bytes = bytes;
     }

@@ -107,6 +107,13 @@ impl Body {
         Ok(hasher.finish())
     }
 
+    /// [`Body::content`], which is kept for later calls.
+    pub(crate) fn hash(&mut self) -> Result<Content, SpoolError> {
+        let content = self.content()?;
+        self.content = Some(content);
+        Ok(content)
+    }
+
     /// What follows the first `count` bytes.
     pub(crate) fn skip(&self, count: u64) -> Self {
         let count = count.min(self.length);

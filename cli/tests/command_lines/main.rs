@@ -20,6 +20,10 @@ const LIMIT: Duration = Duration::from_mins(1);
 const MANIFEST: &str = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
     metadata: {name: wallet}\nspec:\n  app: {image: wallet}\n";
 
+/// The example of RFC 8410 §10.3.
+const CLIENT_KEY: &str = "-----BEGIN PRIVATE KEY-----\n\
+    MC4CAQAwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhC\n-----END PRIVATE KEY-----\n";
+
 /// What another run left behind.
 const RECORD: &str = r#"{"identity": {"name": "other", "namespace": "default",
     "domain": "cluster.local", "replicas": 4, "faultTolerance": 1, "replyQuorum": 3,
@@ -35,6 +39,11 @@ fn prepare(directory: &Path) {
     write("notes.txt", "hello\n");
     write("not-executable", "#!/bin/sh\n");
     write("plain.yaml", MANIFEST);
+    write("ada.pem", CLIENT_KEY);
+    write(
+        "forgetful.yaml",
+        &format!("{MANIFEST}  http: {{keyRetention: 5m}}\n"),
+    );
     write("misspelt.yaml", &format!("{MANIFEST}  replcas: 4\n"));
     write(
         "few.yaml",

@@ -22,6 +22,7 @@ const TSC = [
 for (const [name, limit] of Object.entries({
   'byzantine.js': 12_000,
   'byzantine-epochs.js': 6000,
+  'byzantine-identity.js': 2500,
 })) {
   test(`${name} is at most ${limit} bytes, minified and gzipped`, async (t) => {
     const { length } = gzipSync((await minify(read(name), { module: true })).code)
@@ -47,6 +48,7 @@ test('the tarball has the license text and every file that its README links to',
     'README.md',
     'byzantine-epochs.d.ts',
     'byzantine-epochs.js',
+    'byzantine-identity.js',
     'byzantine-node.d.ts',
     'byzantine-node.js',
     'byzantine.d.ts',

@@ -26,6 +26,7 @@ mod repair;
 mod replica;
 mod requests;
 mod run;
+mod sender;
 mod standing;
 mod state;
 mod stopwatch;

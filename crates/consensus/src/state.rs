@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use byzantine_proof::BatchLeaf;
 
 use crate::limits::KEY_GRACE;
+use crate::sender::{Sender, key_hash};
 use crate::{
     Content, Context, Digest, Execution, ExecutionItem, Found, Judgement, KnownRequest,
     LedgerState, Place, Remembered, RequestId, Sequence, Settled, Stopped, UnixMillis, WholeBatch,
@@ -47,9 +48,14 @@ impl State {
         }
         let mut items = Vec::with_capacity(whole.requests.len());
         for request in &whole.requests {
-            if let Some(judgement) = self.judge(cx, request, self.find(request, world)?) {
+            let sender = Sender::of(cx, request, world);
+            // Rule 11: a forgery makes no leaf, so it cannot take the key of the true request.
+            if sender == Sender::Forger {
+                continue;
+            }
+            if let Some(judgement) = self.judge(cx, request, self.find(cx, request, world)?) {
                 items.push(ExecutionItem {
-                    place: self.apply(cx, request, judgement, count(items.len())),
+                    place: self.apply(cx, (request, sender), judgement, count(items.len())),
                     request_id: request.identity,
                     request: request.decoded(),
                     judgement,
@@ -81,16 +87,24 @@ impl State {
     }
 
     /// Rule 11: remembers a request for as long as its judgement demands.
-    fn apply(&mut self, cx: &Context, request: &KnownRequest, how: Judgement, index: u32) -> Place {
+    fn apply(
+        &mut self,
+        cx: &Context,
+        (request, sender): (&KnownRequest, Sender),
+        how: Judgement,
+        index: u32,
+    ) -> Place {
         let called = matches!(how, Judgement::Call(_));
+        // A signed read that is forgotten before its end could be replayed in its client's name.
+        let repeatable = request.safe && sender == Sender::Anonymous;
         let until = match request.end {
-            _ if !called || request.safe => self.time.after(KEY_GRACE),
+            _ if !called || repeatable => self.time.after(KEY_GRACE),
             Some(end) => end.after(KEY_GRACE),
             None => self.time.after(cx.config.key_retention + KEY_GRACE),
         };
         self.calls += u64::from(called);
         self.remember(
-            called.then_some(request.key_hash),
+            called.then(|| key_hash(cx, request)),
             request.identity,
             index,
             until,
@@ -125,10 +139,16 @@ impl State {
     }
 
     /// Rule 12: what the log names of a request, or will name.
-    pub(crate) fn find(&self, it: &KnownRequest, world: &mut dyn World) -> Result<Found, Stopped> {
-        let kept = world.find(&it.key_hash, &it.identity)?;
+    pub(crate) fn find(
+        &self,
+        cx: &Context,
+        it: &KnownRequest,
+        world: &mut dyn World,
+    ) -> Result<Found, Stopped> {
+        let key = key_hash(cx, it);
+        let kept = world.find(&key, &it.identity)?;
         Ok(Found {
-            call: self.keys.get(&it.key_hash).copied().or(kept.call),
+            call: self.keys.get(&key).copied().or(kept.call),
             refusal: self.refusals.get(&it.identity).copied().or(kept.refusal),
         })
     }

@@ -10,6 +10,7 @@ mod frame;
 mod message;
 mod request;
 mod signed;
+mod signed_request;
 mod view_change;
 
 use borsh::BorshSerialize;

@@ -1,5 +1,7 @@
 //! What happens to a replica, and what it needs of its surroundings.
 
+use byzantine_proof::ClientSignature;
+
 use crate::{
     Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcome, Record, ReplicaId,
     Request, RequestId, Sequence, UnixMillis,
@@ -101,6 +103,11 @@ pub trait World {
     /// Rule 1: whether the service orders extended requests. All members must agree on it.
     fn takes_extended_requests(&self) -> bool {
         false
+    }
+
+    /// Rule 11: whether [`ClientSignature::verify`] succeeds. A world may cache the result.
+    fn verifies(&mut self, signature: &ClientSignature) -> bool {
+        signature.verify().is_ok()
     }
 
     /// Appends to the journal. A crash may lose any end of what was written since the last sync.

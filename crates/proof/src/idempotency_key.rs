@@ -60,6 +60,13 @@ impl fmt::Display for IdempotencyKey {
     }
 }
 
+/// The expiry that a key of the form `until-<13 digits>-<anything>` names, in milliseconds since 1970.
+pub fn key_expiry_ms(key: &str) -> Option<u64> {
+    let (digits, _) = key.strip_prefix("until-")?.split_once('-')?;
+    let plain = digits.len() == 13 && digits.bytes().all(|byte| byte.is_ascii_digit());
+    digits.parse().ok().filter(|_| plain)
+}
+
 fn is_bare(text: &str) -> bool {
     !text.starts_with('"') && text.bytes().all(|byte| byte.is_ascii_graphic())
 }

@@ -57,10 +57,14 @@ pub enum Client {
 
 /// The `key` line's digest: SHA-256("byzantine-key/v1", LF, client, LF, key, LF).
 pub fn key_hash(client: &Client, key: &IdempotencyKey) -> Digest {
-    let client = match client {
-        Client::Anonymous => "-".to_owned(),
-        Client::Signer(key) => key.to_base64(),
-    };
+    match client {
+        Client::Anonymous => key_hash_of("-", key),
+        Client::Signer(signer) => key_hash_of(&signer.to_base64(), key),
+    }
+}
+
+/// The same for a client that is given as text.
+pub(crate) fn key_hash_of(client: &str, key: &IdempotencyKey) -> Digest {
     Digest::of(format!("byzantine-key/v1\n{client}\n{}\n", key.as_str()).as_bytes())
 }
 

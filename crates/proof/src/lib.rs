@@ -8,6 +8,7 @@
 mod batch_leaf;
 mod chain;
 mod checkpoint;
+mod client_signature;
 mod configuration;
 mod content;
 mod copied;
@@ -49,6 +50,10 @@ mod verify_saved;
 pub use batch_leaf::BatchLeaf;
 pub use chain::{Chain, ChainError, Step};
 pub use checkpoint::Checkpoint;
+pub use client_signature::{
+    CLIENT_HEADER, ClientSignature, ClientSignatureError, OrderedRequest, SIGNED_LIFETIME_MS,
+    SignatureInput,
+};
 pub use configuration::{
     Change, Configuration, Handover, HttpSettings, INITIAL_VERSION, MAX_CONFIGURATION_BYTES,
     MAX_RECONFIGURATIONS, Seat, SuccessionError, Switch, is_version_label,
@@ -69,7 +74,7 @@ pub use header::{
     MAX_INLINE_BYTES, PROOF_HEADER, PROOF_RELATION, decode_header, encode_header, linked_proof,
     proof_link, proof_path,
 };
-pub use idempotency_key::IdempotencyKey;
+pub use idempotency_key::{IdempotencyKey, key_expiry_ms};
 pub use keys::{PublicKey, SecretKey, Signature};
 pub use leaf::{Client, LeafKind, MAX_LEAF_BYTES, ResponseLeaf, key_hash};
 pub use legacy::{LegacyBlock, LegacyKind, LegacyLeaf};

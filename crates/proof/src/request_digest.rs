@@ -13,7 +13,7 @@ use crate::request_fields::{FieldNames, RequestFields};
 use crate::text::{base64_encode, is_token};
 
 /// The components that every base has, in this order.
-const COMPONENTS: [&str; 5] = [
+pub(crate) const COMPONENTS: [&str; 5] = [
     "@method",
     "@path",
     "@query",

@@ -34,6 +34,11 @@ pub struct Http {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "format::hosts")]
     pub hosts: Vec<String>,
+    /// Whether every replica verifies client signatures (RFC 9421) and gives the app the client's key
+    /// in `Byzantine-Client`. Unsigned requests are still served. Needs a `keyRetention` of at least
+    /// 10m.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub client_signatures: bool,
     /// Set to 2 to make a service of behavior version 1 adopt the HTTP rules of version 2, which new
     /// services have. Removing the field does not undo that.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,6 +75,7 @@ impl Default for Http {
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
             hosts: Vec::new(),
+            client_signatures: false,
             behavior: None,
             cors: Cors::default(),
         }

@@ -49,6 +49,9 @@ impl Spec {
         if let Some(calls) = app.state.restart_every {
             settings["directory"]["restartEvery"] = json!(calls);
         }
+        if http.client_signatures {
+            settings["http"]["clientSignatures"] = json!(true);
+        }
         if !http.hosts.is_empty() {
             settings["http"]["hosts"] = json!(http.hosts);
         }

@@ -36,6 +36,7 @@ spec:
   http:
     maxBodyBytes: 65536
     behavior: 2
+    clientSignatures: true
     keyRetention: 24h
     unorderedPaths: [/events]
     dropRequestHeaders: [user-agent]

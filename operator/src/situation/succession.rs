@@ -138,6 +138,7 @@ fn http_settings(http: &Http, current: &HttpSettings) -> HttpSettings {
         drop_request_headers: http.drop_request_headers,
         drop_response_headers: http.drop_response_headers,
         hosts: http.hosts,
+        client_signatures: http.client_signatures,
     };
     settings.normalized()
 }

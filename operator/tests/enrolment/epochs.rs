@@ -65,6 +65,7 @@ async fn a_sidecar_stores_the_successor_and_enrols_next_keys_when_asked() {
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures: false,
     };
     let current = Configuration::initial(genesis.clone(), http(1));
     let next = current.successor(Change::Http(http(2))).unwrap().to_text();

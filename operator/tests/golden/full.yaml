@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-7932e9d8a3.yaml: |
+  sidecar-f7a9ce99fc.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: true
@@ -25,6 +25,7 @@ data:
       tokenFile: /var/run/secrets/byzantine/token
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
+      clientSignatures: true
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
@@ -86,6 +87,7 @@ data:
       tokenFile: /var/run/secrets/byzantine/token
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
+      clientSignatures: true
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
@@ -128,7 +130,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: 8a7ba42c45
+    byzantine.dev/applied: bdfb00e3f3
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -210,6 +212,7 @@ data:
       tokenFile: /var/run/secrets/byzantine/token
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
+      clientSignatures: true
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
@@ -250,6 +253,7 @@ data:
     storage:
       keepBodies: 24h
   http:
+    clientSignatures: true
     cors:
       allowOrigins: []
     dropRequestHeaders:
@@ -427,7 +431,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-7932e9d8a3.yaml
+          - key: sidecar-f7a9ce99fc.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -461,14 +465,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 95e009cbe5
+    byzantine.dev/applied: 9c417282f1
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-5fd4c097af
+  name: wallet-0-bd5baa632c
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -524,6 +528,7 @@ data:
       tokenFile: /var/run/secrets/byzantine/token
       url: https://byzantine-operator.byzantine-system.svc:8443
     http:
+      clientSignatures: true
       corsAllowOrigins:
       - https://example.org
       - http://localhost:8000
@@ -564,6 +569,7 @@ data:
     storage:
       keepBodies: 24h
   http:
+    clientSignatures: true
     cors:
       allowOrigins: []
     dropRequestHeaders:
@@ -743,7 +749,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-7932e9d8a3.yaml
+          - key: sidecar-f7a9ce99fc.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -777,14 +783,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 231c17ea8e
+    byzantine.dev/applied: e9948ff4f6
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-8d4ab1aea6
+  name: wallet-3-771f7cb3e7
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -1058,7 +1064,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 04efa0dab8
+    byzantine.dev/applied: 1ed8228606
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1084,7 +1090,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 5fd4c097af
+        byzantine.dev/revision: bd5baa632c
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1250,7 +1256,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-7932e9d8a3.yaml
+          - key: sidecar-f7a9ce99fc.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1288,7 +1294,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 5c1b393eef
+    byzantine.dev/applied: 58a80c62e7
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1314,7 +1320,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 8d4ab1aea6
+        byzantine.dev/revision: 771f7cb3e7
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1482,7 +1488,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-7932e9d8a3.yaml
+          - key: sidecar-f7a9ce99fc.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

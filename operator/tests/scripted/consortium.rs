@@ -137,6 +137,7 @@ fn default_http() -> HttpSettings {
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures: false,
     }
 }
 

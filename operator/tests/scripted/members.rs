@@ -56,6 +56,7 @@ impl World {
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
             hosts: Vec::new(),
+            client_signatures: false,
         };
         let mut world = Self {
             ordered: vec![Configuration::initial(

@@ -100,6 +100,9 @@ pub(crate) const JOURNAL_BYTES: u32 = 6 << 20;
 /// Pages of the ledger that are kept in memory; the rest is the operating system's to keep.
 pub(crate) const LEDGER_BYTES: usize = 8 << 20;
 
+/// Client signatures that are remembered as valid: four times what four gateways have in flight.
+pub(crate) const VERIFIED_SIGNATURES: usize = 4096;
+
 /// Certified sequences whose answers are still compared with those of late members.
 pub(crate) const COMPARED_SEQUENCES: u64 = 3 * WINDOW;
 

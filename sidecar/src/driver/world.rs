@@ -8,7 +8,7 @@ use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
     Notice, Outcome, Recipients, Record, RequestId, Sequence, Status, Stopped, World,
 };
-use byzantine_proof::{Digest, ReplicaId};
+use byzantine_proof::{ClientSignature, Digest, ReplicaId};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 
@@ -19,6 +19,7 @@ use super::notices::Notices;
 use super::{Backlog, CallHistory, JournalLog, Term};
 use crate::config::Behavior;
 use crate::error::SidecarError;
+use crate::message::signature_cache;
 use crate::peers::{Peers, is_guest};
 use crate::runtime::interposer::{Interposer, Outbound};
 use crate::storage::blobs::BlobStore;
@@ -262,6 +263,10 @@ impl World for Surroundings {
 
     fn takes_extended_requests(&self) -> bool {
         self.parts.behavior >= Behavior::V2
+    }
+
+    fn verifies(&mut self, signature: &ClientSignature) -> bool {
+        signature_cache::verify(signature).is_ok()
     }
 
     fn has(&mut self, blob: &Blob, holder: ReplicaId) -> bool {

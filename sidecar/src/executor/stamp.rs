@@ -1,7 +1,7 @@
 //! The HTTP request that the app receives for an ordered one.
 
 use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, UnixMillis};
-use byzantine_proof::{Digest, IdempotencyKey};
+use byzantine_proof::{CLIENT_HEADER, Digest, IdempotencyKey};
 use http::{HeaderName, HeaderValue, header};
 
 use crate::config::Behavior;
@@ -64,7 +64,10 @@ impl Stamp {
                 hex::encode(inputs.seed(&self.public_seed)),
             )
             .header("byzantine-ordinal", self.ordinal);
-        for (name, value) in request.fields() {
+        if let Some(client) = rules.signatures().client(request) {
+            builder = builder.header(CLIENT_HEADER, client);
+        }
+        for (name, value) in rules.app_fields(request) {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }

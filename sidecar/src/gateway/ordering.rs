@@ -41,7 +41,10 @@ impl Gateway {
             let Some(next) = self.front_after(&front).await.filter(|it| it.member) else {
                 return submitted.map_err(problem);
             };
-            if let Some(proved) = next.driver.recall(request.clone()).await.map_err(problem)? {
+            let recalled = next
+                .driver
+                .recall(request.clone(), front.rules.signatures());
+            if let Some(proved) = recalled.await.map_err(problem)? {
                 return Ok(proved);
             }
             next.check_open()?;
@@ -72,7 +75,7 @@ async fn original(front: &Front, head: &Parts, request: &Request) -> Option<Prov
     for earlier in &front.earlier {
         let (rules, now) = (earlier.responder.rules(), front.driver.now());
         if let Ok(before) = rules.canonicalise_at(head, request.body.clone(), now)
-            && let Ok(Some(proved)) = front.driver.recall(before).await
+            && let Ok(Some(proved)) = front.driver.recall(before, rules.signatures()).await
             && !is_reuse(&proved)
         {
             return Some(proved);

@@ -51,6 +51,11 @@ pub(super) fn document(content: impl Into<Bytes>, media_type: &'static str) -> R
 pub fn problem(problem: &Problem) -> Reply {
     let mut reply = document(problem.to_json(), PROBLEM_MEDIA_TYPE);
     *reply.status_mut() = problem.kind.status();
+    if problem.kind == ProblemKind::InvalidSignature {
+        // A 401 must have a challenge (RFC 9110 §15.5.2).
+        let scheme = HeaderValue::from_static("Signature");
+        reply.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
+    }
     if let Some(seconds) = problem.retry_after {
         reply
             .headers_mut()

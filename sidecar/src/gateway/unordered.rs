@@ -103,7 +103,7 @@ impl Unordered {
         if has_content && rules.behavior() >= Behavior::V2 {
             builder = builder.header(header::CONTENT_LENGTH, request.body.length());
         }
-        for (name, value) in request.fields() {
+        for (name, value) in rules.app_fields(request) {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
             builder = builder.header(name, HeaderValue::from_bytes(value).ok()?);
         }

@@ -74,6 +74,10 @@ pub enum ProblemKind {
     Undecided,
     /// 503: the service is paused for an app switch.
     Paused,
+    /// 401: the client signature is not valid.
+    InvalidSignature,
+    /// 400: the request is signed, and the service does not verify client signatures.
+    SignaturesDisabled,
 }
 
 impl ProblemKind {
@@ -85,7 +89,9 @@ impl ProblemKind {
             | Self::InvalidHeader
             | Self::ContentDigestMismatch
             | Self::InvalidIdempotencyKey
-            | Self::KeyEndsTooLate => StatusCode::BAD_REQUEST,
+            | Self::KeyEndsTooLate
+            | Self::SignaturesDisabled => StatusCode::BAD_REQUEST,
+            Self::InvalidSignature => StatusCode::UNAUTHORIZED,
             Self::CrossOrigin => StatusCode::FORBIDDEN,
             Self::NotFound => StatusCode::NOT_FOUND,
             Self::MethodNotAllowed | Self::EventStream => StatusCode::METHOD_NOT_ALLOWED,
@@ -152,6 +158,8 @@ impl ProblemKind {
             Self::Unverified => ("unverified", "No gateway gave a verified response"),
             Self::NotAccepted => ("not-accepted", "This gateway did not accept the request"),
             Self::Paused => ("paused", "The service is paused for an upgrade"),
+            Self::InvalidSignature => ("invalid-signature", "The client signature is not valid"),
+            Self::SignaturesDisabled => ("signatures-disabled", "Client signatures are off"),
             Self::Unsent => ("unsent", "The gateway has no memory to send the response"),
             Self::Undecided => ("undecided", "The response is not certified yet"),
         }
@@ -217,6 +225,12 @@ impl ProblemKind {
             }
             Self::NotAccepted => "Send it again with the same Idempotency-Key, never a new one.",
             Self::Paused => "Send the request again with the same key after Retry-After.",
+            Self::InvalidSignature => {
+                "Correct what the detail names, and check that no proxy alters a signed header."
+            }
+            Self::SignaturesDisabled => {
+                "Send the request unsigned, or ask the operator to set spec.http.clientSignatures."
+            }
             Self::Unsent => {
                 "Read your pending responses, then send this request again with the \
                  same Idempotency-Key: it runs once, and you receive its response."

@@ -9,6 +9,7 @@ mod context;
 mod hosts;
 mod limits;
 mod per_attempt;
+mod signatures;
 
 use bytes::Bytes;
 use byzantine_consensus::{Body, Request, UnixMillis};
@@ -31,6 +32,7 @@ pub use hosts::{Hosts, InvalidHost};
 pub(crate) use hosts::{Site, is_loopback};
 use limits::HeadLimits;
 use per_attempt::is_per_attempt;
+pub use signatures::ClientSignatures;
 
 /// The longest method in bytes.
 const MAX_METHOD_BYTES: usize = 32;
@@ -44,6 +46,7 @@ pub struct RequestRules {
     reserved: Option<String>,
     /// Present from behavior version 2 on.
     hosts: Option<Hosts>,
+    signatures: ClientSignatures,
 }
 
 impl RequestRules {
@@ -54,6 +57,7 @@ impl RequestRules {
             max_body_bytes,
             reserved: None,
             hosts: None,
+            signatures: ClientSignatures::default(),
         }
     }
 
@@ -63,6 +67,31 @@ impl RequestRules {
     pub fn version_2(self, hosts: Hosts) -> Self {
         let hosts = Some(hosts);
         Self { hosts, ..self }
+    }
+
+    /// The same rules with a setting for client signatures, which are off otherwise.
+    #[must_use]
+    pub fn signing(self, signatures: ClientSignatures) -> Self {
+        Self { signatures, ..self }
+    }
+
+    /// The setting for client signatures.
+    pub const fn signatures(&self) -> &ClientSignatures {
+        &self.signatures
+    }
+
+    /// The fields of a canonical request that the app gets. Only a signed one has any others.
+    pub fn app_fields<'a>(
+        &'a self,
+        request: &'a Request,
+    ) -> impl Iterator<Item = &'a (String, Vec<u8>)> {
+        let signed = self.signatures.applies_to(request);
+        let fields = request.fields().iter();
+        fields.filter(move |(name, _)| !signed || self.is_for_app(name))
+    }
+
+    fn is_for_app(&self, name: &str) -> bool {
+        is_forwarded(name, &self.dropped) && !(self.hosts.is_some() && is_per_attempt(name))
     }
 
     /// The behavior version that these rules belong to.
@@ -131,15 +160,24 @@ impl RequestRules {
         let mut request = Request {
             method: head.method.as_str().to_owned(),
             target: target(head)?,
-            headers: forwarded(&sent, &self.dropped).into_iter().collect(),
+            headers: match self.signatures.select(&sent)? {
+                Some(signed) => signed,
+                None => self.anonymous_fields(&sent),
+            },
             body,
             key: key.as_str().to_owned(),
         };
         if let Some(hosts) = &self.hosts {
-            request.headers.retain(|(name, _)| !is_per_attempt(name));
             request = request.with_context(Context::of_head(head, hosts).encode());
         }
-        self.check(&request).map(|_| request)
+        self.check(&request)?;
+        self.signatures.check(&request).map(|()| request)
+    }
+
+    fn anonymous_fields(&self, sent: &[(&str, &[u8])]) -> Vec<(String, Vec<u8>)> {
+        let mut fields = forwarded(sent, &self.dropped);
+        fields.retain(|name, _| self.hosts.is_none() || !is_per_attempt(name));
+        fields.into_iter().collect()
     }
 
     /// Whether an ordered request is canonical, and the signature base whose digest is the
@@ -176,9 +214,8 @@ impl RequestRules {
                           its sidecar.";
             return Err(Problem::new(ProblemKind::NotOrderable, detail));
         }
-        let headers: Vec<(&str, &[u8])> = request
-            .fields()
-            .iter()
+        let headers: Vec<(&str, &[u8])> = self
+            .app_fields(request)
             .flat_map(|(name, value)| self.lines(name, value).map(|line| (name.as_str(), line)))
             .collect();
         let parts = RequestParts {
@@ -243,7 +280,7 @@ impl RequestRules {
             );
             return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
         }
-        let mut bytes = 0;
+        let (mut bytes, signed) = (0, self.signatures.applies_to(request));
         for (name, value) in fields {
             bytes += name.len() + value.len() + 4;
             if bytes > limits.field_bytes {
@@ -253,7 +290,7 @@ impl RequestRules {
                 );
                 return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
             }
-            self.check_field(name, value, limits)?;
+            self.check_field((name, value), signed, limits)?;
         }
         // An overlong target has a refusal of its own.
         if bytes + request.target.len().min(limits.target_bytes) > limits.head_bytes {
@@ -289,7 +326,12 @@ impl RequestRules {
     }
 
     /// Whether a field of an ordered request is one that [`forwarded`] could have made.
-    fn check_field(&self, name: &str, value: &[u8], limits: HeadLimits) -> Result<(), Problem> {
+    fn check_field(
+        &self,
+        (name, value): (&str, &[u8]),
+        signed: bool,
+        limits: HeadLimits,
+    ) -> Result<(), Problem> {
         let refused = |why: &str| {
             let detail = format!("The header field `{}` {why}.", name.escape_default());
             Err(Problem::new(ProblemKind::InvalidHeader, detail))
@@ -298,7 +340,9 @@ impl RequestRules {
         if !lower || http::HeaderName::from_bytes(name.as_bytes()).is_err() {
             return refused("has no lower-case field name");
         }
-        if !is_forwarded(name, &self.dropped) || (self.hosts.is_some() && is_per_attempt(name)) {
+        let ordered =
+            self.is_for_app(name) || (signed && is_forwarded(name, &FieldNames::default()));
+        if !ordered || self.signatures.is_lookalike(name) {
             return refused("is not for the application");
         }
         let opaque = |byte: &u8| limits.opaque_values && !byte.is_ascii();

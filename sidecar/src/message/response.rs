@@ -276,7 +276,8 @@ impl Responder {
 
     fn seal(&self, place: Place, request: &Request, base: &RequestBase, draft: Draft) -> Answer {
         let valid_key = self.rules.behavior() > Behavior::V1 || request.key.len() <= KEY_BYTES;
-        let key = request.key_hash().filter(|_| valid_key);
+        let signer = self.rules.signatures().signer_key_hash(request);
+        let key = signer.or_else(|| request.key_hash().filter(|_| valid_key));
         let (name, content) = match draft.content {
             Body::Inline(bytes) => (Blob::of(&bytes), bytes),
             Body::Blob(blob) => (blob, Bytes::new()),

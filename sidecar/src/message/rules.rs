@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Chain, Configuration, FieldNames};
 
-use super::request::{Hosts, RequestRules};
+use super::request::{ClientSignatures, Hosts, RequestRules};
 use super::response::Responder;
 use crate::config::{Config, ConfigError};
 use crate::runtime::tasks::lock;
@@ -23,6 +23,15 @@ pub(crate) struct RulesHistory(Mutex<Vec<(Sequence, Arc<HttpRules>)>>);
 impl HttpRules {
     /// The agreed settings come from `configuration`, and the local ones from `config`.
     pub(crate) fn of(config: &Config, configuration: &Configuration) -> Result<Self, ConfigError> {
+        let origins = ClientSignatures::new(false, [configuration.membership().origin()]);
+        Self::for_origins(config, configuration, &origins)
+    }
+
+    fn for_origins(
+        config: &Config,
+        configuration: &Configuration,
+        origins: &ClientSignatures,
+    ) -> Result<Self, ConfigError> {
         let (http, service) = (configuration.http(), configuration.membership().service());
         let refused = |field, found: &[String], rule| ConfigError::Field {
             field,
@@ -33,8 +42,9 @@ impl HttpRules {
         let dropped = FieldNames::new(names.iter().map(String::as_str))
             .map_err(|_| refused("http.dropRequestHeaders", names, "header names"))?;
         let limit = usize::try_from(http.max_body_bytes).unwrap_or(usize::MAX);
-        let mut rules =
-            RequestRules::new(dropped, limit).reserving(config.app.state.snapshot_path.as_deref());
+        let mut rules = RequestRules::new(dropped, limit)
+            .reserving(config.app.state.snapshot_path.as_deref())
+            .signing(origins.switched(http.client_signatures));
         let mut host = format!("{}.{}", service.name(), service.namespace());
         if http.behavior >= 2 {
             let hosts = if config.http.loopback_ports.is_empty() {
@@ -61,10 +71,13 @@ impl RulesHistory {
 
     /// Takes the rules of all configurations of a chain.
     pub(crate) fn follow(&self, config: &Config, chain: &Chain) -> Result<(), ConfigError> {
-        let mut all = vec![(Sequence(0), Arc::new(HttpRules::of(config, chain.at(0))?))];
+        let origins = chain.configurations().map(|it| it.membership().origin());
+        let origins = ClientSignatures::new(false, origins);
+        let rules_of = |configuration| HttpRules::for_origins(config, configuration, &origins);
+        let mut all = vec![(Sequence(0), Arc::new(rules_of(chain.at(0))?))];
         for (before, step) in chain.configurations().zip(chain.steps()) {
             if before.http() != step.configuration().http() {
-                let rules = HttpRules::of(config, step.configuration())?;
+                let rules = rules_of(step.configuration())?;
                 all.push((Sequence(step.sequence()), Arc::new(rules)));
             }
         }

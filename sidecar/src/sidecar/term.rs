@@ -317,9 +317,11 @@ impl Seat<'_> {
             (Arc::clone(&stores.blobs), Arc::clone(&stores.room)),
             timeout,
         );
+        let rules = rules.current().responder.rules().clone();
+        let driver = driver.signing(rules.signatures().clone());
         let parts = GatewayParts {
             driver: driver.starting_after(self.chain.start()),
-            rules: rules.current().responder.rules().clone(),
+            rules,
             key_retention: self.key_retention(),
             transport: config.proofs.transport,
             cors_allow_origins: config.http.cors_allow_origins.clone(),

@@ -43,6 +43,7 @@ impl Service {
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
             hosts: Vec::new(),
+            client_signatures: false,
         };
         Self {
             directory,

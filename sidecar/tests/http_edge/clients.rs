@@ -234,6 +234,7 @@ async fn well_known_pages_are_served() {
         ("/page.css", 200, "color"),
         ("/byzantine.js", 200, "createClient"),
         ("/byzantine-epochs.js", 200, "class Epochs"),
+        ("/byzantine-identity.js", 200, "@signature-params"),
         ("/service", 200, "\"faults\":1"),
         ("/consistency/0/0", 404, "two certified trees"),
         ("/consistency/1/2", 404, "two certified trees"),

@@ -14,6 +14,7 @@ mod reconfiguration;
 mod request;
 mod response;
 mod saved;
+mod signature;
 mod wire;
 
 /// Decodes, and panics when something does not hold that must.
@@ -21,7 +22,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 15] = [
+pub const DECODERS: [(&str, Check); 16] = [
     ("configuration", configuration::check),
     ("copied", copied::check),
     ("http", http::check),
@@ -36,5 +37,6 @@ pub const DECODERS: [(&str, Check); 15] = [
     ("request", request::check),
     ("response", response::check),
     ("saved", saved::check),
+    ("signature", signature::check),
     ("wire", wire::check),
 ];

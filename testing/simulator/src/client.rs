@@ -9,13 +9,14 @@ use byzantine_consensus::{
     Authority, Blob, Body, Digest, Membership, Request, RequestId, Subject, UnixMillis,
 };
 use byzantine_proof::tree::verify_inclusion;
-use byzantine_proof::{LeafKind, ResponseLeaf};
+use byzantine_proof::{LeafKind, Origin, ResponseLeaf};
 
 use crate::app::{ACCOUNTS, Operation};
 use crate::fault::Fault;
 use crate::ledger::Proven;
 use crate::plan::Plan;
 use crate::random::Random;
+use crate::signers;
 
 /// Lengths of bodies that requests hold, where they have any; and of those that lie apart.
 const BODIES: [usize; 6] = [0, 1, 10, 100, 1000, 8000];
@@ -74,6 +75,8 @@ pub struct Clients {
     shunned: Vec<usize>,
     /// Whether requests carry fields and bodies.
     payloads: bool,
+    /// What clients sign for, if the service verifies signatures.
+    origin: Option<Origin>,
 }
 
 /// What a client with several addresses remembers: it stays where it was answered, and keeps away
@@ -113,6 +116,8 @@ impl Clients {
                 Vec::new()
             },
             payloads: plan.payloads,
+            origin: (plan.faults.has(Fault::Signatures))
+                .then(|| plan.membership().origin().clone()),
         }
     }
 
@@ -138,12 +143,13 @@ impl Clients {
             .used_key(client, operation)
             .unwrap_or_else(|| self.new_key(clocks));
         let request = self.request(operation, key);
+        let (request, key) = signers::sent(client, request, self.origin.as_ref());
         self.waiting[client] = Some(self.calls.len());
         self.calls.push(Call {
             client,
             operation,
             id: request.id(),
-            key: request.key_hash().expect("keys are plain"),
+            key,
             request,
             invoked: now,
             clock: clocks[0],

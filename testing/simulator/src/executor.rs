@@ -290,7 +290,8 @@ fn sealed(
     let block = FieldBlock::build(none, [("content-type", &b"text/plain"[..])]);
     let block = block.expect("one plain field makes a block");
     let request_digest = request.identity().0;
-    let key = request.key_hash().unwrap_or(request_digest);
+    let key = request.signer_key_hash().or_else(|| request.key_hash());
+    let key = key.unwrap_or(request_digest);
     let leaf = ResponseLeaf {
         service: membership.service().clone(),
         sequence: place.sequence.0,

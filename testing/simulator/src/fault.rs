@@ -84,6 +84,8 @@ pub enum Fault {
     DaysPass,
     /// Each gateway gives requests a context of its own, so a retry elsewhere has another id.
     Context,
+    /// The service verifies client signatures, and most clients sign. Drawn only with `context`.
+    Signatures,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -108,7 +110,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::Context as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::Signatures as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

@@ -31,6 +31,7 @@ pub mod roster;
 pub mod say;
 pub mod seeds;
 pub mod selection;
+pub mod signers;
 pub mod tally;
 pub mod trace;
 pub mod world;

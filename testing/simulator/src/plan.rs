@@ -257,7 +257,10 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     if Random::new(options.seed, "context").chance(500) {
         faults = faults.with(Fault::Context);
     }
-    for fault in Faults::ALL.without(Fault::Context).iter() {
+    let drawn = Faults::ALL
+        .without(Fault::Context)
+        .without(Fault::Signatures);
+    for fault in drawn.iter() {
         let per_mille = match fault {
             Fault::Liar => 600,
             Fault::Blackout | Fault::Twin | Fault::Ahead | Fault::DaysPass => 150,
@@ -274,6 +277,11 @@ fn present(options: &Options, random: &mut Random) -> Faults {
         faults = faults.and(Faults::NONE.with(Fault::Liar).with(Fault::Mutation));
     }
     let mut chosen = faults.and(options.allowed);
+    let signs = chosen.has(Fault::Context) && Random::new(options.seed, "signatures").chance(400);
+    let forged = options.attack == Some(AttackKind::ForgeClient);
+    if forged || (signs && options.allowed.has(Fault::Signatures)) {
+        chosen = chosen.with(Fault::Signatures);
+    }
     if options.attack.is_some() {
         chosen = chosen.with(Fault::Liar);
     }
@@ -290,6 +298,9 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     let mut drawn = AttackKind::draw(random);
     if faults.has(Fault::Context) && Random::new(options.seed, "context attack").chance(100) {
         drawn = AttackKind::VaryContext;
+    }
+    if faults.has(Fault::Signatures) && Random::new(options.seed, "forgery").chance(300) {
+        drawn = AttackKind::ForgeClient;
     }
     let mut on_changes = Random::new(options.seed, "attack on changes");
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {

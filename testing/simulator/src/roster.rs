@@ -48,10 +48,10 @@ pub struct Unused {
 
 impl Roster {
     /// Configuration 0: each member has the slot and the keys of its own number.
-    pub fn initial(membership: Membership) -> Self {
+    pub fn initial(membership: Membership, http: HttpSettings) -> Self {
         let numbers: Vec<_> = (0..membership.n()).collect();
         Self {
-            configuration: Configuration::initial(membership, http(1)),
+            configuration: Configuration::initial(membership, http),
             slots: numbers.clone(),
             keys: numbers,
         }
@@ -86,7 +86,10 @@ impl Roster {
         let (mut next, mut seats) = (self.clone(), self.configuration.seats().to_vec());
         let size = seats.len();
         match edit {
-            Edit::Http => return self.changed(Change::Http(http(2 + unused.key()))),
+            Edit::Http => {
+                let signs = self.configuration.http().client_signatures;
+                return self.changed(Change::Http(http(2 + unused.key(), signs)));
+            }
             Edit::Pause => return self.changed(Change::Pause(switch(unused.key(), random))),
             Edit::Replace(number) => {
                 (next.slots[number], next.keys[number]) = (unused.slot(), unused.key());
@@ -140,7 +143,7 @@ fn switch(number: usize, random: &mut Random) -> Switch {
 }
 
 /// HTTP settings that differ for each number.
-pub fn http(number: usize) -> HttpSettings {
+pub fn http(number: usize, client_signatures: bool) -> HttpSettings {
     HttpSettings {
         behavior: 2,
         max_body_bytes: number as u64,
@@ -148,5 +151,6 @@ pub fn http(number: usize) -> HttpSettings {
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures,
     }
 }

@@ -99,7 +99,9 @@ impl Tally {
         let rare = |name: &str, of: u64| runs(name) * 100 < of * LEAST_PER_CENT;
         let changes = CHANGES.into_iter().chain(CUTS).chain(AROUND_CHANGES);
         let all = all.chain(["reconfigured"]).filter(|it| rare(it, self.runs));
+        let forgeries = ["forgery ordered"].into_iter();
         all.chain(changes.filter(|it| rare(it, runs("reconfigured"))))
+            .chain(forgeries.filter(|it| rare(it, runs(Fault::Signatures.name()))))
             .map(|name| (name.to_owned(), runs(name)))
             .collect()
     }

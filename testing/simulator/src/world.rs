@@ -162,8 +162,14 @@ impl World {
     fn new(plan: Plan, verbose: bool) -> Self {
         let (members, seed) = (plan.options.members, plan.options.seed);
         let (notary, membership) = (Arc::default(), plan.membership());
-        let chain = Chain::new(membership.clone(), http(1));
-        let first = Stage::new(chain, Roster::initial(membership.clone()), &plan, &notary);
+        let http = http(1, plan.faults.has(Fault::Signatures));
+        let chain = Chain::new(membership.clone(), http.clone());
+        let first = Stage::new(
+            chain,
+            Roster::initial(membership.clone(), http),
+            &plan,
+            &notary,
+        );
         let twin = plan.liars.first().filter(|_| plan.faults.has(Fault::Twin));
         let machines: Vec<_> = (0..members).chain(twin.copied()).collect();
         let mut checks = Checks::default();

@@ -227,6 +227,13 @@ class Call {
 }
 
 /**
+ * Loads the module that signs only if the client has an identity.
+ * @type {(settings: Settings, request: Outgoing) => Promise<Outgoing>}
+ */
+const signed = async (settings, request) =>
+  settings.identity ? (await import('../identity/index.js')).sign(settings, request) : request
+
+/**
  * Makes a call, and detects that a faulty gateway ordered another request under its random key.
  * @param {Context} client
  * @param {Outgoing} request
@@ -237,7 +244,7 @@ export async function callWithOwnKey(client, request, signal) {
   const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
-    const answer = await new Call(client, request).run(lap, signal)
+    const answer = await new Call(client, await signed(client.settings, request)).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +

@@ -20,6 +20,7 @@ import { policyFor } from './epochs.js'
  * @property {Uint8Array<ArrayBuffer>} body
  * @property {RequestCredentials} credentials
  * @property {string} [key] The caller's idempotency key.
+ * @property {string} [expiry] The start of that key in a signed call, kept across redirects.
  */
 
 /** @typedef {{ response: Received, proof?: string, policy: Policy }} Delivery */

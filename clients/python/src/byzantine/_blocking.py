@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from concurrent.futures import Future
 
 import httpx
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from ._epochs import Epochs
 from ._gateways import Lie
@@ -31,9 +32,16 @@ class Transport(httpx.BaseTransport):
         seen: Checkpoint | None = None,
         wire: httpx.AsyncBaseTransport | None = None,
         epochs: Epochs | None = None,
+        identity: Ed25519PrivateKey | None = None,
     ) -> None:
         self._inner = AsyncTransport(
-            servers, policy, deadline=deadline, seen=seen, wire=wire, epochs=epochs
+            servers,
+            policy,
+            deadline=deadline,
+            seen=seen,
+            wire=wire,
+            epochs=epochs,
+            identity=identity,
         )
         self._lock = threading.Lock()
         self._worker: Worker | None = None

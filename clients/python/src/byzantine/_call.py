@@ -15,6 +15,7 @@ from ._redirect import headers_of
 from ._refusal import STATUSES, Refusal
 from ._request import OwnRequest, parse_key, quote_key
 from ._response import ReceivedResponse
+from ._signing import Signer, expiring_key
 from ._verify import Verified, verify
 from ._wire import to_fields, to_headers
 
@@ -46,12 +47,15 @@ def receipt(response: httpx.Response) -> Receipt:
 
 
 class Call:
-    def __init__(self, request: httpx.Request) -> None:
+    def __init__(self, request: httpx.Request, signer: Signer | None = None) -> None:
         headers = headers_of(request)
         given = headers.get("idempotency-key")
-        key = secrets.token_hex(16) if given is None else parse_key(given)
+        fresh = expiring_key() if signer else secrets.token_hex(16)
+        key = fresh if given is None else parse_key(given)
         self.key = quote_key(key)
         self.request = _outgoing(request, headers, key)
+        if signer:
+            self.request = signer.sign(self.request, key)
         self.suspects: dict[str, Lie] = {}
         self._is_key_fresh = given is None
 
@@ -62,7 +66,7 @@ class Call:
             verified = verify(policy, response, self.request, proof=proof)
         except VerificationError as error:
             if error.code == "E_NO_PROOF" and response.status >= 400:
-                raise _own_error(response) from None
+                raise _own_error(response, signed=self.request.client != "-") from None
             self.suspects[server] = Lie(server, error, self.request, response, proof)
             raise
         return Receipt(server, self.request, verified)
@@ -105,10 +109,10 @@ def _outgoing(request: httpx.Request, headers: httpx.Headers, key: str) -> OwnRe
     return OwnRequest(request.method, target, to_fields(headers), request.content, key)
 
 
-def _own_error(response: ReceivedResponse) -> Exception:
+def _own_error(response: ReceivedResponse, *, signed: bool) -> Exception:
     """What a gateway or proxy says on its own authority: no lie, and no answer either."""
     said = f"{response.status} without a proof: {response.body[:400].decode(errors='replace')!r}"
-    if response.status in STATUSES:
+    if response.status in STATUSES or (signed and response.status == 401):
         return Refusal(said, response.status)
     may_pass = response.status >= 500 or response.status in (408, 409, 425, 429)
     return Unavailable(said) if may_pass else Refused(said)

@@ -9,6 +9,7 @@ from collections.abc import Callable
 import httpx
 
 from ._request import parse_key, quote_key
+from ._signing import expiry_of
 from ._text import sha256
 
 # Maps the method and URL of each request in a chain to the fields that it must be sent with.
@@ -23,7 +24,11 @@ def headers_of(request: httpx.Request) -> httpx.Headers:
 
 
 def prepare_next(
-    request: httpx.Request, response: httpx.Response, is_own: Callable[[httpx.URL], bool]
+    request: httpx.Request,
+    response: httpx.Response,
+    is_own: Callable[[httpx.URL], bool],
+    *,
+    signed: bool = False,
 ) -> None:
     """Notes on `request` what the request that follows its redirect must be sent with."""
     if not response.has_redirect_location:
@@ -40,6 +45,8 @@ def prepare_next(
     if key := sent.get("idempotency-key"):
         # Derived, so that a repeated chain runs once.
         derived = sha256(f"byzantine-redirect/v1\n{parse_key(key)}\n").hex()
+        if signed:
+            derived = expiry_of(parse_key(key)) + derived
         fields.append((b"idempotency-key", quote_key(derived).encode()))
     chain = request.extensions.get(EXTENSION, {}) | {following: fields}
     request.extensions = {**request.extensions, EXTENSION: chain}

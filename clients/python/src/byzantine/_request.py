@@ -104,6 +104,12 @@ def forwarded_names(headers: Fields, dropped: tuple[str, ...]) -> set[str]:
     return {name for name in names if _is_forwarded(name, dropped)}
 
 
+def covered_fields(headers: Fields) -> dict[str, str]:
+    """All fields that a gateway forwards, sorted by name, with one line each."""
+    first = {name for name in IN_FIRST_DIGEST if values(headers, name)}
+    return {name: _joined(headers, name) for name in sorted(first | forwarded_names(headers, ()))}
+
+
 def _component(name: str, value: str) -> tuple[str, str]:
     """A signature base is ASCII, so other values are byte sequences (RFC 9421 §2.1.3)."""
     if value.isascii():

@@ -6,6 +6,7 @@ from functools import partial
 
 import anyio
 import httpx
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from ._call import Call, Receipt
 from ._epochs import Epochs
@@ -18,6 +19,7 @@ from ._race import Race, Unavailable
 from ._redirect import prepare_next
 from ._refusal import agreed, is_final, size_refusal
 from ._response import ReceivedResponse
+from ._signing import Signer
 from ._text import require
 from ._tree import Checkpoint
 from ._verify import certified_length
@@ -42,6 +44,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         seen: The `checkpoint` of an earlier transport, which the log must extend.
         wire: The underlying transport, for certificates, a proxy or HTTP/2.
         epochs: The reconfigurations that are known, and their file. Default: `Epochs(policy)`.
+        identity: Signs every request. The service must have `http.clientSignatures` on.
     """
 
     def __init__(
@@ -53,10 +56,12 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         seen: Checkpoint | None = None,
         wire: httpx.AsyncBaseTransport | None = None,
         epochs: Epochs | None = None,
+        identity: Ed25519PrivateKey | None = None,
     ) -> None:
         self._gateways = Gateways(servers)
         self._epochs = epochs or Epochs(policy)
         require(self._epochs.find(policy.origin) == policy, "`epochs` has another policy")
+        self._signer = None if identity is None else Signer(identity, policy.origin)
         self._deadline = deadline
         self._wire = wire or httpx.AsyncHTTPTransport(limits=LIMITS)
         self._history = History(self._epochs, self._wire, seen)
@@ -96,12 +101,12 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _call(
         self, request: httpx.Request, servers: list[str], deadline: float
     ) -> httpx.Response:
-        call = Call(request)
+        call = Call(request, self._signer)
         receipt = await self._answer(call, servers, self._patience(request, len(servers)), deadline)
         winner_first = sorted(servers, key=lambda server: server != receipt.server)
         await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
         response = call.response(receipt)
-        prepare_next(request, response, self._is_own)
+        prepare_next(request, response, self._is_own, signed=self._signer is not None)
         return response
 
     def _is_own(self, url: httpx.URL) -> bool:

@@ -129,7 +129,7 @@ impl Replica {
                     .tell(Notice::Dropped(request.identity(), Dropped::Lapsed));
                 continue;
             };
-            let found = self.state.find(&known, world)?;
+            let found = self.state.find(&self.cx, &known, world)?;
             match found.answer(known.identity, self.state.time()) {
                 Some(leaf) if leaf.sequence > self.cx.certified => {}
                 Some(_) => self
@@ -161,7 +161,7 @@ impl Replica {
         for Submitted { since, request } in all {
             self.requests.check_share(source)?;
             let request = admitted(request, world).ok_or(Rejection::Request)?;
-            let found = self.state.find(&request, world)?;
+            let found = self.state.find(&self.cx, &request, world)?;
             let new = found.answer(request.identity, self.state.time()).is_none();
             if new && is_here(request.blob, from, world) {
                 self.requests.take(&self.cx, request, *since, source)?;

@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use byzantine_proof::{Client, Digest, IdempotencyKey, key_hash};
+use byzantine_proof::{Client, Digest, IdempotencyKey, key_expiry_ms, key_hash};
 
 use crate::limits::{
     CONTEXT_BYTES, EXTENDED_REQUEST_BYTES, EXTENDED_REQUEST_FIELDS, KEY_BYTES, REQUEST_BYTES,
@@ -162,9 +162,7 @@ impl KnownRequest {
 
 /// Rule 2: the end that a key of the form `until-<13 digits>-<anything>` names.
 pub fn key_end(key: &str) -> Option<UnixMillis> {
-    let (digits, _) = key.strip_prefix("until-")?.split_once('-')?;
-    let plain = digits.len() == 13 && digits.bytes().all(|byte| byte.is_ascii_digit());
-    digits.parse().ok().filter(|_| plain).map(UnixMillis)
+    key_expiry_ms(key).map(UnixMillis)
 }
 
 #[cfg(test)]

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use byzantine_proof::{Chain, Checkpoint, Configuration, Cosignature, SecretKey, Signature};
+use byzantine_proof::{
+    Chain, Checkpoint, Configuration, Cosignature, Origin, SecretKey, Signature,
+};
 
 use crate::{Digest, Ending, Membership, Rejection, ReplicaId, Result, Sequence, ensure};
 
@@ -60,6 +62,9 @@ pub struct Members {
     pub(crate) cosigners: usize,
     /// Whether the configuration orders no requests.
     pub(crate) paused: bool,
+    /// Whether the configuration verifies client signatures.
+    pub(crate) client_signatures: bool,
+    origin: Origin,
     /// The digest of the configuration.
     configuration: Digest,
     authority: Arc<dyn Authority>,
@@ -78,17 +83,26 @@ impl Members {
             quorum,
             cosigners: quorum.max(membership.reply_quorum()),
             paused: false,
+            client_signatures: false,
+            origin: membership.origin().clone(),
             configuration: Digest::of(membership.origin().as_str().as_bytes()),
             authority,
             earlier: Vec::new(),
         }
     }
 
+    /// The same with the settings of configuration 0, which [`Members::new`] leaves at their defaults.
+    pub fn initial(first: &Configuration, authority: Arc<dyn Authority>) -> Self {
+        Self {
+            client_signatures: first.http().client_signatures,
+            ..Self::new(first.membership(), authority)
+        }
+    }
+
     /// The members of a chain's newest configuration, with an authority for each membership.
     pub fn of(chain: &Chain, authority: impl Fn(&Membership) -> Arc<dyn Authority>) -> Self {
-        let first = chain.at(0).membership();
-        let steps = chain.steps().iter();
-        steps.fold(Self::new(first, authority(first)), |members, step| {
+        let first = Self::initial(chain.at(0), authority(chain.at(0).membership()));
+        chain.steps().iter().fold(first, |members, step| {
             let next = step.configuration();
             members.succeeded(Ending::proved(step), next, authority(next.membership()))
         })
@@ -106,6 +120,7 @@ impl Members {
         earlier.push(Arc::new((self, ending)));
         Self {
             paused: next.switch().is_some(),
+            client_signatures: next.http().client_signatures,
             configuration: next.digest(),
             earlier,
             ..Self::new(next.membership(), authority)
@@ -125,6 +140,12 @@ impl Members {
             .earlier
             .partition_point(|it| it.1.sequence() < sequence);
         self.earlier.get(ended).map(AsRef::as_ref)
+    }
+
+    /// Whether a text is the origin of this epoch or of an earlier one.
+    pub(crate) fn has_origin(&self, text: &str) -> bool {
+        let mut all = self.earlier.iter().map(|it| &it.0).chain([self]);
+        all.any(|it| it.origin.as_str() == text)
     }
 
     /// Whether a number is a member's. Other replicas are guests, which only follow the log.

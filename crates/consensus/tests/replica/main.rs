@@ -19,6 +19,7 @@ mod requests;
 mod resolving;
 mod restarts;
 mod scenarios;
+mod signatures;
 mod slow;
 mod switching;
 mod views;

@@ -7,6 +7,9 @@ use crate::text::{decimal, is_lower_token, small_decimal};
 /// The largest body limit: 1 GiB.
 const MAX_BODY_BYTES: u64 = 1 << 30;
 
+/// Ends the text where client signatures are on. Earlier releases read the text without it.
+const CLIENT_SIGNATURES: &str = " client-signatures=on";
+
 /// The HTTP settings of one configuration. A replay uses those that held at each sequence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpSettings {
@@ -22,6 +25,8 @@ pub struct HttpSettings {
     pub drop_response_headers: Vec<String>,
     /// The hosts that the app may see; the first is the default.
     pub hosts: Vec<String>,
+    /// Whether replicas verify client signatures.
+    pub client_signatures: bool,
 }
 
 impl HttpSettings {
@@ -42,7 +47,8 @@ impl HttpSettings {
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let mut words = text.split(' ');
+        let shorter = text.strip_suffix(CLIENT_SIGNATURES);
+        let mut words = shorter.unwrap_or(text).split(' ');
         let mut value = |name: &str| words.next()?.strip_prefix(name)?.strip_prefix('=');
         let settings = Self {
             behavior: small_decimal(value("behavior")?).filter(|it| (1..=2).contains(it))?,
@@ -54,6 +60,7 @@ impl HttpSettings {
             hosts: list(value("hosts")?, |it| {
                 it.bytes().all(|b| b.is_ascii_graphic())
             })?,
+            client_signatures: shorter.is_some(),
         };
         words.next().is_none().then_some(settings)
     }
@@ -70,7 +77,11 @@ impl fmt::Display for HttpSettings {
             self.drop_request_headers.join(","),
             self.drop_response_headers.join(","),
             self.hosts.join(","),
-        )
+        )?;
+        if self.client_signatures {
+            formatter.write_str(CLIENT_SIGNATURES)?;
+        }
+        Ok(())
     }
 }
 

@@ -13,6 +13,7 @@ fn paused_for(version: &str) -> Configuration {
         drop_request_headers: vec!["x-trace".to_owned()],
         drop_response_headers: Vec::new(),
         hosts: vec!["https://shop.example".to_owned()],
+        client_signatures: false,
     };
     let switch = Switch {
         version: version.to_owned(),

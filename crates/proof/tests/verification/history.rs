@@ -16,6 +16,7 @@ pub(crate) fn http() -> HttpSettings {
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: vec!["wallet.bank".to_owned()],
+        client_signatures: false,
     }
 }
 

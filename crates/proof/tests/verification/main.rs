@@ -7,6 +7,7 @@
 )]
 
 mod catalogue;
+mod client_signatures;
 mod copied;
 mod documented;
 mod epochs;

@@ -42,6 +42,21 @@ fn body_limit(max_body_bytes: u64) -> Change {
 }
 
 #[test]
+fn client_signatures_are_in_the_text_only_while_they_are_on() {
+    let off = Configuration::parse(include_str!("../../vectors/epochs/configuration.txt")).unwrap();
+    assert!(!off.http().client_signatures && !off.to_text().contains("client-signatures"));
+    let change = Change::Http(HttpSettings {
+        client_signatures: true,
+        ..off.http().clone()
+    });
+    let on = off.successor(change.clone()).unwrap();
+    assert_eq!(off.change_to(&on), Ok(change));
+    let text = on.to_text();
+    assert!(text.contains(" hosts=wallet.bank client-signatures=on\n"));
+    assert!(Configuration::parse(&text.replace("=on\n", "=off\n")).is_err());
+}
+
+#[test]
 fn enough_members_must_stay() {
     let overlap = |kept, needed| Some(Error::Overlap { kept, needed });
     let cases: [(_, _, &[usize], _); 12] = [

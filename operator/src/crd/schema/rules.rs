@@ -238,6 +238,13 @@ const RULES: &[(&str, &str, &str)] = &[
          content-type, authorization and host; remove them from this list",
     ),
     (
+        "spec.http",
+        "!has(self.clientSignatures) || !self.clientSignatures \
+         || duration(self.keyRetention.replace(' ', '')) >= duration('10m')",
+        "http.keyRetention: signed requests expire five minutes ahead; set it to at least 10m, or \
+         remove clientSignatures",
+    ),
+    (
         "spec.consensus",
         "self.checkpointInterval == oldSelf.checkpointInterval",
         "consensus.checkpointInterval is immutable because all replicas must take snapshots at the \

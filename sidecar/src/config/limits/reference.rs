@@ -38,6 +38,11 @@ fn of_clients() -> Vec<Row> {
     vec![
         ("the program, idle".into(), PROGRAM_BYTES, ""),
         (
+            format!("{VERIFIED_SIGNATURES} verified client signatures"),
+            VERIFIED_SIGNATURES * size_of::<Option<byzantine_proof::Digest>>(),
+            "a new one replaces an old one",
+        ),
+        (
             format!("{CLIENT_CONNECTIONS} client connections"),
             CLIENT_CONNECTIONS * CONNECTION_BYTES,
             evicted,

@@ -1,6 +1,7 @@
 //! All attacks by name.
 
 use super::false_entries::false_entries;
+use super::forge_client::forge_client;
 use super::forged_views::forged_views;
 use super::hoard_certificates::hoard_certificates;
 use super::near_valid::near_valid;
@@ -107,6 +108,7 @@ catalogue! {
     WrongTime "wrong-time" proposals::wrong_time();
     // Last, since `draw` leaves them to the plan.
     VaryContext "vary-context" requests::vary_context();
+    ForgeClient "forge-client" forge_client();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

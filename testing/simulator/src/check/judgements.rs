@@ -1,21 +1,38 @@
 //! Exactly once: each request of the log came to what rule 11 says, by a table of this checker's
 //! own. And whatever that table says: a change with an end runs once, and nothing after its 408.
+//! It verifies no signature: a signed request is genuine if a client sent exactly that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use byzantine_consensus::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, KEY_GRACE};
-use byzantine_consensus::{Digest, KnownRequest, RequestId, Settled, SettledAnswer, UnixMillis};
+use byzantine_consensus::{
+    Digest, KnownRequest, Request, RequestId, Settled, SettledAnswer, UnixMillis,
+};
 use byzantine_proof::LeafKind;
 
 use super::Violation;
+use crate::client::Call;
 use crate::executor::LATE;
 use crate::plan::KEY_RETENTION;
+use crate::signers::looks_signed;
 
 /// Judges the whole log once more.
-pub fn judged_rightly(log: &[Rc<Settled>]) -> Result<(), Violation> {
-    let mut table = Table::default();
-    log.iter().try_for_each(|settled| table.follow(settled))
+pub fn judged_rightly(log: &[Rc<Settled>], calls: &[Call]) -> Result<Signed, Violation> {
+    let signed = calls.iter().filter(|call| looks_signed(&call.request));
+    let mut table = Table {
+        signed_keys: signed.map(|call| (call.id, call.key)).collect(),
+        ..Table::default()
+    };
+    log.iter().try_for_each(|settled| table.follow(settled))?;
+    Ok(table.signed)
+}
+
+/// How many requests with a signature were ordered.
+#[derive(Debug, Default)]
+pub struct Signed {
+    pub genuine: usize,
+    pub forged: usize,
 }
 
 /// What a leaf is, and until when it is remembered.
@@ -28,6 +45,9 @@ struct Table {
     ids: BTreeMap<RequestId, UnixMillis>,
     /// Requests that must never run from now on.
     barred: BTreeSet<RequestId>,
+    /// The key hash of each request that a client signed.
+    signed_keys: BTreeMap<RequestId, Digest>,
+    signed: Signed,
 }
 
 impl Table {
@@ -41,11 +61,12 @@ impl Table {
         Violation::unless(fit_a_batch(&requests), "bounds", || {
             format!("the batch of sequence {sequence} is too long")
         })?;
-        for request in requests {
+        for mut request in requests {
+            let forged = self.attribute(&mut request);
             let found = answers
                 .next_if(|it| it.request_id == request.identity)
                 .map(judged);
-            let due = self.judge(&request, settled.time);
+            let due = self.judge(&request, settled.time).filter(|_| !forged);
             found.map_or(Ok(()), |found| self.remember(&request, found))?;
             Violation::unless(found == due, "judgement", || {
                 format!(
@@ -57,6 +78,19 @@ impl Table {
         Violation::unless(answers.next().is_none(), "validity", || {
             format!("sequence {sequence} has an answer without a request")
         })
+    }
+
+    /// Gives a signed request its client's key hash, and the rules of a write. Tells whether it is
+    /// forged.
+    fn attribute(&mut self, request: &mut KnownRequest) -> bool {
+        if let Some(key) = self.signed_keys.get(&request.identity) {
+            (request.key_hash, request.safe) = (*key, false);
+            self.signed.genuine += 1;
+            return false;
+        }
+        let forged = Request::decode(&request.bytes).is_some_and(|it| looks_signed(&it));
+        self.signed.forged += usize::from(forged);
+        forged
     }
 
     fn judge(&self, request: &KnownRequest, time: UnixMillis) -> Option<Judged> {

@@ -6,11 +6,13 @@ use byzantine_consensus::{
     BatchId, Blob, Certified, Digest, Dropped, Entries, Event, Execution, Found, Frame, Notice,
     Outcome, Recipients, Record, ReplicaId, RequestId, Sequence, Stopped, World,
 };
+use byzantine_proof::ClientSignature;
 
 use super::Node;
 use crate::check::Violation;
 use crate::client::Reply;
 use crate::journal::Witnessed;
+use crate::signers;
 
 pub type Sent = Vec<(Recipients, Frame)>;
 
@@ -98,6 +100,10 @@ impl World for Surroundings<'_> {
 
     fn takes_extended_requests(&self) -> bool {
         self.node.extended
+    }
+
+    fn verifies(&mut self, signature: &ClientSignature) -> bool {
+        signers::verifies(signature)
     }
 
     fn has(&mut self, blob: &Blob, _: ReplicaId) -> bool {

@@ -202,7 +202,13 @@ impl World {
         self.checks.only_the_log_has_proofs(&log)?;
         log.iter()
             .try_for_each(|it| self.checks.outvotes_nobody(it))?;
-        judged_rightly(&log)?;
+        let signed = judged_rightly(&log, &self.clients.calls)?;
+        if signed.genuine > 0 {
+            self.trace.count(Fault::Signatures.name());
+        }
+        if signed.forged > 0 {
+            self.trace.count("forgery ordered");
+        }
         let (bank, runs) = witness(&log, &self.clients.calls, self.checks.odd_apps)?;
         if runs.values().any(|places| places.len() > 1) {
             self.trace.count("ran anew");

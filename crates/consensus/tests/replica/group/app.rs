@@ -124,7 +124,7 @@ fn answer(place: Place, request: &Request, kind: LeafKind, status: u16, content:
         index: place.index,
         time_ms: place.time.0,
         kind,
-        key: request.key_hash().unwrap(),
+        key: request.signer_key_hash().or(request.key_hash()).unwrap(),
         id: request.identity().0,
         until_ms: place.until.0,
         request: Digest::of(&request.encode()),

@@ -65,6 +65,14 @@ impl Group {
         self.successor(Change::Http(http(self.configuration().number() + 2)))
     }
 
+    /// One that verifies client signatures, or no longer does.
+    pub fn with_signatures(&self, client_signatures: bool) -> Configuration {
+        self.successor(Change::Http(HttpSettings {
+            client_signatures,
+            ..self.configuration().http().clone()
+        }))
+    }
+
     /// One with so many members, all with new keys.
     pub fn other_members(&self, members: usize) -> Configuration {
         let epoch = self.configuration().membership().epoch() + 1;
@@ -195,5 +203,6 @@ fn http(max_body_bytes: u64) -> HttpSettings {
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures: false,
     }
 }

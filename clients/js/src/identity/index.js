@@ -1,0 +1,110 @@
+// Signs requests (§16). `npm run build` bundles it into ../../byzantine-identity.js.
+
+import { fromBytes, hex, toBytes } from '../bytes.js'
+import { sha256Base64 } from '../crypto.js'
+import { valuesOf } from '../headers.js'
+import { parsePolicy } from '../policy.js'
+import { baseFields, forwardedNames, quoteKey } from '../request.js'
+
+/** @import { Fields } from '../../byzantine.js' */
+/** @import { Outgoing } from '../client/exchange.js' */
+/** @import { Settings } from '../client/settings.js' */
+
+/** How far ahead a random key expires. */
+const LIFETIME_MS = 5 * 60 * 1000
+
+const EXPIRY = /^until-\d{13}-/
+
+/** Fields that the signature replaces, or that have a fixed place in it. */
+const REPLACED = ['content-digest', 'signature', 'signature-input']
+
+/**
+ * The public key and the origin of each client. The origin is that of the trusted policy, so that a
+ * retry in a later epoch has the same bytes.
+ * @type {WeakMap<Settings, { client: string, origin: string }>}
+ */
+const signers = new WeakMap()
+
+/**
+ * Returns the request with a key that expires, signed with every field that a gateway forwards.
+ * @param {Settings} settings
+ * @param {Outgoing} request
+ * @returns {Promise<Outgoing & { client: string }>}
+ */
+export async function sign(settings, request) {
+  const { privateKey } = /** @type {CryptoKeyPair} */ (settings.identity)
+  const { client, origin } = signers.get(settings) ?? (await signerOf(settings))
+  const [given] = valuesOf(request.headers, 'content-digest')
+  const digest = given ?? `sha-256=:${await sha256Base64(request.body)}:`
+  const headers = request.headers.filter(([name]) => !REPLACED.includes(name))
+  const key = expiringKey(request)
+  const covered = components({ ...request, headers }, key, digest)
+  const names = covered.map(([name]) => `"${name}"`).join(' ')
+  const parameters = `(${names});keyid="${client}";tag="${origin}"`
+  const lines = [...covered, ['@signature-params', parameters]]
+  const base = lines.map(([name, value]) => `"${name}": ${value}`).join('\n')
+  const signature = btoa(fromBytes(await crypto.subtle.sign('Ed25519', privateKey, toBytes(base))))
+  headers.push(
+    ['content-digest', digest],
+    ['signature-input', `byzantine=${parameters}`],
+    ['signature', `byzantine=:${signature}:`],
+  )
+  return { ...request, headers, key, client }
+}
+
+/**
+ * @param {Settings} settings
+ * @returns {Promise<{ client: string, origin: string }>}
+ */
+async function signerOf(settings) {
+  const { privateKey, publicKey } = settings.identity ?? {}
+  if (privateKey?.algorithm?.name !== 'Ed25519' || !publicKey?.extractable) {
+    throw new TypeError(
+      "`identity` must be an Ed25519 key pair, as from generateKey('Ed25519', false, ['sign'])",
+    )
+  }
+  const client = btoa(fromBytes(await crypto.subtle.exportKey('raw', publicKey)))
+  const signer = { client, origin: (await parsePolicy(settings.policy)).origin }
+  signers.set(settings, signer)
+  return signer
+}
+
+/**
+ * A caller's key must bring its own expiry: one that differs between the caller's retries would make
+ * each of them run. It is noted on the request, because the keys of its redirects need it too.
+ * @param {Outgoing} request
+ * @returns {string}
+ */
+function expiringKey(request) {
+  const { key, expiry } = request
+  if (!key) {
+    const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
+    return `until-${Date.now() + LIFETIME_MS}-${random}`
+  }
+  if (expiry) return expiry + key
+  request.expiry = EXPIRY.exec(key)?.[0]
+  if (request.expiry) return key
+  throw new TypeError(
+    'the Idempotency-Key of a signed request must have the form until-<Unix time in ms>-<text>',
+  )
+}
+
+/**
+ * @param {Outgoing} request
+ * @param {string} key
+ * @param {string} digest
+ * @returns {Fields}
+ */
+function components({ method, url, headers }, key, digest) {
+  const [path] = url.split('?', 1)
+  /** @type {Fields} */
+  const others = forwardedNames(headers, []).map((name) => [name, valuesOf(headers, name)[0]])
+  return [
+    ['@method', method],
+    ['@path', path],
+    ['@query', url.slice(path.length) || '?'],
+    ['idempotency-key', quoteKey(key)],
+    ['content-digest', digest],
+    ...[...baseFields(headers), ...others].sort(([one], [other]) => (one < other ? -1 : 1)),
+  ]
+}
