@@ -21,6 +21,7 @@ mod release;
 mod releases;
 mod rules;
 mod scratch;
+mod signatures;
 mod stories;
 
 use std::process::ExitCode;
@@ -40,6 +41,7 @@ Usage: cargo xtask TASK
   ingress [OPTIONS]              benchmark: thousands of connections from one address
   large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
   restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
+  signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
                                  (--in-container: compile in the Dockerfile; the default off Linux)
@@ -70,6 +72,7 @@ fn main() -> ExitCode {
         Some("ingress") => ingress::run(&rest),
         Some("large-bodies") => large_bodies::run(&rest),
         Some("restarts") => demo::restarts(&rest),
+        Some("signatures") => signatures::run(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest).map(drop),
         Some("release") => release::run(&rest),

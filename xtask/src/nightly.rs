@@ -19,6 +19,7 @@ const SEARCHES: &str = "
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
     many connections: cargo xtask ingress
     large bodies: cargo xtask large-bodies
+    signed writes: cargo xtask signatures
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
     refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
     restarts of Directory apps: cargo xtask restarts

@@ -33,6 +33,7 @@ pub mod raw;
 pub mod reconfigure;
 pub mod servers;
 pub mod service;
+pub mod signing;
 pub mod size;
 pub mod traffic;
 pub mod unmodified;

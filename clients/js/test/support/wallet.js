@@ -9,9 +9,12 @@ import { freePorts, PROGRAMS, range, REPOSITORY } from './environment.js'
 
 const MANIFEST = `${REPOSITORY}/examples/wallet/byzantineservice.yaml`
 
-export async function startWallet(t, ...options) {
+export const startWallet = (t, ...options) => startService(t, '-f', MANIFEST, ...options)
+
+/** Any other app, by the arguments of `byz run`. */
+export async function startService(t, ...options) {
   const [directory, port] = [mkdtempSync(`${tmpdir()}/byzantine-js-`), await freePorts(40)]
-  const command = ['run', '-q', '-f', MANIFEST, '--data', 'data', '--port', port, ...options]
+  const command = ['run', '-q', '--data', 'data', '--port', port, ...options]
   const byz = spawn(`${PROGRAMS}/byz`, command, { cwd: directory })
   const ended = once(byz, 'close')
   t.after(async () => {

@@ -26,6 +26,7 @@ mod reconfiguration;
 mod run_switch;
 mod saving;
 mod sidecars;
+mod signatures;
 mod state;
 mod stopping;
 mod switching;
