@@ -19,6 +19,7 @@ use crate::bench::BenchArguments;
 use crate::call::CallArguments;
 #[cfg(target_os = "linux")]
 use crate::doctor::DoctorArguments;
+use crate::evidence::EvidenceArguments;
 #[cfg(target_os = "linux")]
 use crate::keygen::KeygenArguments;
 #[cfg(target_os = "linux")]
@@ -116,6 +117,8 @@ pub(crate) enum Command {
     Proxy(ProxyArguments),
     /// Verify a saved response offline
     Verify(VerifyArguments),
+    /// Verify an evidence file offline, and name the replicas that it convicts
+    Evidence(EvidenceArguments),
     /// Print the trust policy: the keys that proofs are checked against
     Policy(PolicyArguments),
     /// Show the health of the replicas and the faults they have observed

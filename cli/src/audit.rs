@@ -1,5 +1,6 @@
 //! `byz audit`: the ledgers of stopped replicas, against each other and against the policy.
 
+mod evidence;
 mod history;
 mod replica;
 
@@ -18,6 +19,8 @@ use crate::membership;
 use crate::output::{self, OutputFormat};
 use replica::Audited;
 
+pub(crate) use history::longest as longest_chain;
+
 /// Sequences compared at a time.
 const STRIDE: usize = 1024;
 
@@ -27,6 +30,7 @@ const STRIDE: usize = 1024;
 Stop the service first. The audit checks that the replicas' ledgers are identical where they
 overlap, that a quorum signed every checkpoint, and that every response is in the signed tree.
 Each checkpoint must be signed by the members of its epoch, as the reconfiguration proofs show them.
+Certified logs that differ are written as evidence files, which `byz evidence` verifies.
 
 Example:
   byz audit --data .byzantine/wallet")]
@@ -34,6 +38,8 @@ pub(crate) struct AuditArguments {
     /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    #[command(flatten)]
+    evidence: evidence::EvidenceOptions,
     /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
@@ -55,6 +61,8 @@ pub(crate) fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliError> 
         checkpoints += one.check(&chain, &mut findings)?;
         one.check_reconfigurations(&chain, &mut findings)?;
     }
+    let (options, ledgers) = (&arguments.evidence, (&audited[..], &chain));
+    let evidence = options.collect(&directory, ledgers, &mut findings)?;
     report(
         arguments,
         &audited,
@@ -62,6 +70,7 @@ pub(crate) fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliError> 
         compared,
         checkpoints,
         &findings,
+        &evidence,
     )
 }
 
@@ -114,6 +123,7 @@ fn report(
     compared: u64,
     checkpoints: u64,
     findings: &[String],
+    evidence: &[PathBuf],
 ) -> Result<ExitCode, CliError> {
     let (number, epoch) = (
         chain.current().number(),
@@ -125,6 +135,7 @@ fn report(
             "agree": findings.is_empty(), "replicas": replicas, "comparedSequences": compared,
             "checkedCheckpoints": checkpoints, "findings": findings,
             "configuration": number, "epoch": epoch,
+            "evidence": evidence.iter().map(|it| it.to_string_lossy()).collect::<Vec<_>>(),
         }));
         return Ok(ExitCode::from(u8::from(!findings.is_empty())));
     }
@@ -143,7 +154,11 @@ fn report(
         ));
         return Ok(ExitCode::SUCCESS);
     }
-    let next = "keep the data directory as evidence; the differing replica or its disk is faulty";
+    let next = if evidence.is_empty() {
+        "keep the data directory as evidence; the differing replica or its disk is faulty"
+    } else {
+        "keep the evidence files; anyone can verify them with `byz evidence` and the membership"
+    };
     Err(CliError::Audit {
         findings: output::list(findings),
         next,

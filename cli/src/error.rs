@@ -35,6 +35,8 @@ pub(crate) enum CliError {
     InputTooLong { path: PathBuf, limit: u64 },
     #[error("{why}\n  next: {next}")]
     Backup { why: String, next: String },
+    #[error("{why}\n  next: {next}")]
+    Evidence { why: String, next: &'static str },
     #[error("{0}\n  next: {next}", next = .0.next_step())]
     Spool(#[from] SpoolError),
     #[error("{} is not text\n  next: check that it is the right file", .path.display())]
@@ -325,7 +327,7 @@ pub(crate) enum CliError {
     #[cfg(not(target_os = "linux"))]
     #[error(
         "this command requires Linux\n  next: run it in a Linux container, a virtual machine or \
-         WSL; call, proxy, verify and policy work here"
+         WSL; call, proxy, verify, evidence and policy work here"
     )]
     NeedsLinux,
 }
@@ -372,6 +374,7 @@ impl CliError {
             | Self::Identity { .. }
             | Self::Checkpoint { .. }
             | Self::Epochs { .. }
+            | Self::Evidence { .. }
             | Self::NoData { .. }
             | Self::SeveralServices { .. }
             | Self::NoStatus { .. }

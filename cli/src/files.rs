@@ -14,14 +14,7 @@ const MAX_INPUT_BYTES: u64 = 64 << 20;
 
 /// Reads a file, or standard input for `-`.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
-    let mut bytes = Vec::new();
-    let limit = MAX_INPUT_BYTES + 1;
-    let read = if path == Path::new("-") {
-        io::stdin().lock().take(limit).read_to_end(&mut bytes)
-    } else {
-        File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes))
-    };
-    read.map_err(read_error(path))?;
+    let bytes = read_start(path, MAX_INPUT_BYTES + 1)?;
     if bytes.len() as u64 > MAX_INPUT_BYTES {
         return Err(CliError::InputTooLong {
             path: path.to_owned(),
@@ -29,6 +22,17 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
         });
     }
     Ok(bytes)
+}
+
+/// Reads no more than the first `limit` bytes of a file, or of standard input for `-`.
+pub(crate) fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, CliError> {
+    let mut bytes = Vec::new();
+    let read = if path == Path::new("-") {
+        io::stdin().lock().take(limit).read_to_end(&mut bytes)
+    } else {
+        File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes))
+    };
+    read.map(|_| bytes).map_err(read_error(path))
 }
 
 /// Opens a body of at most `limit` bytes in a file, or on standard input for `-`.

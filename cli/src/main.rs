@@ -27,6 +27,7 @@ mod data;
 mod doctor;
 mod epochs;
 mod error;
+mod evidence;
 mod explanation;
 mod files;
 mod http_client;
@@ -82,6 +83,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Call(arguments) => block_on(call::execute(arguments)),
         Command::Proxy(arguments) => block_on(proxy::execute(arguments)),
         Command::Verify(arguments) => verify::execute(&arguments),
+        Command::Evidence(arguments) => evidence::execute(&arguments),
         Command::Policy(arguments) => block_on(policy::execute(arguments)),
         #[cfg(target_os = "linux")]
         Command::Status(arguments) => block_on(status::execute(arguments)),

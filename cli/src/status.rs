@@ -1,6 +1,7 @@
 //! `byz status`: what the replicas say about themselves and each other.
 
 mod configuration;
+mod convictions;
 mod kubernetes;
 mod table;
 
@@ -19,6 +20,7 @@ use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
 use crate::output::{self, OutputFormat};
+use convictions::Conviction;
 
 pub(crate) use configuration::approvals;
 
@@ -68,7 +70,8 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
         if let Some(directory) = &directory {
             add_excerpts(directory, &mut statuses);
         }
-        show(&arguments, &addresses, &statuses)?;
+        let convictions = convictions::of(&statuses, directory.as_deref());
+        show(&arguments, &addresses, &statuses, &convictions)?;
         if !arguments.watch {
             return Ok(ExitCode::SUCCESS);
         }
@@ -80,12 +83,13 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
     loop {
         let survey = arguments.target.survey(name).await?;
         let (places, statuses) = (&survey.places, &survey.statuses);
+        let convictions = convictions::of(statuses, None);
         if arguments.output == OutputFormat::Json {
-            let mut document = as_json(places, statuses);
+            let mut document = as_json(places, statuses, &convictions);
             document["conditions"] = json!(survey.conditions);
             output::print_json(&document);
         } else {
-            print_table(arguments, places, statuses);
+            print_table(arguments, places, statuses, &convictions);
             let conditions = survey.conditions.iter();
             let lines: Vec<_> = conditions.filter_map(kubernetes::Condition::line).collect();
             if !lines.is_empty() {
@@ -161,6 +165,7 @@ fn show(
     arguments: &StatusArguments,
     addresses: &[Uri],
     statuses: &[Option<Status>],
+    convictions: &[Conviction],
 ) -> Result<(), CliError> {
     if statuses.iter().all(Option::is_none) && !arguments.watch {
         let attempts: Vec<String> = addresses.iter().map(|url| format!("  {url}")).collect();
@@ -169,10 +174,10 @@ fn show(
         });
     }
     if arguments.output == OutputFormat::Json {
-        output::print_json(&as_json(addresses, statuses));
+        output::print_json(&as_json(addresses, statuses, convictions));
         return Ok(());
     }
-    print_table(arguments, addresses, statuses);
+    print_table(arguments, addresses, statuses, convictions);
     Ok(())
 }
 
@@ -180,14 +185,20 @@ fn print_table(
     arguments: &StatusArguments,
     addresses: &[impl Display],
     statuses: &[Option<Status>],
+    convictions: &[Conviction],
 ) {
     if arguments.watch {
         output::print_bytes(b"\x1b[H\x1b[2J");
     }
     output::print(table::text(addresses, statuses));
+    convictions::print(convictions);
 }
 
-fn as_json(addresses: &[impl Display], statuses: &[Option<Status>]) -> Value {
+fn as_json(
+    addresses: &[impl Display],
+    statuses: &[Option<Status>],
+    convictions: &[Conviction],
+) -> Value {
     let tolerated = statuses
         .iter()
         .flatten()
@@ -198,5 +209,5 @@ fn as_json(addresses: &[impl Display], statuses: &[Option<Status>]) -> Value {
         .zip(statuses)
         .map(|(address, status)| json!({"admin": address.to_string(), "status": status}))
         .collect();
-    json!({"faultsLeft": faults_left(statuses, tolerated), "replicas": replicas})
+    json!({"faultsLeft": faults_left(statuses, tolerated), "replicas": replicas, "convictions": convictions})
 }

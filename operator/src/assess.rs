@@ -6,6 +6,7 @@
 mod adoption;
 mod conditions;
 mod convergence;
+mod convictions;
 mod deadlines;
 mod degraded;
 mod directories;

@@ -12,6 +12,8 @@ use crate::report::{Divergence, PeerReport, Report};
 pub struct Facts<'a> {
     reports: &'a BTreeMap<u32, Report>,
     faults: u32,
+    /// f, however few replicas can be asked.
+    tolerated: u32,
     lag: u64,
     /// Whether some replicas run elsewhere, and give no report.
     partial: bool,
@@ -23,6 +25,7 @@ impl<'a> Facts<'a> {
         Self {
             reports,
             faults,
+            tolerated: faults,
             lag,
             partial: false,
         }
@@ -87,9 +90,11 @@ impl<'a> Facts<'a> {
         self.others_say(ordinal, near)
     }
 
-    /// Replicas that provably signed two statements where one is allowed.
+    /// Replicas that f+1 saw sign two statements where one is allowed. Fewer never suffice for an
+    /// accusation, even where fewer can be asked.
     pub fn convicted(&self) -> BTreeSet<u32> {
-        self.named(|report| {
+        let faults = self.tolerated;
+        Self { faults, ..*self }.named(|report| {
             let proofs = report.observations.iter();
             let proofs = proofs.filter(|observation| observation.kind == "equivocation");
             proofs

@@ -38,6 +38,8 @@ pub struct Report {
     pub observations: Vec<Observation>,
     /// Answers that differed.
     pub divergences: Vec<Divergence>,
+    /// The evidence files that it holds.
+    pub evidence: Vec<EvidenceReport>,
     /// How its enrolment goes, while it is not a member.
     pub enrolment: Option<EnrolmentReport>,
     /// Its configuration. Sidecars that cannot reconfigure report none.
@@ -235,6 +237,15 @@ pub struct Observation {
     pub kind: String,
     /// About which replica.
     pub replica: Option<u32>,
+}
+
+/// An evidence file. What the sidecar says about it is not read, since the file can be verified.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct EvidenceReport {
+    /// Its lines; empty if it is not against a current member.
+    pub lines: Vec<String>,
 }
 
 /// An answer that differed from what was settled, or could not be settled.

@@ -14,6 +14,8 @@ mod cluster;
 mod consortium;
 #[path = "scripted/convergence.rs"]
 mod convergence;
+#[path = "scripted/convictions.rs"]
+mod convictions;
 #[path = "scripted/kubelet.rs"]
 mod kubelet;
 #[path = "scripted/members.rs"]

@@ -19,6 +19,7 @@ mod rejoining;
 mod retention;
 mod status;
 mod term;
+mod witness;
 mod world;
 
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use byzantine_consensus::{
     Ask, Authority, Config, Event, Frame, Members, Recipients, Record, Recovered, Replica, Time,
     UnixMillis,
 };
+use byzantine_evidence::Witness;
 use byzantine_proof::ReplicaId;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 
@@ -130,6 +132,7 @@ struct Driver {
     ended: bool,
     approval: Approval,
     replica: Replica,
+    witness: Witness,
     world: Surroundings,
     inbox: Inbox,
     /// Those of the next turn.
@@ -177,6 +180,7 @@ impl Driver {
             world: Surroundings::new(parts.world, &config, &mut term),
             health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
             departure: Departure::new(config.membership.f()),
+            witness: Witness::new(term.members.clone(), config.membership.n()),
             config,
             term,
             ended: false,
@@ -240,6 +244,7 @@ impl Driver {
             .replica
             .turn(time(self.started), events, &mut self.world);
         turned.map_err(|_| self.world.failure())?;
+        self.advance_witness();
         self.events.append(&mut self.world.passed);
         self.world.comparison.end_turn();
         self.world.report_comparison();
@@ -362,6 +367,7 @@ impl Driver {
             Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
             frame => {
                 self.health.heard(from, &frame);
+                self.witness(from, &frame);
                 self.events.push(Event::Received { from, frame });
                 self.rooms.push(room);
             }

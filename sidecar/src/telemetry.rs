@@ -4,6 +4,7 @@
 //! nobody outside can make series grow; observations and divergences are bounded lists.
 
 mod configuration_status;
+mod convictions;
 mod directory_status;
 mod divergences;
 pub mod logging;
@@ -12,14 +13,15 @@ mod observations;
 pub mod status;
 mod version_status;
 
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use byzantine_evidence::Verdict;
 use byzantine_proof::Membership;
 
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
-use crate::telemetry::status::{Counters, Divergence, Observation};
+use crate::telemetry::status::{Counters, Divergence, EvidenceStatus, Observation};
 
 pub use metrics::Metrics;
 pub(crate) use metrics::{PHASES, integer};
@@ -35,6 +37,7 @@ pub struct Telemetry {
 struct Seen {
     observations: observations::Observations,
     divergences: divergences::Divergences,
+    convictions: convictions::Convictions,
     counters: Counters,
 }
 
@@ -90,6 +93,45 @@ impl Telemetry {
     pub fn divergences(&self) -> Vec<Divergence> {
         lock(&self.seen).divergences.list()
     }
+
+    /// Publishes a verified evidence file, and returns a name for each key that it newly convicts.
+    pub(crate) fn convict(&self, verdict: &Verdict, text: &str) -> Vec<String> {
+        let convictions = &mut lock(&self.seen).convictions;
+        let culprits = verdict.culprits.iter();
+        let names = culprits.filter_map(|it| convictions.add(*it, verdict, text));
+        names.collect()
+    }
+
+    /// Works out which members of the current membership are convicted.
+    pub(crate) fn follow_convictions(&self, membership: &Membership) {
+        let convictions = &mut lock(&self.seen).convictions;
+        convictions.follow(membership);
+        self.metrics.set_convicted(membership, &convictions.list());
+    }
+
+    /// Forgets the equivocations of replicas whose numbers have passed to other keys.
+    pub(crate) fn forget_replaced(&self, before: &Membership, after: &Membership) {
+        let is_kept =
+            |id| before.member(id).map(|it| it.vote) == after.member(id).map(|it| it.vote);
+        for replica in before.ids().filter(|id| !is_kept(*id)) {
+            lock(&self.seen).observations.forget_equivocation(replica.0);
+        }
+    }
+
+    /// The evidence files that this replica holds, without their contents.
+    pub(crate) fn evidence(&self) -> Vec<EvidenceStatus> {
+        lock(&self.seen).convictions.list()
+    }
+
+    /// The same with the contents of those against current members.
+    pub(crate) fn evidence_report(&self) -> Vec<EvidenceStatus> {
+        lock(&self.seen).convictions.report()
+    }
+
+    /// The contents of one evidence file.
+    pub(crate) fn evidence_file(&self, name: &str) -> Option<Arc<str>> {
+        lock(&self.seen).convictions.file(name)
+    }
 }
 
 /// The wall clock, in milliseconds since 1970.
@@ -97,4 +139,33 @@ pub fn unix_milliseconds() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let milliseconds = since.unwrap_or_default().as_millis();
     u64::try_from(milliseconds).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_proof::{Configuration, Reconfiguration};
+
+    use super::status::ObservationKind;
+    use super::*;
+
+    #[test]
+    fn a_replacement_is_not_blamed_for_its_predecessors_equivocation() {
+        let before = Membership::parse(include_str!("../../crates/evidence/vectors/membership"));
+        // It replaces replica 3.
+        let proof = Reconfiguration::parse(include_str!("../../crates/evidence/vectors/epochs"));
+        let (before, after) = (before.unwrap(), Configuration::parse(proof.unwrap().text()));
+        let telemetry = Telemetry::new(&before).unwrap();
+        for replica in [2, 3] {
+            telemetry.observe(Sighting {
+                kind: ObservationKind::Equivocation,
+                replica: Some(replica),
+                sequence: None,
+                detail: String::new(),
+                next_step: "",
+            });
+        }
+        telemetry.forget_replaced(&before, after.unwrap().membership());
+        let blamed = telemetry.observations().into_iter().map(|it| it.replica);
+        assert_eq!(blamed.collect::<Vec<_>>(), [Some(2)]);
+    }
 }

@@ -13,24 +13,26 @@ const MAY_LINK: &str = "
     byzantine-determinism:
     byzantine-resource:
     byzantine-consensus: proof
-    byzantine-sidecar: consensus determinism journal proof
-    byzantine-adversary: sidecar consensus determinism journal proof
-    byzantine-migration: sidecar consensus determinism journal proof
-    byz: adversary migration resource sidecar consensus determinism journal proof
-    byzantine-acceptance: adversary sidecar consensus determinism journal proof
+    byzantine-evidence: consensus proof
+    byzantine-sidecar: consensus determinism evidence journal proof
+    byzantine-adversary: sidecar consensus determinism evidence journal proof
+    byzantine-migration: sidecar consensus determinism evidence journal proof
+    byz: adversary migration resource sidecar consensus determinism evidence journal proof
+    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof
     byzantine-chart:
     byzantine-models:
-    byzantine-operator: determinism resource proof
-    byzantine-simulator: consensus journal proof
-    byzantine-e2e: acceptance adversary sidecar consensus determinism journal proof
+    byzantine-operator: consensus determinism evidence resource proof
+    byzantine-simulator: consensus evidence journal proof
+    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof
     byzantine-e2e-tool:
-    byzantine-fuzzing: migration resource sidecar simulator consensus determinism journal proof
+    byzantine-fuzzing: migration resource sidecar simulator consensus determinism evidence journal proof
     wallet:
     xtask:";
 
 /// Crates that are functions of their arguments, and what would end that.
 const IMPURE: &str = "
     byzantine-consensus: tokio hyper rustls rand getrandom
+    byzantine-evidence: tokio hyper rustls rand getrandom
     byzantine-journal: tokio hyper rustls rand
     byzantine-proof: tokio hyper rustls rand getrandom";
 

@@ -8,7 +8,7 @@ use byzantine_sidecar::storage::configurations::Configurations;
 use crate::data::ReplicaDirectory;
 
 /// The longest verified chain. Every other must be a prefix of it.
-pub(super) fn longest(
+pub(crate) fn longest(
     directory: &Path,
     replicas: usize,
     first: &Membership,

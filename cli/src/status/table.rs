@@ -153,7 +153,7 @@ fn attributed((text, replicas): (String, Vec<String>)) -> String {
     format!("{}: {text}", named(&replicas))
 }
 
-fn named(replicas: &[String]) -> String {
+pub(super) fn named(replicas: &[String]) -> String {
     let plural = if replicas.len() == 1 { "" } else { "s" };
     format!("replica{plural} {}", replicas.join(", "))
 }

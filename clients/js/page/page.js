@@ -168,9 +168,24 @@ async function watchReports() {
   setTimeout(watchReports, REFRESH_MS)
 }
 
-function showReports({ replica, noticed }) {
+function showReports({ replica, noticed, evidence = [] }) {
   write('reporter', `Reported by replica ${replica}, not verified`)
-  writeList('reported', noticed.filter(({ kind }) => kind in OBSERVATIONS).map(reportItem))
+  const observed = noticed.filter(({ kind }) => kind in OBSERVATIONS).map(reportItem)
+  writeList('reported', [...evidence.map(evidenceItem), ...observed])
+}
+
+/**
+ * @param {{ name: string, replica: number, epoch: number, member: boolean, finding: string }} file
+ * @returns {HTMLElement}
+ */
+function evidenceItem({ name, replica, epoch, member, finding }) {
+  const charge = member
+    ? element('strong', 'bad', `Replica ${replica} is convicted`)
+    : `The key that replica ${replica} had in epoch ${epoch} is convicted, and no longer in use`
+  const href = new URL(`evidence/${encodeURIComponent(name)}`, import.meta.url)
+  const link = Object.assign(element('a', '', 'the evidence file'), { href, download: '' })
+  const check = [' Check ', link, ' with ', element('code', '', 'byz evidence'), '.']
+  return element('li', '', charge, `: ${finding}.`, ...check)
 }
 
 function reportItem({ kind, replica, count }) {

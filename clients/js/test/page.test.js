@@ -70,6 +70,14 @@ test('a replica with wrong answers is outvoted and named', PATIENT, async (t) =>
   await bankUntil(t, await open(t, servers[0]), 'Replica 1 returned a wrong response')
 })
 
+test('an equivocating replica is named, with its evidence file', PATIENT, async (t) => {
+  const { servers } = await startWallet(t, '--fault', '0=equivocate')
+  const page = await open(t, servers[1])
+  await bankUntil(t, page, /Replica 0 is convicted: replica 0 signed two batches/)
+  const file = await fetch(await page.getAttribute('#reported a[download]', 'href'))
+  assert.match(await file.text(), /^byzantine-evidence\/v1\nkind double-vote\n/)
+})
+
 test('a killed gateway is passed over and named', PATIENT, async (t) => {
   const wallet = await startWallet(t)
   const page = await open(t, wallet.servers[0])

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::convictions::{Convictions, convictions};
 use super::{Reason, Verdict};
 use crate::crd::status::{Member, MemberState};
 use crate::names;
@@ -12,7 +13,7 @@ use crate::situation::{ClaimTrouble, Claims, Situation};
 /// All replicas, by ordinal.
 pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member> {
     let facts = situation.observed.facts();
-    let (convicted, diverged) = (facts.convicted(), facts.diverged());
+    let (convicted, diverged) = (convictions(situation), facts.diverged());
     let member = |ordinal| {
         let (state, judged) = judged(situation, ordinal, &convicted, &diverged);
         let trouble = claims.troubles.get(&ordinal);
@@ -41,11 +42,11 @@ pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member>
 fn judged(
     situation: &Situation<'_>,
     ordinal: u32,
-    convicted: &BTreeSet<u32>,
+    convicted: &Convictions,
     diverged: &BTreeSet<u32>,
 ) -> (MemberState, String) {
     if situation.is_remote(ordinal) {
-        return super::remote::judged(situation, ordinal);
+        return super::remote::judged(situation, ordinal, convicted.get(&ordinal));
     }
     let pod = situation.pods.get(&ordinal);
     if !situation.pinned.keys.contains_key(&ordinal) {
@@ -57,8 +58,8 @@ fn judged(
     if situation.is_guest(ordinal) {
         return (MemberState::CatchingUp, GUEST.to_owned());
     }
-    if convicted.contains(&ordinal) {
-        return (MemberState::Convicted, CONVICTED.to_owned());
+    if let Some(grounds) = convicted.get(&ordinal) {
+        return (MemberState::Convicted, format!("{grounds}. {CONVICTED}"));
     }
     let own = pod.and_then(|pod| pod.trouble.as_ref());
     if let Some(mismatch @ Trouble::ReplayMismatch { .. }) = own {
@@ -86,8 +87,8 @@ fn abandoned(situation: &Situation<'_>, claims: &Claims, ordinal: u32) -> Option
 const GUEST: &str = "the membership that it knows does not list its keys. It votes once it has \
     caught up and the members have admitted it";
 
-const CONVICTED: &str = "it signed conflicting messages. Next: treat its node as compromised, \
-    preserve its volume as evidence, and inspect it with byz audit";
+const CONVICTED: &str = "Next: treat its node as compromised, preserve its volume as evidence, \
+    and replace the replica";
 
 const DIVERGED: &str = "its app responded differently from the others. Next: run byz status -n \
     NAMESPACE NAME to see the differences, then restart its pod to rebuild the app from the ledger";

@@ -6,7 +6,7 @@ use super::Reason;
 use super::conditions::{RECONCILING, STALLED};
 use crate::action::Note;
 use crate::crd::Status;
-use crate::crd::status::MemberState;
+use crate::crd::status::{Member, MemberState};
 
 /// An Event holds at most 1 kB of message.
 const MAX_MESSAGE: usize = 1000;
@@ -30,7 +30,7 @@ const CALM: &[Reason] = &[
     Reason::Released,
 ];
 
-/// An Event for each condition that changed its reason, and for each pod that has to go.
+/// An Event for each condition that changed its reason, each conviction, and each pod that has to go.
 pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
     let mut notes: Vec<Note> = Vec::new();
     // Stalled comes last in the status, and is the better source for a cause that others repeat.
@@ -45,6 +45,7 @@ pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
             notes.push(note(old, new, condition));
         }
     }
+    add_convictions(old, new, &mut notes);
     let turn = new
         .replacing
         .as_ref()
@@ -61,6 +62,25 @@ pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
         });
     }
     notes
+}
+
+/// The condition Degraded names a new conviction, unless it has a more urgent cause to report.
+fn add_convictions(old: &Status, new: &Status, notes: &mut Vec<Note>) {
+    let is_convicted = |it: &&Member| it.state == MemberState::Convicted;
+    for member in new.members.iter().filter(is_convicted) {
+        let mut before = old.members.iter().filter(is_convicted);
+        let named = format!("replica {} is Convicted", member.ordinal);
+        let is_told =
+            |it: &Note| Reason::ReplicaConvicted.is(&it.reason) && it.message.contains(&named);
+        if !before.any(|it| it.ordinal == member.ordinal) && !notes.iter().any(is_told) {
+            notes.push(Note {
+                warning: true,
+                reason: format!("{:?}", Reason::ReplicaConvicted),
+                action: "Observe",
+                message: shortened(&format!("{named}: {}", member.message)),
+            });
+        }
+    }
 }
 
 fn is_news(old: &Status, new: &Status, condition: &Condition) -> bool {

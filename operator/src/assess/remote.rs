@@ -23,16 +23,22 @@ const EXCHANGE: &str = "Next: send status.localMembers to their administrators, 
     entries into spec.members";
 
 /// The state of a remote replica, and its cause.
-pub(super) fn judged(situation: &Situation<'_>, ordinal: u32) -> (MemberState, String) {
+pub(super) fn judged(
+    situation: &Situation<'_>,
+    ordinal: u32,
+    conviction: Option<&String>,
+) -> (MemberState, String) {
     let facts = situation.observed.facts();
     let (state, cause) = if situation.member_keys(ordinal).is_none() {
         let cause = "it runs elsewhere and is not a member yet. Next: see the condition \
                      MembersAgree";
         (MemberState::Pending, cause)
-    } else if facts.convicted().contains(&ordinal) {
-        let cause = "it runs elsewhere and signed conflicting messages. Next: tell its \
-                     administrator, and agree on a replacement";
-        (MemberState::Convicted, cause)
+    } else if let Some(grounds) = conviction {
+        let cause = format!(
+            "it runs elsewhere, and {grounds}. Next: tell its administrator, and agree on a \
+             replacement"
+        );
+        return (MemberState::Convicted, cause);
     } else if facts.diverged().contains(&ordinal) {
         let cause = "it runs elsewhere, and its app responded differently from the others. Next: \
                      compare the app's version and settings with its administrator";

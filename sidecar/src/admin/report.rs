@@ -119,6 +119,7 @@ impl Reporter {
             counters: telemetry.counters(),
             observations: telemetry.observations(),
             divergences: self.divergences(telemetry),
+            evidence: telemetry.evidence_report(),
             ..Status::default()
         };
         if let Some(standing) = &snapshot.standing {

@@ -109,6 +109,12 @@ pub(crate) const COMPARED_SEQUENCES: u64 = 3 * WINDOW;
 /// What the answers kept for that may take.
 pub(crate) const COMPARED_BYTES: usize = 4 << 20;
 
+/// The evidence files that a replica keeps: twice the largest membership.
+pub(crate) const EVIDENCE_FILES: usize = 64;
+
+/// What their contents may take in `/status`, of which the operator reads 1 MiB.
+pub(crate) const REPORTED_EVIDENCE_BYTES: usize = 256 << 10;
+
 /// The most entries in one directory of a `Directory` app, and in the listing of a snapshot.
 pub(crate) const DIRECTORY_ENTRIES: usize = 500_000;
 

@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::Driver;
 use super::approval::Proposal;
+use crate::storage::evidence::EvidenceStore;
 use crate::submission::AppHealth;
 
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.
@@ -26,6 +27,7 @@ pub(crate) struct Term {
     pub(crate) health: watch::Receiver<AppHealth>,
     /// The data directory, whose format changes with the first RECONFIGURE.
     pub(crate) data: Option<PathBuf>,
+    pub(crate) evidence: Option<EvidenceStore>,
     pub(crate) backlog: Backlog,
 }
 
@@ -55,6 +57,7 @@ impl Term {
             superseded: watch::channel(false).1,
             health: watch::channel(AppHealth::default()).1,
             data: None,
+            evidence: None,
             backlog: Backlog::default(),
         }
     }

@@ -71,8 +71,10 @@ fn find(driver: &Driver, about: &About, name: &str) -> Result<Reply, Problem> {
             TEXT,
         )),
         "checkpoint" => checkpoint(driver),
+        "evidence" => Ok(evidence_list(about)),
         _ => match name.split_once('/') {
             Some(("tile", _)) => tile(driver, name),
+            Some(("evidence", name)) => evidence(about, name),
             Some(("proof", hashes)) => proof(driver, hashes),
             Some((kind @ ("configuration" | "epoch"), number)) => ending(about, kind, number),
             Some(("consistency", sizes)) => consistency(driver, sizes),
@@ -95,14 +97,30 @@ fn service(driver: &Driver, about: &About) -> Reply {
     let noticed = about.telemetry.observations().into_iter();
     let noticed = noticed
         .filter_map(|it| Some(json!({"kind": it.kind, "replica": it.replica?, "count": it.count})));
-    let document = json!({
+    let mut document = json!({
         "replica": about.replica.0,
         "faults": driver.membership().f(),
         "maxBodyBytes": about.max_body_bytes,
         "ports": about.ports,
         "noticed": noticed.collect::<Vec<_>>(),
     });
+    let evidence = about.telemetry.evidence();
+    if !evidence.is_empty() {
+        document["evidence"] = json!(evidence);
+    }
     reply::document(document.to_string(), "application/json")
+}
+
+fn evidence_list(about: &About) -> Reply {
+    let document = json!({"evidence": about.telemetry.evidence()});
+    reply::document(document.to_string(), "application/json")
+}
+
+fn evidence(about: &About, name: &str) -> Result<Reply, Problem> {
+    let text = about.telemetry.evidence_file(name).ok_or_else(|| {
+        missing("This replica has no such evidence file. /.well-known/byzantine/evidence lists its files.")
+    })?;
+    Ok(reply::document(text.to_string(), TEXT))
 }
 
 /// Rule 38: the proof that ends a configuration or an epoch.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_consensus::limits::{WINDOW, extended_frame_bytes, frame_bytes};
-use byzantine_consensus::{Authority, Keys, Members, Record};
+use byzantine_consensus::{Authority, Keys, Members, Record, Sequence};
 use byzantine_proof::{Chain, Configuration, Membership, ReplicaId};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -22,6 +22,7 @@ use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
 use crate::peers::{BodyLinks, Neighbourhood, PeerEvents, Peers, guest_id};
 use crate::storage::directory;
+use crate::storage::evidence::EvidenceStore;
 use crate::storage::keystore::Keystore;
 use crate::submission::{Driver, Submission};
 
@@ -90,6 +91,8 @@ impl Foundation {
         stores.ledger.follow(&chain)?;
         self.rules.follow(&self.config, &chain)?;
         stores.telemetry.metrics().configure(current);
+        let (before, after) = (known.current().membership(), current.membership());
+        stores.telemetry.forget_replaced(before, after);
         let (keys, member) = keys_for(&self.config, &chain)?;
         let memory = Memory {
             blobs: Arc::clone(&stores.blobs),
@@ -98,6 +101,7 @@ impl Foundation {
             mark: self.config.keys.join(directory::VOTE_MARK),
             replica: self.replica,
             configuration: current.number(),
+            start: Sequence(chain.start()),
             member,
         };
         let journal = memory.open(&stores.ledger, &stores.telemetry)?;
@@ -161,6 +165,7 @@ impl Opened<'_> {
             superseded: superseded.subscribe(),
             health: shared.health.clone(),
             data: Some(seat.foundation.config.data.clone()),
+            evidence: Some(seat.evidence()),
             backlog: inherited.backlog,
         };
         let mut term = Term {
@@ -241,6 +246,12 @@ impl Seat<'_> {
     fn authority(&self, membership: &Membership) -> Arc<dyn Authority> {
         let (vote, cosigner) = (self.keys.vote.clone(), self.keys.cosigner.clone());
         Arc::new(Keys::new(membership.clone(), vote, cosigner))
+    }
+
+    fn evidence(&self) -> EvidenceStore {
+        let Foundation { config, stores, .. } = self.foundation;
+        let telemetry = Arc::clone(&stores.telemetry);
+        EvidenceStore::open(&config.data, self.chain.clone(), telemetry)
     }
 
     fn behavior(&self) -> Behavior {

@@ -11,7 +11,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_consensus::{Abstention, Record, Sequence};
+use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::{Abstention, Record, Sequence, View};
 use byzantine_proof::ReplicaId;
 
 use crate::driver::{JournalLog, Opening};
@@ -39,6 +40,8 @@ pub(crate) struct Memory {
     pub(crate) blobs: Arc<BlobStore>,
     /// The number of the configuration that it is in.
     pub(crate) configuration: u64,
+    /// The last sequence before that configuration.
+    pub(crate) start: Sequence,
     /// Whether it has a vote there.
     pub(crate) member: bool,
 }
@@ -97,18 +100,15 @@ impl Memory {
     }
 
     /// Rule 39: replaces the journal of an earlier configuration atomically. The ledger has what it
-    /// had certified. An abstention starts over: the keys may be from a backup, and the lost votes
-    /// may have been cast in this configuration.
+    /// had certified.
     fn begin_configuration(
         &self,
         mut log: JournalLog,
         old: &[Record],
         ledger: Sequence,
     ) -> Result<(JournalLog, Vec<Record>), SidecarError> {
-        let last = old.iter().rfind(|it| matches!(it, Record::Abstaining(_)));
-        let abstains = matches!(last, Some(Record::Abstaining(Some(_))));
-        let records =
-            Vec::from_iter(abstains.then_some(Record::Abstaining(Some(Abstention::Unbounded))));
+        let abstention = inherited_abstention(old, ledger, self.start);
+        let records = Vec::from_iter(abstention.map(|it| Record::Abstaining(Some(it))));
         log.compact(&[&[Record::Base(ledger)], &records[..]].concat())?;
         self.mark().map(|()| (log, records))
     }
@@ -153,6 +153,22 @@ impl Memory {
     }
 }
 
+/// Rule 39: how a replica begins the configuration after `start`. An abstention starts over: the keys
+/// may be from a backup, and the lost votes may have been cast in this configuration.
+///
+/// It can have cosigned beyond `start` only if more than f replicas are faulty and have forked the log.
+/// Cosignatures do not name the configuration, so cosigning those sequences again would convict it.
+fn inherited_abstention(old: &[Record], ledger: Sequence, start: Sequence) -> Option<Abstention> {
+    if ledger > start {
+        let (sequence, view) = (ledger + WINDOW, View(0));
+        return Some(Abstention::Until { sequence, view });
+    }
+    let last = old.iter().rfind(|it| matches!(it, Record::Abstaining(_)));
+    let is_beyond = |it: &Record| matches!(it, Record::Attested(own) if own.sequence > start);
+    let abstains = matches!(last, Some(Record::Abstaining(Some(_)))) || old.iter().any(is_beyond);
+    abstains.then_some(Abstention::Unbounded)
+}
+
 /// Rule 30: what is missing between the ledger and a journal. Each start writes a base too, since
 /// a crash may leave the ledger ahead of the journal.
 fn gap(records: &[Record], ledger: Sequence) -> Option<String> {
@@ -175,7 +191,28 @@ fn is_blank(journal: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_consensus::Attestation;
+    use byzantine_proof::{Cosignature, Digest, Signature};
+
     use super::*;
+
+    /// Two liars of four let replica X cosign sequence 16, and end the configuration at 15 with
+    /// replica Y. If the members stay the same, so does the origin of X's next cosignature.
+    #[test]
+    fn a_replica_that_cosigned_beyond_the_end_of_its_configuration_abstains() {
+        let begins = |attested, ledger| {
+            let own = Record::Attested(Attestation {
+                sequence: Sequence(attested),
+                tree: (1, Digest::of(b"root")),
+                cosignature: Cosignature::new(0, Signature::from_bytes([0; 64])),
+            });
+            inherited_abstention(&[own], Sequence(ledger), Sequence(15))
+        };
+        assert_eq!([begins(15, 14), begins(15, 15)], [None, None]);
+        assert_eq!(begins(16, 14), Some(Abstention::Unbounded));
+        let (sequence, view) = (Sequence(60) + WINDOW, View(0));
+        assert_eq!(begins(61, 60), Some(Abstention::Until { sequence, view }));
+    }
 
     #[test]
     fn a_journal_that_goes_on_from_the_ledger_is_whole() {

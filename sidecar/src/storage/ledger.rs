@@ -7,6 +7,7 @@
 
 mod configuration;
 mod entry;
+mod forks;
 mod history;
 mod index;
 mod open;

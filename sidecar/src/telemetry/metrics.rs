@@ -10,7 +10,7 @@ use prometheus::{
 };
 use strum::VariantArray;
 
-use super::status::DirectoryStatus;
+use super::status::{DirectoryStatus, EvidenceStatus};
 
 /// Seconds: from a fraction of a loopback round trip to an app at its limit.
 const SECONDS: [f64; 16] = [
@@ -41,6 +41,7 @@ pub struct Metrics {
     pub(crate) divergences: IntCounterVec,
     pub(crate) verdicts: IntCounter,
     pub(crate) equivocations: IntCounterVec,
+    convicted: IntGaugeVec,
     pub(crate) rejections: IntCounterVec,
     directory_certified_ordinal: IntGauge,
     directory_differs: IntGauge,
@@ -111,6 +112,12 @@ impl Metrics {
                 "Proofs that a replica signed two conflicting votes, by replica.",
                 "replica",
             )?,
+            convicted: make.gauges(
+                "convicted",
+                "1 while this replica holds an evidence file against a member's current key, by \
+                 replica.",
+                "replica",
+            )?,
             rejections: make.counters(
                 "rejections_total",
                 "Peer messages that were rejected, by kind.",
@@ -170,6 +177,7 @@ impl Metrics {
             let replica = replica.to_string();
             self.divergences.with_label_values(&[&replica]);
             self.equivocations.with_label_values(&[&replica]);
+            self.convicted.with_label_values(&[&replica]);
         }
         for rejection in Rejection::VARIANTS {
             self.rejections
@@ -207,6 +215,16 @@ impl Metrics {
         self.directory_certified_ordinal.set(integer(certified));
         self.directory_differs
             .set(status.difference.is_some().into());
+    }
+
+    /// The series of removed members go to 0 as well.
+    pub(super) fn set_convicted(&self, membership: &Membership, evidence: &[EvidenceStatus]) {
+        let members = membership.ids().map(|id| id.0);
+        for replica in members.chain(evidence.iter().map(|it| it.replica)) {
+            let convicted = evidence.iter().any(|it| it.member && it.replica == replica);
+            let series = self.convicted.with_label_values(&[&replica.to_string()]);
+            series.set(convicted.into());
+        }
     }
 
     /// Where the journal's syncs are timed.

@@ -47,6 +47,11 @@ impl Observations {
         }
     }
 
+    pub(super) fn forget_equivocation(&mut self, replica: u8) {
+        let forgotten = (ObservationKind::Equivocation, Some(replica));
+        self.0.retain(|seen| (seen.kind, seen.replica) != forgotten);
+    }
+
     pub(super) fn list(&self) -> Vec<Observation> {
         let mut list = self.0.clone();
         list.sort_by_key(|seen| seen.last_unix_ms);

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use super::configuration_status::{ConfigurationStatus, SuccessorStatus};
+pub use super::convictions::EvidenceStatus;
 pub use super::directory_status::{DirectoryDifference, DirectoryStatus};
 pub use super::version_status::{AppVersionStatus, VersionPhase};
 
@@ -84,6 +85,9 @@ pub struct Status {
     pub observations: Vec<Observation>,
     /// Where an app's answer differed from the settled one, newest last.
     pub divergences: Vec<Divergence>,
+    /// The evidence files that it holds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evidence: Vec<EvidenceStatus>,
     /// While the replica is not a member yet: how that goes. Nothing above is known then but who
     /// it wants to be.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,6 +2,7 @@
 
 mod configuration;
 mod copied;
+mod evidence;
 mod http;
 mod journal;
 mod leaf;
@@ -25,6 +26,7 @@ pub type Check = fn(&[u8]);
 pub const DECODERS: [(&str, Check); 16] = [
     ("configuration", configuration::check),
     ("copied", copied::check),
+    ("evidence", evidence::check),
     ("http", http::check),
     ("journal", journal::check),
     ("leaf", leaf::check),

@@ -6,6 +6,7 @@
 mod agreement;
 mod blame;
 mod configurations;
+mod convictions;
 mod cosignatures;
 mod history;
 mod judgements;
@@ -72,6 +73,7 @@ pub struct Checks {
     pub groups: Vec<Group>,
     /// By configuration.
     votes: BTreeMap<(usize, ReplicaId), Votes>,
+    signatures: convictions::Signatures,
     ordered: BTreeMap<(usize, Sequence), order::Ordered>,
     /// The last sequence that a correct replica cosigned in each configuration.
     cosigned_in: BTreeMap<usize, Sequence>,

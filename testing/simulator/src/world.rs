@@ -12,6 +12,7 @@ mod lie;
 mod links;
 mod transition;
 mod watch;
+mod witness;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use byzantine_consensus::{Event, ReplicaId};
+use byzantine_evidence::Witness;
 use byzantine_proof::Chain;
 
 use crate::adversary::{Attack, Heard};
@@ -144,6 +146,10 @@ struct World {
     attack: Option<Box<dyn Attack>>,
     lie_random: Random,
     heard: Heard,
+    /// One for each configuration in which somebody is faulty.
+    witnesses: BTreeMap<usize, Witness>,
+    /// A correct replica that one of them has convicted.
+    misjudged: Option<Violation>,
     /// Which twin each member talks to.
     sides: Vec<bool>,
     healed_at: Option<u64>,
@@ -198,6 +204,8 @@ impl World {
             days: 0,
             ahead: false,
             injected: 0,
+            witnesses: BTreeMap::new(),
+            misjudged: None,
             places: Vec::new(),
             checks,
             trace,
@@ -322,6 +330,7 @@ impl World {
         };
         self.places[slot].busy_until = self.now + busy;
         self.carry_out(slot, &mut turn, busy);
+        self.misjudged.take().map_or(Ok(()), Err)?;
         if let Some(ended) = turn.ended {
             self.crash(slot, ended == Ended::PowerFailed);
         }

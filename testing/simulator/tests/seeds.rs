@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use byzantine_simulator::AttackKind;
 use byzantine_simulator::plan::Options;
 use byzantine_simulator::seeds::read;
 use byzantine_simulator::world::run;
@@ -35,4 +36,18 @@ fn two_runs_of_a_seed_are_equal_event_by_event() {
         );
         assert_eq!(first.counts, second.counts);
     }
+}
+
+#[test]
+fn liars_that_equivocate_are_convicted_and_nobody_else_is() {
+    let convicts = |seed: &u64| {
+        let options = Options {
+            attack: Some(AttackKind::parse("equivocate").unwrap()),
+            ..Options::swarm(*seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "seed {seed}");
+        report.counts.contains_key("convicted")
+    };
+    assert!((0..10).filter(convicts).count() > 0);
 }

@@ -8,6 +8,7 @@ use byzantine_consensus::limits::{
     EXTENDED_REQUEST_BYTES, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME, PROMISE_FRAME,
     REQUEST_BYTES, SEQUENCES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
+use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
 
 use super::*;
 
@@ -76,6 +77,11 @@ fn of_agreement() -> Vec<Row> {
             format!("votes for a window of {SEQUENCES} sequences"),
             SEQUENCES * REPLICAS * (LIST_FRAME + PROMISE_FRAME),
             "later ones are ignored, and requested when the window has moved",
+        ),
+        (
+            "signed votes that may become evidence".into(),
+            usize::try_from(WITNESSED_SEQUENCES).unwrap() * REPLICAS * LIST_FRAME,
+            "the oldest are forgotten",
         ),
         (
             "requests in the window's batches".into(),
@@ -150,7 +156,20 @@ fn page() -> String {
         + &backpressure()
         + &others()
         + &reconfiguration()
+        + &evidence()
         + &directories()
+}
+
+fn evidence() -> String {
+    format!(
+        "\n## Evidence\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | an [evidence file](../guides/evidence.md) | {} KiB | refused before it is parsed |\n\
+         | files that a replica keeps | one for each convicted key, {EVIDENCE_FILES} in all | no more are kept until some are moved away |\n\
+         | their contents in `/status` | {} KiB | the others are listed without contents |\n\
+         | votes that a replica compares | {WITNESSED_SEQUENCES} sequences around its last certified one, in its view and the two adjacent ones | other conflicts go unnoticed |\n",
+        MAX_EVIDENCE_BYTES >> 10,
+        REPORTED_EVIDENCE_BYTES >> 10,
+    )
 }
 
 fn long_fields() -> String {

@@ -10,6 +10,7 @@ mod differential;
 mod directory;
 mod directory_transfer;
 mod doctor;
+mod evidence;
 mod failover;
 mod faults;
 mod flips;

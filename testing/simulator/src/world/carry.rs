@@ -51,6 +51,10 @@ impl World {
     }
 
     pub(super) fn send(&mut self, from: usize, to: ReplicaId, frame: &Rc<Frame>, delay: u64) {
+        // A correct replica's frames are witnessed once, and a liar's for each recipient.
+        if !self.is_correct(from) {
+            self.witness(from, frame);
+        }
         let passes = |to: &usize| !self.network.sieves_out(*to, frame);
         let Some(to) = self.route(from, to).filter(passes) else {
             return;

@@ -77,7 +77,11 @@ impl World {
         Violation::unless(fits, "wire", || {
             format!("{} cannot be read back", describe(frame))
         })?;
-        self.checks.sent(node.speaker(), frame)
+        let (by, epoch) = (node.speaker(), node.role.config.membership.epoch());
+        self.checks.sent(by, frame)?;
+        self.checks.signed(by, epoch, frame)?;
+        self.witness(slot, frame);
+        Ok(())
     }
 
     fn notices(&mut self, slot: usize, notice: &Notice, turn: &Turn) -> Result<(), Violation> {

@@ -1,0 +1,20 @@
+//! Evidence files: signed messages that prove a fault to anyone who has the membership.
+//!
+//! A [`Witness`] finds conflicting votes among a replica's messages. [`Evidence`] is the file, and
+//! [`Evidence::verify`] computes whom it convicts; a file never states that itself. Nothing here
+//! uses files, sockets, clocks or randomness. `docs/guides/evidence.md` specifies the format.
+
+mod error;
+mod file;
+mod statement;
+mod trust;
+mod verdict;
+mod verify;
+mod witness;
+
+pub use error::{FormatError, VerifyError};
+pub use file::{DoubleCertificate, DoubleVote, Evidence, Fork, MAX_EVIDENCE_BYTES};
+pub use statement::{Slot, Statement};
+pub use trust::Trust;
+pub use verdict::{Culprit, Offense, Verdict};
+pub use witness::{WITNESSED_SEQUENCES, Witness};

@@ -1,0 +1,97 @@
+//! The replicas that this one holds evidence against, with the files.
+
+use std::sync::Arc;
+
+use byzantine_evidence::{Culprit, Verdict};
+use byzantine_proof::Membership;
+use serde::{Deserialize, Serialize};
+
+use crate::config::limits::{EVIDENCE_FILES, REPORTED_EVIDENCE_BYTES};
+
+/// An evidence file that a replica holds. The rest is its claim until `lines` are verified.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct EvidenceStatus {
+    /// The name under which the gateway serves it.
+    pub name: String,
+    /// The number of the convicted replica.
+    pub replica: u8,
+    /// The epoch in which that replica signed the messages.
+    pub epoch: u64,
+    /// Whether the current membership still lists its key.
+    pub member: bool,
+    /// What the file proves, as a sentence.
+    pub finding: String,
+    /// The lines of the file; only in `/status`, and only against current members.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lines: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Convictions(Vec<Conviction>);
+
+#[derive(Debug)]
+struct Conviction {
+    culprit: Culprit,
+    status: EvidenceStatus,
+    text: Arc<str>,
+}
+
+impl Convictions {
+    /// Returns the file's name, unless that key is convicted already or the list is full.
+    pub(super) fn add(
+        &mut self,
+        culprit: Culprit,
+        verdict: &Verdict,
+        text: &str,
+    ) -> Option<String> {
+        let known = self.0.iter().any(|it| it.culprit == culprit);
+        if known || self.0.len() >= EVIDENCE_FILES {
+            return None;
+        }
+        let (replica, epoch) = (culprit.replica.0, verdict.epoch);
+        let name = format!("replica-{replica}-epoch-{epoch}.evidence");
+        self.0.push(Conviction {
+            culprit,
+            status: EvidenceStatus {
+                name: name.clone(),
+                replica,
+                epoch,
+                finding: verdict.to_string(),
+                ..EvidenceStatus::default()
+            },
+            text: text.into(),
+        });
+        Some(name)
+    }
+
+    pub(super) fn follow(&mut self, membership: &Membership) {
+        for conviction in &mut self.0 {
+            conviction.status.member = conviction.culprit.is_in(membership);
+        }
+    }
+
+    pub(super) fn list(&self) -> Vec<EvidenceStatus> {
+        self.0.iter().map(|it| it.status.clone()).collect()
+    }
+
+    /// The list with the files against current members, as far as they fit into a report.
+    pub(super) fn report(&self) -> Vec<EvidenceStatus> {
+        let mut room = REPORTED_EVIDENCE_BYTES;
+        let with_lines = |it: &Conviction| {
+            let mut status = it.status.clone();
+            if status.member && it.text.len() <= room {
+                room -= it.text.len();
+                status.lines = it.text.lines().map(str::to_owned).collect();
+            }
+            status
+        };
+        self.0.iter().map(with_lines).collect()
+    }
+
+    pub(super) fn file(&self, name: &str) -> Option<Arc<str>> {
+        let found = self.0.iter().find(|it| it.status.name == name)?;
+        Some(Arc::clone(&found.text))
+    }
+}
