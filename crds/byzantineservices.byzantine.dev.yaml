@@ -465,7 +465,7 @@ spec:
                       Number of replicas that must sign a proof, from 2f+1 to n-f. Defaults to the ordering
                       quorum, which is 2f+1 with 3f+1 replicas.
                     maximum: 15.0
-                    minimum: 3.0
+                    minimum: 1.0
                     type: integer
                   requestTimeout:
                     default: 2s
@@ -483,9 +483,11 @@ spec:
                   rule: self.checkpointInterval == oldSelf.checkpointInterval
               faultTolerance:
                 default: 1
-                description: Number of replicas that may crash or be malicious at the same time (f).
+                description: |-
+                  Number of replicas that may crash or be malicious at the same time (f). 0 makes a single
+                  provider: one replica, whose signature nobody else has checked.
                 maximum: 7.0
-                minimum: 1.0
+                minimum: 0.0
                 type: integer
               http:
                 default:
@@ -895,9 +897,9 @@ spec:
                 - message: proofs.namespace is immutable because it is signed in every proof; create a new service
                   rule: has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)
               replicas:
-                description: Number of replicas (n). Must be at least 3f+1, which is the default.
+                description: Number of replicas (n). Must be at least 3f+1, which is the default. With f = 0 it must be 1.
                 maximum: 22.0
-                minimum: 4.0
+                minimum: 1.0
                 type: integer
               rollout:
                 default:
@@ -1710,6 +1712,10 @@ spec:
               rule: self.keyGeneration >= oldSelf.keyGeneration
             - message: 'replicas: tolerating f = faultTolerance faulty replicas requires at least 3f+1 replicas; increase replicas, omit it, or lower faultTolerance'
               rule: '!has(self.replicas) || self.replicas >= 3 * self.faultTolerance + 1'
+            - message: 'replicas: a service that tolerates no fault has one replica; omit replicas, or increase faultTolerance'
+              rule: self.faultTolerance > 0 || !has(self.replicas) || self.replicas == 1
+            - message: faultTolerance cannot be lowered to 0 because the one replica that stays may lack part of the log; create a new service
+              rule: self.faultTolerance > 0 || oldSelf.faultTolerance == 0
             - message: 'consensus.replyQuorum: a proof needs at least 2f+1 signers to be safe, and at most n-f so that f faulty replicas cannot block responses; choose from that range, or omit it'
               rule: '!has(self.consensus) || !has(self.consensus.replyQuorum) || (self.consensus.replyQuorum >= 2 * self.faultTolerance + 1 && self.consensus.replyQuorum <= (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) - self.faultTolerance)'
             - message: 'overrides: replicas are numbered from 0 to n-1; use an ordinal in that range'
@@ -1725,7 +1731,7 @@ spec:
             - message: 'members: a replica that runs elsewhere cannot have an override; remove it from overrides'
               rule: '!has(self.members) || !has(self.overrides) || self.members.all(m, self.overrides.all(o, o.ordinal != m.ordinal))'
             - message: 'members: at least one replica must run here; list only the replicas that run elsewhere'
-              rule: '!has(self.members) || size(self.members) < 4 || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)'
+              rule: '!has(self.members) || size(self.members) < 3 * self.faultTolerance + 1 || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)'
           status:
             default:
               observedGeneration: -1
@@ -1803,7 +1809,9 @@ spec:
                         type: string
                       trial:
                         default: 0
-                        description: Ordinal of the replica that tries the new version first.
+                        description: |-
+                          Ordinal of the replica that tries the new version first. A single provider has no trial, and
+                          names replica 1.
                         minimum: 0.0
                         type: integer
                       version:

@@ -23,7 +23,7 @@ pub(crate) fn proved(verified: &Facts<'_>, policy: &Policy) -> String {
         );
     }
     text.push_str("it does not prove\n");
-    for words in limits(verified) {
+    for words in limits(verified, policy) {
         let _ = writeln!(text, "  - {words}");
     }
     text.truncate(text.trim_end().len());
@@ -32,40 +32,51 @@ pub(crate) fn proved(verified: &Facts<'_>, policy: &Policy) -> String {
 
 /// One line for those who called and want the answer.
 pub(crate) fn summary(verified: &Facts<'_>, policy: &Policy) -> String {
+    let signers = if is_single(policy) {
+        "its only replica".to_owned()
+    } else {
+        let replicas = policy.cosigners().len();
+        format!("replicas {} of {replicas}", listed(verified.signers))
+    };
     format!(
-        "verified: {} answered {} as request {}.{} at {}, signed by replicas {} of {}",
+        "verified: {} answered {} as request {}.{} at {}, signed by {signers}",
         policy.origin().service(),
         verified.status,
         verified.sequence,
         verified.index,
         rfc3339(verified.time_ms),
-        listed(verified.signers),
-        policy.cosigners().len(),
     )
 }
 
+fn is_single(policy: &Policy) -> bool {
+    policy.cosigners().len() == 1
+}
+
 fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String); 6] {
-    let replicas = policy.cosigners().len();
-    let bytes = verified.body_bytes;
+    let (replicas, bytes) = (policy.cosigners().len(), verified.body_bytes);
+    let (by, clock) = if is_single(policy) {
+        let by = "its only replica, which cannot deny it later; no other replica has checked it";
+        (by.to_owned(), "that replica's clock")
+    } else {
+        let by = format!(
+            "replicas {} of {replicas}; {} are required, more than the number of faulty replicas \
+             that the service tolerates",
+            listed(verified.signers),
+            policy.quorum()
+        );
+        (by, "the replicas' agreed clock")
+    };
     [
         (
             "what",
             format!("{}; the body has {bytes} bytes", verified.decided),
         ),
         ("service", policy.origin().service().to_owned()),
-        (
-            "by",
-            format!(
-                "replicas {} of {replicas}; {} are required, more than the number of faulty \
-                 replicas that the service tolerates",
-                listed(verified.signers),
-                policy.quorum()
-            ),
-        ),
+        ("by", by),
         (
             "when",
             format!(
-                "{} by the replicas' agreed clock, as request {} of sequence {}",
+                "{} by {clock}, as request {} of sequence {}",
                 rfc3339(verified.time_ms),
                 verified.index,
                 verified.sequence
@@ -94,7 +105,7 @@ fn bound(freshness: Freshness) -> &'static str {
     }
 }
 
-fn limits(verified: &Facts<'_>) -> Vec<String> {
+fn limits(verified: &Facts<'_>, policy: &Policy) -> Vec<String> {
     let mut limits = match verified.freshness {
         Freshness::Unbound => {
             vec!["that this is the response to your request: it could be to any request"]
@@ -106,7 +117,12 @@ fn limits(verified: &Facts<'_>) -> Vec<String> {
         Freshness::OwnKey => Vec::new(),
     };
     limits.push("that it is still current: later requests may have changed the state");
-    limits.push("that the app is correct: only that the replicas agree on its response");
+    limits.push(if is_single(policy) {
+        "that the app gave this response: a single provider can sign anything, and only `byz audit \
+         --replay` checks it"
+    } else {
+        "that the app is correct: only that the replicas agree on its response"
+    });
     limits.push("response headers that are not certified, such as date and server");
     let names = verified.unchecked;
     let unchecked = names.iter().next().map(|_| {
@@ -185,7 +201,7 @@ pub(crate) fn proved_json(verified: &Facts<'_>, policy: &Policy) -> Value {
         "request": if verified.freshness == Freshness::Unbound { "not-compared" } else { "equal" },
         "freshness": freshness,
         "unchecked": verified.unchecked.iter().collect::<Vec<_>>(),
-        "doesNotProve": limits(verified),
+        "doesNotProve": limits(verified, policy),
     });
     if let Some(covered) = verified.legacy_covered {
         document["coveredRequestHeaders"] = covered.iter().collect();

@@ -100,7 +100,7 @@ pub(crate) struct RunArguments {
     /// The number of replicas [default: 3f+1]
     #[arg(long, value_name = "N")]
     replicas: Option<u32>,
-    /// The number of faulty replicas to tolerate, f [default: 1]
+    /// The number of faulty replicas to tolerate, f; 0 runs a single provider [default: 1]
     #[arg(long, value_name = "F")]
     faults: Option<u32>,
     /// The first gateway's port

@@ -173,7 +173,9 @@ impl<'a> Facts<'a> {
             let needed = (self.faults + 1).min(count(others.iter()));
             return count(saying) >= needed && self.participates(ordinal);
         }
-        count(saying) > self.faults
+        // A single provider has no witness, and its own word is all that the service rests on.
+        let is_alone = self.faults == 0 && others.is_empty();
+        count(saying) > self.faults || is_alone && self.members().next().is_some()
     }
 
     fn named(&self, names: impl Fn(&Report) -> BTreeSet<u32>) -> BTreeSet<u32> {

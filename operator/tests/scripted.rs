@@ -34,6 +34,8 @@ mod refusal;
 mod remote;
 #[path = "scripted/replay.rs"]
 mod replay;
+#[path = "scripted/single.rs"]
+mod single;
 #[path = "scripted/story.rs"]
 mod story;
 #[path = "scripted/switch.rs"]

@@ -94,6 +94,11 @@ pub enum SidecarError {
         directory: PathBuf,
         replica: u8,
     },
+    #[error("this is the service's only replica, and its data in {} is incomplete: {what}. No \
+             other replica has it, and signing again could contradict earlier responses, so \
+             nothing was changed; repair the disk, or see \
+             https://byzantine.dev/docs/guides/single-provider#lost-data", path.display())]
+    OnlyCopyLost { path: PathBuf, what: String },
     #[error("the ledger in {} is corrupt and cannot be quarantined: {source}; check that the \
              directory is writable, or move its contents away", path.display())]
     SetAside {

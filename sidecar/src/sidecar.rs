@@ -233,7 +233,7 @@ impl Foundation {
         behavior.pin(&config.keys)?;
         inputs_record::pin(&config)?;
         let foundation = Self {
-            stores: Stores::open(&config, &Arc::new(chain.at(0).membership().clone()))?,
+            stores: Stores::open(&config, &chain)?,
             replica: ReplicaId(config.replica),
             rules: Arc::new(rules),
             fingerprint: fingerprint(&config)?,
@@ -374,10 +374,13 @@ impl Foundation {
 
 impl Stores {
     /// The ledger belongs to the membership of epoch 0 for good.
-    fn open(config: &Config, membership: &Arc<Membership>) -> Result<Self, SidecarError> {
+    fn open(config: &Config, chain: &Chain) -> Result<Self, SidecarError> {
+        let membership = &Arc::new(chain.at(0).membership().clone());
+        let is_only_copy = config.replica == 0 && chain.current().membership().n() == 1;
+        let owner = (ReplicaId(config.replica), is_only_copy);
         let telemetry = Arc::new(Telemetry::new(membership)?);
         let room = Arc::new(RoomWatch::new(config.data.clone()));
-        let mut ledger = quarantine::ledger(&config.data, membership, ReplicaId(config.replica))?;
+        let mut ledger = quarantine::ledger(&config.data, membership, owner)?;
         if room.measure(0) != Room::Enough {
             ledger.compact()?;
         }

@@ -8,6 +8,7 @@ use crate::{Done, ci};
 const SEARCHES: &str = "
     schedules: {sim} swarm --n 4,4,5,4,6,4,7,4,9,4,10 --schedules 200000 --jobs 2 --from {seed}
     reconfigurations: {sim} swarm --reconfigure --with kill --schedules 100000 --jobs 2 --from {seed}
+    a single provider: {sim} swarm --n 1 --schedules 50000 --jobs 2 --from {seed}
     attacks: {sim} attack --all --n 4 --seeds 25 --measured 10
     built-in bugs: cargo xtask bugs
     models: cargo xtask models

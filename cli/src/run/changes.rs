@@ -48,6 +48,16 @@ impl Changes {
         let (size, wanted) = (Size::of(current.membership()), ours.size());
         let requested = record.requested_size.unwrap_or(record.identity.size());
         let resizes = wanted != requested && wanted != size;
+        if resizes && wanted.faults == 0 {
+            return Err(CliError::Option {
+                option: "--faults",
+                given: "0".to_owned(),
+                why: "a replicated service cannot become a single provider, because the one \
+                      replica that stays may lack part of the log"
+                    .to_owned(),
+                next: "use the earlier value, or create a new service with --data DIR".to_owned(),
+            });
+        }
         record.resize(size, if resizes { requested } else { wanted });
         let settings = merged(current.http(), &before, now);
         let is_local_equal =

@@ -81,6 +81,11 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
 fn too_few_replicas(spec: &Spec) -> CliError {
     let fewest = spec.fewest_replicas();
     let (faulty, alternative) = match spec.fault_tolerance {
+        0 => ("no faulty replica".to_owned(), "omit the option"),
+        1 if spec.replica_count() == 1 => {
+            let single = "add --faults 0 for a single provider";
+            ("1 faulty replica".to_owned(), single)
+        }
         1 => ("1 faulty replica".to_owned(), "omit the option"),
         faults => (format!("{faults} faulty replicas"), "lower --faults"),
     };

@@ -157,6 +157,9 @@ impl Watcher {
         let gateway = |replica| format!("http://127.0.0.1:{}", gateway_port(self.port, replica));
         let gateways: Vec<String> = (0..members.n()).map(gateway).collect();
         let (first, policy) = (&gateways[0], self.policy.display());
+        if members.n() == 1 {
+            return self.single_ready_text(first);
+        }
         let others = gateways[1..].join(" ");
         format!(
             "ready: {} is serving on {} gateways and tolerates {} faulty of {} replicas\n  \
@@ -171,6 +174,19 @@ impl Watcher {
             members.f(),
             members.n(),
             self.data.display(),
+        )
+    }
+
+    fn single_ready_text(&self, gateway: &str) -> String {
+        let (name, policy, data) = (&self.name, self.policy.display(), self.data.display());
+        format!(
+            "ready: {name} is serving as a single provider, and tolerates no fault\n  \
+             gateway   {gateway}\n  \
+             page      {gateway}/.well-known/byzantine/\n  \
+             call      byz call {gateway}/ --policy {policy}\n  \
+             status    byz status --data {data}\n  \
+             A proof shows what this replica signed, not that the response is right; \
+             `byz audit --replay` checks that."
         )
     }
 

@@ -54,6 +54,10 @@ fn headline(statuses: &[Option<Status>]) -> String {
     } else {
         "NO QUORUM"
     };
+    if any.members == 1 {
+        let (service, single) = (&any.service, "a single provider, which tolerates no fault");
+        return format!("{service}: {state}\n{ready} of 1 replica ready; {single}\n");
+    }
     format!(
         "{}: {state}\n{ready} of {} replicas ready, {} needed; {} more may fail (f = {}); {} \
          signatures per proof\n",

@@ -85,6 +85,14 @@ async function start() {
 function showSummary({ service, replicas, quorum }, { faults }) {
   document.title = `${service} · verified responses`
   write('service', ...service.split(/(?=\.)/).flatMap((label) => [label, element('wbr', '')]))
+  if (replicas.length === 1) {
+    write(
+      'summary',
+      'This service is a single provider. Your browser checks that its only replica signed each response. ',
+      'That binds the provider to the response, and does not show that the response is right.',
+    )
+    return
+  }
   write(
     'summary',
     `This service runs on ${replicas.length} replicas, of which ${faults} may crash or be malicious. `,
@@ -272,13 +280,14 @@ function bodyText(body) {
 
 function drawProof({ sequence, index, path, checkpoint, signers, proof }) {
   const [, , root] = checkpoint.split('\n')
+  const by = signers.length === 1 ? 'its only replica' : `replicas ${listed(signers)}`
   const node = (className, ...content) => element('li', className, element('span', '', ...content))
   write(
     'tree',
     node('', `Response to request ${sequence}.${index}`),
     ...path.map(({ hash, side }) => node(side, short(hash))),
     node('', 'Root of the log: ', short(root)),
-    node('good', `✓ Signed by replicas ${listed(signers)}`),
+    node('good', `✓ Signed by ${by}`),
   )
   write('proof-text', proof)
 }

@@ -78,6 +78,14 @@ test('an equivocating replica is named, with its evidence file', PATIENT, async 
   assert.match(await file.text(), /^byzantine-evidence\/v1\nkind double-vote\n/)
 })
 
+test('a single provider is verified, and called what it is', PATIENT, async (t) => {
+  const { servers } = await startWallet(t, '--faults', '0')
+  const page = await open(t, servers[0])
+  await openAccount(page, 'ada')
+  assert.match(await page.textContent('#summary'), /single provider.*does not show that/)
+  assert.match(await page.textContent('#tree'), /Signed by its only replica/)
+})
+
 test('a killed gateway is passed over and named', PATIENT, async (t) => {
   const wallet = await startWallet(t)
   const page = await open(t, wallet.servers[0])

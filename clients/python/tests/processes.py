@@ -45,14 +45,14 @@ class Process:
 
 
 class Service:
-    def __init__(self, process, data, port):
-        self.process, self.data, self.port = process, data, port
-        self.servers = [f"http://127.0.0.1:{port + PORT_STEP * replica}" for replica in REPLICAS]
+    def __init__(self, process, data, port, replicas=REPLICAS):
+        self.process, self.data, self.port, self.replicas = process, data, port, replicas
+        self.servers = [f"http://127.0.0.1:{port + PORT_STEP * replica}" for replica in replicas]
         self.wait_until_ready()
         self.policy = byzantine.Policy.read(data / "policy")
 
     def wait_until_ready(self):
-        self.process.until("all replicas are ready", lambda: all(map(self._is_ready, REPLICAS)))
+        self.process.until("all are ready", lambda: all(map(self._is_ready, self.replicas)))
 
     def kill(self, replica):
         """SIGKILL to a sidecar. `byz run` starts it again, up to four times in a minute."""
@@ -91,11 +91,11 @@ class Service:
 
 
 @contextmanager
-def byz_run(*arguments, data=None):
+def byz_run(*arguments, data=None, replicas=REPLICAS):
     with tempfile.TemporaryDirectory() as home:
         data, port = (data or Path(home, "data")).resolve(), free_ports(PORT_STEP * len(REPLICAS))
         with running(program("byz"), "run", "--port", port, "--data", data, *arguments) as process:
-            yield Service(process, data, port)
+            yield Service(process, data, port, replicas)
 
 
 @contextmanager

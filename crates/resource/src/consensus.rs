@@ -11,7 +11,7 @@ use crate::text::DurationText;
 pub struct Consensus {
     /// Number of replicas that must sign a proof, from 2f+1 to n-f. Defaults to the ordering
     /// quorum, which is 2f+1 with 3f+1 replicas.
-    #[schemars(range(min = 3, max = 15))]
+    #[schemars(range(min = 1, max = 15))]
     pub reply_quorum: Option<u32>,
     /// How long a request may wait to be committed before a replica starts a view change.
     #[schemars(extend("format" = "duration from 10ms to 24h"))]

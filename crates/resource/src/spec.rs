@@ -30,13 +30,14 @@ const MAX_REPLY_QUORUM: u32 = 15;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Spec {
-    /// Number of replicas that may crash or be malicious at the same time (f).
+    /// Number of replicas that may crash or be malicious at the same time (f). 0 makes a single
+    /// provider: one replica, whose signature nobody else has checked.
     #[serde(default = "default_faults")]
-    #[schemars(range(min = 1, max = MAX_FAULTS))]
+    #[schemars(range(min = 0, max = MAX_FAULTS))]
     pub fault_tolerance: u32,
-    /// Number of replicas (n). Must be at least 3f+1, which is the default.
+    /// Number of replicas (n). Must be at least 3f+1, which is the default. With f = 0 it must be 1.
     #[serde(default)]
-    #[schemars(range(min = 4, max = MAX_REPLICAS))]
+    #[schemars(range(min = 1, max = MAX_REPLICAS))]
     pub replicas: Option<u32>,
     /// Increase to rotate the keys of all replicas, which starts a new epoch. Cannot be decreased.
     /// `byz run` ignores it.

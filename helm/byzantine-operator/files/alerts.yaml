@@ -53,6 +53,7 @@ groups:
             <= max by (namespace, byzantine_dev_service) (
                  count by (namespace, byzantine_dev_service, pod) (byzantine_divergences_total))
              - quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance)
+          unless quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance) == 0
         for: 2m
         labels: {severity: warning}
         annotations:

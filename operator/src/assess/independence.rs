@@ -7,6 +7,9 @@ use super::{Picture, Reason, Verdict};
 /// Whether replicas share a node, a zone or an image that may change under them.
 pub(super) fn independent(picture: &Picture<'_>) -> Verdict {
     let f = picture.situation.sizes.faults;
+    if picture.situation.sizes.replicas == 1 {
+        return images(picture);
+    }
     if let Some((node, count)) = most_shared(&nodes(picture)).filter(|(_, count)| *count > f) {
         let message = format!(
             "{count} replicas run on node {node}, but only {f} may fail at a time. Next: add nodes"

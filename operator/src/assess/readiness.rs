@@ -153,6 +153,10 @@ pub(super) fn quorum(picture: &Picture<'_>) -> Verdict {
         );
         return Verdict::no(Reason::TooFewReplicas, message);
     }
+    if n == 1 {
+        let message = "the only replica is serving; as a single provider, it tolerates no fault";
+        return Verdict::yes(Reason::QuorumHealthy, message);
+    }
     if picture.unwell() >= f {
         let message = format!(
             "requests are being ordered, but {} of {n} replicas are unhealthy and faultTolerance \

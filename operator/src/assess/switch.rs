@@ -74,6 +74,9 @@ pub(super) fn under_way(picture: &Picture<'_>) -> Option<Verdict> {
             "replica {} is trying the new version; the others continue to serve requests",
             attempt.trial
         ),
+        (Stage::Pausing, Some(next)) if picture.situation.sizes.replicas == 1 => {
+            reconfiguration::ordering(picture, next)
+        }
         (Stage::Pausing, Some(next)) => {
             format!(
                 "the trial passed; {}",

@@ -27,7 +27,8 @@ pub struct SwitchStatus {
     pub generation: i64,
     /// Number of the configuration in which the attempt began.
     pub configuration: u64,
-    /// Ordinal of the replica that tries the new version first.
+    /// Ordinal of the replica that tries the new version first. A single provider has no trial, and
+    /// names replica 1.
     pub trial: u32,
     /// Why the new version failed.
     #[serde(skip_serializing_if = "String::is_empty")]

@@ -13,9 +13,14 @@ pub fn disruption_budget(subject: Subject<'_>) -> Object {
 
 /// The budget of a membership with that many replicas.
 pub(crate) fn budget_for(subject: Subject<'_>, replicas: u32) -> Object {
+    // A single provider must not block a drain. Without a healthy pod, its budget would allow none.
+    let unhealthy = match replicas {
+        1 => "AlwaysAllow",
+        _ => "IfHealthyBudget",
+    };
     let spec = json!({
         "minAvailable": replicas.saturating_sub(1),
-        "unhealthyPodEvictionPolicy": "IfHealthyBudget",
+        "unhealthyPodEvictionPolicy": unhealthy,
         "selector": {"matchLabels": names::selector(&subject.name())},
     });
     let body = json!({"metadata": subject.metadata(), "spec": spec});

@@ -108,15 +108,20 @@ fn begin(
     let primary = facts.view().map(|(_, primary)| primary);
     let backups = members.filter(|it| Some(*it) != primary);
     let trial = backups.max_by_key(|it| (AppVersion::is_common(spec, *it), *it));
+    // Rule 45: a single provider has no trial, so it names a replica that does not exist.
+    let (stage, trial) = match situation.sizes.replicas {
+        1 => (Stage::Pausing, 1),
+        _ => (Stage::Preparing, trial.ok_or(Hold::Busy)?),
+    };
     Ok(SwitchStatus {
-        stage: Stage::Preparing,
+        stage,
         since: observed.now,
         version: format!("v{}.{generation}", observed.now),
         from: current.app().to_owned(),
         wanted: wanted(situation),
         generation,
         configuration: current.number(),
-        trial: trial.ok_or(Hold::Busy)?,
+        trial,
         detail: String::new(),
     })
 }

@@ -1,4 +1,4 @@
-# spec.faultTolerance in body should be greater than or equal to 1
+# a service that tolerates no fault has one replica
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:
@@ -6,3 +6,4 @@ metadata:
 spec:
   app: {image: wallet:1}
   faultTolerance: 0
+  replicas: 4

@@ -12,7 +12,10 @@ use byzantine_operator::plan::plan;
 use byzantine_operator::report::{
     ConfigurationReport, Divergence, PeerReport, Report, SuccessorReport,
 };
-use byzantine_proof::{Configuration, Digest, HttpSettings, Member, Membership, SecretKey};
+use byzantine_proof::{
+    Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
+    ServiceName,
+};
 use byzantine_resource::{Http, Spec};
 use serde_json::{Value, json};
 
@@ -49,6 +52,44 @@ impl World {
         let observed = story.observe(false);
         let map = observed.object(Kind::ConfigMap, &names::epoch_config_map(NAME, 0));
         let text = map.unwrap().body["data"]["membership"].as_str().unwrap();
+        let membership = Membership::parse(text).unwrap();
+        let mut world = Self::of(observed, membership);
+        world.settle();
+        world
+    }
+
+    /// A single provider that has enrolled its keys, with an edited spec.
+    pub(crate) fn single(edit: impl FnOnce(&mut Spec)) -> Self {
+        let mut observed = Story::new(1).observe(false);
+        observed.service.spec.0.fault_tolerance = 0;
+        edit(&mut observed.service.spec.0);
+        let [vote, cosigner, link] =
+            [1, 2, 3].map(|seed| SecretKey::from_seed(&[seed; 32]).public_key());
+        let members = vec![Member {
+            id: ReplicaId(0),
+            vote,
+            cosigner,
+            link,
+        }];
+        let service = ServiceName::new(NAME, "default", "cluster.local").unwrap();
+        let membership = Membership::new(service, 0, 0, 1, members).unwrap();
+        let mut world = Self::of(observed, membership.clone());
+        while world.observed.pods().is_empty() {
+            world.run_pods();
+            world.reconcile();
+        }
+        let owners = json!([{"controller": true, "uid": "the-service"}]);
+        let (text, policy) = (membership.to_text(), Policy::of(&membership).to_string());
+        let body = json!({
+            "metadata": {"labels": names::labels(NAME), "ownerReferences": owners},
+            "data": {"membership": text, "policy": policy},
+        });
+        world.put(Kind::ConfigMap, &names::epoch_config_map(NAME, 0), body);
+        world.settle();
+        world
+    }
+
+    fn of(observed: Observed, membership: Membership) -> Self {
         let http = HttpSettings {
             behavior: 1,
             max_body_bytes: Http::DEFAULT_MAX_BODY_BYTES,
@@ -58,19 +99,14 @@ impl World {
             hosts: Vec::new(),
             client_signatures: false,
         };
-        let mut world = Self {
-            ordered: vec![Configuration::initial(
-                Membership::parse(text).unwrap(),
-                http,
-            )],
+        Self {
+            ordered: vec![Configuration::initial(membership, http)],
             observed,
             changes: Vec::new(),
             deleted_pods: Vec::new(),
             random: Random::new(7),
             made: 0,
-        };
-        world.settle();
-        world
+        }
     }
 
     pub(crate) fn spec(&mut self) -> &mut Spec {

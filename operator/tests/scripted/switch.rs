@@ -36,7 +36,7 @@ pub(crate) fn outcome(world: &World) -> Option<Configuration> {
         .values()
         .filter_map(|it| it.app_version.as_ref());
     let loading: Vec<_> = loading.filter(|it| it.label == switch.version).collect();
-    let change = match loading.get(3)?.phase {
+    let change = match loading.get(world.current().membership().n() - 1)?.phase {
         VersionPhase::Passed => Change::Resume(Some(Digest::of(b"snapshot"))),
         _ => Change::Abort,
     };
@@ -56,7 +56,7 @@ fn wallet() -> World {
     World::new(|spec| spec.app.state = serde_json::from_value(state).unwrap())
 }
 
-fn switch_to(world: &mut World, image: &str) {
+pub(crate) fn switch_to(world: &mut World, image: &str) {
     world.changes.clear();
     world.deleted_pods.clear();
     image.clone_into(&mut world.spec().app.image);

@@ -103,6 +103,7 @@ impl Foundation {
             configuration: current.number(),
             start: Sequence(chain.start()),
             member,
+            alone: member && current.membership().n() == 1,
         };
         let journal = memory.open(&stores.ledger, &stores.telemetry)?;
         stores.ledger.record_configuration(current.number())?;

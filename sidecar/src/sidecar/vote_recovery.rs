@@ -44,6 +44,8 @@ pub(crate) struct Memory {
     pub(crate) start: Sequence,
     /// Whether it has a vote there.
     pub(crate) member: bool,
+    /// Whether it is the only member there, so that an abstention could never end.
+    pub(crate) alone: bool,
 }
 
 impl Memory {
@@ -80,6 +82,10 @@ impl Memory {
                 Some(gap) => gap,
             },
         };
+        if self.alone {
+            let (path, what) = (self.journal.clone(), lost);
+            return Err(SidecarError::OnlyCopyLost { path, what });
+        }
         self.tell(&lost, telemetry);
         let blobs = Arc::clone(&self.blobs);
         let started = JournalLog::start_over(&self.journal, self.members, blobs, fsync())?;

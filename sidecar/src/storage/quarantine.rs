@@ -22,14 +22,19 @@ const LOG_TARGET: &str = "byzantine_sidecar::set_aside";
 /// Where the last one that rotted lies, so that the cause can be found.
 const ASIDE: &str = "damaged";
 
-/// Opens the ledger in `data`; an empty one in place of one that has rotted.
+/// Opens the ledger in `data`; an empty one in place of one that has rotted, unless it is the only
+/// copy.
 pub(crate) fn ledger(
     data: &Path,
     membership: &Arc<Membership>,
-    replica: ReplicaId,
+    (replica, is_only_copy): (ReplicaId, bool),
 ) -> Result<Ledger, SidecarError> {
     let open = || Ledger::open(&data.join(LEDGER), Arc::clone(membership), replica);
     match open() {
+        Err(LedgerError::Damaged { path, what }) if is_only_copy => {
+            let what = format!("the ledger is corrupt, since {what}");
+            Err(SidecarError::OnlyCopyLost { path, what })
+        }
         Err(LedgerError::Damaged { what, .. }) => {
             let aside = set_aside(data)?;
             tracing::error!(

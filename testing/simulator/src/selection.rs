@@ -14,7 +14,7 @@ pub struct Selection {
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
     /// How many replicas
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(4..=31))]
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=31))]
     pub n: u8,
     /// How many requests clients send
     #[arg(long, default_value_t = REQUESTS)]

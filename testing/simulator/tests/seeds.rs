@@ -51,3 +51,15 @@ fn liars_that_equivocate_are_convicted_and_nobody_else_is() {
     };
     assert!((0..10).filter(convicts).count() > 0);
 }
+
+#[test]
+fn a_single_provider_keeps_every_promise() {
+    let mut kills = 0;
+    for seed in 0..200 {
+        let options = Options::swarm(seed, 1);
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        kills += report.counts.get("kill").copied().unwrap_or_default();
+    }
+    assert!(kills > 50, "only {kills} kills");
+}

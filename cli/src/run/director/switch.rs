@@ -108,6 +108,10 @@ impl Director {
             max_pause_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
         }));
         let paused = paused.map_err(CliError::Succession)?;
+        if self.size() == 1 {
+            // A single provider has no replica to spare. The pause is its trial, and can be undone.
+            return Ok(self.serving.forget_others(0).map(|()| paused)?);
+        }
         let trial = self.spare_replica().await?;
         (0..self.size()).try_for_each(|replica| self.serving.forget_others(replica))?;
         let members = self.member_files();

@@ -1,4 +1,4 @@
-// The wallet on four real replicas, under `byz run`.
+// The wallet on real replicas, under `byz run`.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -24,19 +24,21 @@ export async function startService(t, ...options) {
     rmSync(directory, { recursive: true, maxRetries: 5 })
   })
   await announced(byz, ended)
+  const policy = readFileSync(`${directory}/data/policy`, 'utf8')
+  const replicas = range(policy.match(/^witness /gm).length)
   const isReady = (replica) =>
     fetch(`http://127.0.0.1:${port + 10 * replica + 2}/readyz`, { method: 'HEAD' }).then(
       ({ ok }) => ok,
       () => false,
     )
-  const allReady = async () => (await Promise.all(range(4).map(isReady))).every(Boolean)
+  const allReady = async () => (await Promise.all(replicas.map(isReady))).every(Boolean)
   while (!(await allReady())) await setTimeout(20, undefined, { signal: t.signal })
   return {
     directory,
     port,
     allReady,
-    servers: range(4).map((replica) => `http://127.0.0.1:${port + 10 * replica}`),
-    policy: readFileSync(`${directory}/data/policy`, 'utf8'),
+    servers: replicas.map((replica) => `http://127.0.0.1:${port + 10 * replica}`),
+    policy,
     /** `byz run` starts it again, up to four times a minute. */
     kill: (replica) => process.kill(sidecarOf(byz, replica), 'SIGKILL'),
     /** Meanwhile nothing is started again. */

@@ -5,10 +5,9 @@ use crate::spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
 
 pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let faults = spec.fault_tolerance;
-    if !(1..=MAX_FAULTS).contains(&faults) {
-        let why = "at least 1 fault must be tolerated, and more than 7 would exceed the limit of \
-            22 replicas";
-        findings.add("spec.faultTolerance", faults, why, "choose from 1 to 7");
+    if faults > MAX_FAULTS {
+        let why = "more than 7 faults would exceed the limit of 22 replicas";
+        findings.add("spec.faultTolerance", faults, why, "choose from 0 to 7");
         // The other sizes follow from this one.
         return;
     }
@@ -31,6 +30,10 @@ fn replicas(findings: &mut Findings, spec: &Spec) {
         let why = format!("tolerating {faults} faulty {noun} requires 3f+1 = {fewest} replicas");
         let next = format!("set it to {fewest} or more, or omit it{or_lower}");
         findings.add(path, given, why, next);
+    } else if faults == 0 && given > 1 {
+        let why =
+            "a service that tolerates no fault has one replica; with more, each could stop it";
+        findings.add(path, given, why, "omit it, or tolerate at least 1 fault");
     } else if given > MAX_REPLICAS {
         let why = format!("at most {MAX_REPLICAS} replicas are supported");
         findings.add(

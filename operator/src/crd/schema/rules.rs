@@ -40,6 +40,18 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec",
+        "self.faultTolerance > 0 || !has(self.replicas) || self.replicas == 1",
+        "replicas: a service that tolerates no fault has one replica; omit replicas, or increase \
+         faultTolerance",
+    ),
+    (
+        "spec",
+        "self.faultTolerance > 0 || oldSelf.faultTolerance == 0",
+        "faultTolerance cannot be lowered to 0 because the one replica that stays may lack part \
+         of the log; create a new service",
+    ),
+    (
+        "spec",
         "!has(self.consensus) || !has(self.consensus.replyQuorum) \
          || (self.consensus.replyQuorum >= 2 * self.faultTolerance + 1 \
              && self.consensus.replyQuorum <= (has(self.replicas) ? self.replicas \
@@ -269,7 +281,7 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec",
-        "!has(self.members) || size(self.members) < 4 \
+        "!has(self.members) || size(self.members) < 3 * self.faultTolerance + 1 \
          || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas \
              : 3 * self.faultTolerance + 1) \
              && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)",

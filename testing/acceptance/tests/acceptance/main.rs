@@ -28,6 +28,7 @@ mod run_switch;
 mod saving;
 mod sidecars;
 mod signatures;
+mod single;
 mod state;
 mod stopping;
 mod switching;

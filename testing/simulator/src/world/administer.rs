@@ -204,6 +204,11 @@ impl World {
             kind if grown && (kind == 2 || random.chance(700)) => 3,
             kind => kind,
         };
+        // No change may keep too few members, so a single provider is neither replaced nor restored.
+        let kind = match kind {
+            0 | 3 if self.plan.options.members == 1 => 1,
+            kind => kind,
+        };
         let edits = [
             Edit::Replace(replaced),
             Edit::RotateKeys,
