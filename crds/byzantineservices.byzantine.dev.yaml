@@ -580,6 +580,12 @@ spec:
                     maximum: 1073741824.0
                     minimum: 1.0
                     type: integer
+                  publicLedger:
+                    description: |-
+                      Whether gateways serve every request and response to anybody, for `byz audit --replay`. That
+                      includes credentials, and the app's random numbers become public. Nothing is pruned.
+                      Immutable.
+                    type: boolean
                   unorderedPaths:
                     description: |-
                       Paths that a gateway forwards to its own app only, without consensus or proof. They must not
@@ -599,6 +605,8 @@ spec:
                   rule: '!has(self.dropRequestHeaders) || self.dropRequestHeaders.all(h, !(h in [''authorization'', ''idempotency-key'', ''content-digest'', ''content-type'', ''host'']))'
                 - message: 'http.keyRetention: signed requests expire five minutes ahead; set it to at least 10m, or remove clientSignatures'
                   rule: '!has(self.clientSignatures) || !self.clientSignatures || duration(self.keyRetention.replace('' '', '''')) >= duration(''10m'')'
+                - message: http.publicLedger is immutable because it decides whether past requests and the app's random numbers are secret; create a new service
+                  rule: (has(self.publicLedger) && self.publicLedger) == (has(oldSelf.publicLedger) && oldSelf.publicLedger)
               keyGeneration:
                 default: 1
                 description: |-

@@ -131,7 +131,7 @@ pub(crate) enum Command {
     Restore(RestoreArguments),
     /// Check whether a program behaves the same on every replica
     Doctor(DoctorArguments),
-    /// Compare the ledgers of stopped replicas and check their checkpoints
+    /// Compare the ledgers of stopped replicas, or replay a ledger against the app
     Audit(AuditArguments),
     /// Compare latency and throughput with the unreplicated app
     Bench(BenchArguments),

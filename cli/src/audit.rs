@@ -2,6 +2,7 @@
 
 mod evidence;
 mod history;
+mod replay;
 mod replica;
 
 use std::path::PathBuf;
@@ -32,8 +33,20 @@ overlap, that a quorum signed every checkpoint, and that every response is in th
 Each checkpoint must be signed by the members of its epoch, as the reconfiguration proofs show them.
 Certified logs that differ are written as evidence files, which `byz evidence` verifies.
 
-Example:
-  byz audit --data .byzantine/wallet")]
+With --replay, the audit takes one ledger, judges every request again, and sends every call to your
+own copy of the app. It names the first response that the app does not give, even if all replicas
+signed it. With a URL, the service keeps running.
+
+Examples:
+  byz audit --data .byzantine/wallet
+  byz audit --replay --data .byzantine/shop -- npm start
+  byz audit --replay https://shop.example --membership membership -- npm start
+
+Exit codes of --replay:
+  0  the app gives every certified response
+  1  a response or a judgement is wrong, or the log has forked
+  2  invalid usage
+  3  undecided: something is missing, or two replays disagree")]
 pub(crate) struct AuditArguments {
     /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
@@ -43,9 +56,15 @@ pub(crate) struct AuditArguments {
     /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
+    #[command(flatten)]
+    replay: replay::ReplayArguments,
 }
 
-pub(crate) fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliError> {
+pub(crate) async fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliError> {
+    if arguments.replay.is_wanted()? {
+        let files = (arguments.data.as_deref(), arguments.evidence.checkpoints());
+        return replay::execute(&arguments.replay, files, arguments.output).await;
+    }
     let directory = data::find(arguments.data.as_deref())?;
     let membership = Arc::new(membership::read(&directory)?);
     let replicas = ServiceRecord::read(&directory)?.identity.replicas;

@@ -109,6 +109,7 @@ impl Identity {
             parts["http"] = Value::Null;
             // It is not serialized while it is off.
             parts["http.clientSignatures"] = http.client_signatures.into();
+            parts["http.publicLedger"] = json!(http.public_ledger);
             for (name, value) in fields.into_iter().filter(|(name, _)| name != "hosts") {
                 parts[format!("http.{name}")] = value;
             }

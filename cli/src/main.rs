@@ -90,7 +90,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Doctor(arguments) => block_on(doctor::execute(arguments)),
         #[cfg(target_os = "linux")]
-        Command::Audit(arguments) => audit::execute(&arguments),
+        Command::Audit(arguments) => block_on(audit::execute(&arguments)),
         #[cfg(target_os = "linux")]
         Command::Bench(arguments) => block_on(bench::execute(arguments)),
         #[cfg(target_os = "linux")]

@@ -5,6 +5,7 @@
 //! their standard input, a pipe from here, ends. See [`guard`] for what an app can do about that.
 
 mod app;
+mod audited;
 mod backoff;
 mod changes;
 mod child;
@@ -57,13 +58,14 @@ use supervisor::Supervisor;
 use version::{Intent, Version};
 
 pub(crate) use app::{TEMPORARY, provided};
+pub(crate) use audited::{AuditedApp, AuditedVersion, command_of_manifest};
 pub(crate) use command::Template;
 pub(crate) use guard::{GuardArguments, execute as guard};
 pub(crate) use instance::Instance;
 pub(crate) use plan::own_program_directory;
 pub(crate) use shared_files::SharedFiles;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
-pub(crate) use view::{Base, ProjectArguments, View, digest_of, remove};
+pub(crate) use view::{AuditBase, Base, ProjectArguments, RecordedBase, View, digest_of, remove};
 
 /// Arguments of `byz run`.
 #[derive(Debug, Args)]
@@ -156,6 +158,10 @@ pub(crate) struct RunArguments {
     /// Byzantine-Client
     #[arg(long)]
     client_signatures: bool,
+    /// Serve every request and response to anybody, for `byz audit --replay`; the app's random
+    /// numbers become public; cannot be changed later
+    #[arg(long)]
+    public_ledger: bool,
     #[command(flatten)]
     project: ProjectArguments,
     #[command(flatten)]
@@ -265,6 +271,9 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let ports = ports::reserve(&plan)?;
     let Established { run, scan, changes } = claim.establish(&plan)?;
     let versions = Version::choose(&plan, &run, scan, &intent, changes.as_ref())?;
+    if plan.service.spec.http.public_ledger {
+        Base::publish_digests(run.path())?;
+    }
     if let Some(warning) = launcher::warning(&plan, &run)? {
         output::warn(warning);
     }

@@ -219,7 +219,9 @@ impl Cluster {
         let mut bytes = [0; 32];
         getrandom::fill(&mut bytes).expect("every supported system has random bytes");
         let mut body = object.body.clone();
-        body["stringData"][render::KEY] = json!(*Secret::new(bytes).to_hex());
+        if body["stringData"][render::KEY].is_null() {
+            body["stringData"][render::KEY] = json!(*Secret::new(bytes).to_hex());
+        }
         let object = serde_json::from_value(body).expect("it has a name and a kind");
         let api = self.api(namespace, Kind::Secret);
         match api.create(&PostParams::default(), &object).await {

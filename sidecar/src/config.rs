@@ -214,6 +214,9 @@ pub struct Http {
     /// The ports of all gateways, where they listen on loopback alone: then only loopback names
     /// are answered, and the pages of all gateways are one site.
     pub loopback_ports: Vec<u16>,
+    /// Whether anybody may read every request and response. `app.secret` must then be all zeros.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub public_ledger: bool,
 }
 
 impl Default for Http {
@@ -228,6 +231,7 @@ impl Default for Http {
             client_signatures: false,
             cors_allow_origins: Vec::new(),
             loopback_ports: Vec::new(),
+            public_ledger: false,
         }
     }
 }

@@ -21,6 +21,7 @@ mod probe;
 mod recovery;
 mod replay;
 mod replay_check;
+mod rerun;
 mod response_body;
 mod restart_points;
 mod skipped_calls;
@@ -72,6 +73,7 @@ use snapshot_schedule::SnapshotSchedule;
 use stamp::ordinal;
 
 pub use caller::LATE_TIMEOUT;
+pub use rerun::Rerun;
 pub(crate) use restart_points::RestartPoints;
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub use supervisor::{APP_TERMINATED, START_APP, TERMINATE_APP};

@@ -16,6 +16,7 @@ mod http2_body;
 mod http2_response;
 mod ordering;
 mod origin_check;
+mod public_ledger;
 pub mod reply;
 mod server;
 mod strict_http1;
@@ -269,6 +270,10 @@ impl Gateway {
         }
         if let Some(preflight) = self.cors.preflight(head) {
             return Served::Whole(preflight);
+        }
+        if let Some(route) = public_ledger::route(head) {
+            let served = self.public_ledger(front, route, (visitor, charge)).await;
+            return served.unwrap_or_else(|problem| Served::Whole(reply::problem(&problem)));
         }
         if is_well_known(head.uri.path()) {
             return Served::Whole(self.well_known(front, head).await);

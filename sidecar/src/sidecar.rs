@@ -49,6 +49,7 @@ use crate::storage::inputs_record;
 use crate::storage::keystore::Keystore;
 use crate::storage::ledger::Ledger;
 use crate::storage::quarantine;
+use crate::storage::replay_settings::ReplaySettings;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{self, Versions};
 use crate::submission::{AppHealth, ExecutorPort, OutcomeSender};
@@ -160,6 +161,8 @@ struct Foundation {
     replica: ReplicaId,
     rules: Arc<RulesHistory>,
     fingerprint: Fingerprint,
+    /// Present if the ledger is public.
+    published: Option<ReplaySettings>,
     stores: Stores,
     /// Held until the process ends.
     _lock: File,
@@ -233,6 +236,7 @@ impl Foundation {
         behavior.pin(&config.keys)?;
         inputs_record::pin(&config)?;
         let foundation = Self {
+            published: ReplaySettings::published(&config)?,
             stores: Stores::open(&config, &chain)?,
             replica: ReplicaId(config.replica),
             rules: Arc::new(rules),

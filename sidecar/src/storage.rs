@@ -11,6 +11,8 @@ pub(crate) mod evidence;
 pub(crate) mod inputs_record;
 pub mod keystore;
 pub mod ledger;
+pub mod ledger_copy;
 pub(crate) mod quarantine;
+pub mod replay_settings;
 pub mod snapshots;
 pub(crate) mod versions;

@@ -2,6 +2,7 @@
 //!
 //! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
+mod audit;
 mod bugs;
 mod checksum;
 mod ci;
@@ -40,6 +41,7 @@ Usage: cargo xtask TASK
                                  (--programs DIR: use its byz and wallet from there)
   ingress [OPTIONS]              benchmark: thousands of connections from one address
   large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
+  audit [OPTIONS]                benchmark: time and memory of an audit by replay as the log grows
   restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
   signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
@@ -71,6 +73,7 @@ fn main() -> ExitCode {
         Some("releases") => releases::run(&rest),
         Some("ingress") => ingress::run(&rest),
         Some("large-bodies") => large_bodies::run(&rest),
+        Some("audit") => audit::run(&rest),
         Some("restarts") => demo::restarts(&rest),
         Some("signatures") => signatures::run(&rest),
         Some("e2e") => stories::run(&rest),

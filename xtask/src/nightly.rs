@@ -23,6 +23,7 @@ const SEARCHES: &str = "
     signed writes: cargo xtask signatures
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
     refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
+    audit of a long log: cargo xtask audit
     restarts of Directory apps: cargo xtask restarts
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
     unmodified programs: cargo xtask programs

@@ -23,11 +23,15 @@ pub(super) struct EvidenceOptions {
     #[arg(long, value_name = "FILE")]
     checkpoint: Vec<PathBuf>,
     /// Where to write evidence files if logs differ [default: evidence in the data directory]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", conflicts_with = "replay")]
     evidence: Option<PathBuf>,
 }
 
 impl EvidenceOptions {
+    pub(super) fn checkpoints(&self) -> &[PathBuf] {
+        &self.checkpoint
+    }
+
     /// Compares the ledgers with each other and with the clients' checkpoints. Each different
     /// verdict gets a file and a finding; those come first, since a long list is shortened.
     pub(super) fn collect(

@@ -22,7 +22,7 @@ use crate::files;
 pub(crate) const TEMPORARY: &str = "tmp";
 
 /// `PORT` and `BYZANTINE_REPLICA`, which end every app's environment.
-const OWN_VARIABLES: usize = 2;
+pub(super) const OWN_VARIABLES: usize = 2;
 
 /// The app of a replica, under its guard.
 pub(super) fn app(

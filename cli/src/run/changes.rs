@@ -191,7 +191,9 @@ fn check_fixed(plan: &Plan, theirs: &Identity, ours: &Identity) -> Result<(), Cl
     let mut theirs = theirs.clone();
     theirs.resize(ours.size());
     theirs.command.clone_from(&ours.command);
-    if serde_json::from_str::<Http>(&theirs.http).is_ok() {
+    let recorded = serde_json::from_str::<Http>(&theirs.http);
+    let public = plan.service.spec.http.public_ledger;
+    if recorded.is_ok_and(|it| it.public_ledger == public) {
         theirs.http.clone_from(&ours.http);
     }
     check_same(plan, &theirs, ours)

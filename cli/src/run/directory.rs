@@ -11,6 +11,7 @@ use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
 use byzantine_resource::State;
 use byzantine_sidecar::keystore::Keystore;
+use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
 
 use super::changes::{self, Changes};
 use super::creation;
@@ -123,7 +124,7 @@ impl Claim {
             create(&directory.0)?;
             close(&directory.0)?;
         }
-        secret(&path)?;
+        secret(&path, plan.service.spec.http.public_ledger)?;
         let membership = membership(plan, &path)?;
         let policy = Policy::of(&membership).to_string();
         files::write_atomically(&path.join("policy"), policy.as_bytes())?;
@@ -317,13 +318,15 @@ fn now() -> u64 {
 
 /// Makes the secret with the service. Never later: with another one, apps that are fed their
 /// history would answer otherwise.
-fn secret(path: &Path) -> Result<(), CliError> {
+fn secret(path: &Path, is_public: bool) -> Result<(), CliError> {
     let file = path.join(SECRET_FILE);
     if path.join("membership").exists() {
         return Ok(());
     }
-    let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes).expect("every supported system has random bytes");
+    let mut bytes = PUBLIC_SECRET;
+    if !is_public {
+        getrandom::fill(&mut bytes).expect("every supported system has random bytes");
+    }
     let text = Secret::new(bytes).to_hex();
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);

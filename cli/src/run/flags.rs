@@ -108,6 +108,7 @@ pub(super) fn changed([field, earlier, now]: [String; 3]) -> [String; 3] {
         "determinism" => "--determinism",
         "http.maxBodyBytes" => "--max-body-bytes",
         "http.clientSignatures" => "--client-signatures",
+        "http.publicLedger" => "--public-ledger",
         "http.hosts (--host)" => "--host",
         _ => return [field, earlier, now],
     };

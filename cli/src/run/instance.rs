@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::app::{guarded, guarded_in};
-use super::child::{Echo, Ending, Process, in_words};
+use super::child::{Echo, Ending, Launch, Process, in_words};
 use super::command::{Template, Values};
 use super::console::Console;
 use super::view::View;
@@ -69,9 +69,30 @@ impl Instance {
             replica: number,
             data: &view.data_directory(),
         };
-        let launch = guarded_in(view, template, &values, provided)?;
-        let process = Process::start(&launch, &Console::start(true), Echo::Immediately)?;
+        Self::launch(&guarded_in(view, template, &values, provided)?, port).await
+    }
+
+    /// Starts an app that will listen on `port`, and waits until it does.
+    pub(super) async fn launch(launch: &Launch, port: u16) -> Result<Self, CliError> {
+        let process = Process::start(launch, &Console::start(true), Echo::Immediately)?;
         Self { port, process }.listening().await
+    }
+
+    /// Sends all of its processes SIGTERM, as at a restart point, and waits until they have `exited`.
+    pub(super) async fn terminate(mut self, exited: impl Future<Output = ()>) {
+        self.process.terminate_group();
+        let ended = async {
+            let _ = self.process.ended().await;
+            exited.await;
+        };
+        // A replica's app is killed after this time too.
+        let _ = tokio::time::timeout(STOP, ended).await;
+        self.process.bury().await;
+    }
+
+    /// Kills all of its processes.
+    pub(super) async fn kill(self) {
+        self.process.bury().await;
     }
 
     /// Where it listens.
@@ -121,7 +142,7 @@ impl Instance {
     }
 }
 
-fn free_port() -> std::io::Result<u16> {
+pub(super) fn free_port() -> std::io::Result<u16> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     Ok(listener.local_addr()?.port())
 }

@@ -174,14 +174,7 @@ fn from_manifest(
     file: &Path,
     arguments: &RunArguments,
 ) -> Result<(ByzantineService, Vec<String>), CliError> {
-    let service = decode(&files::read(file)?).and_then(|text| match &arguments.name {
-        Some(name) => read_named(&text, name),
-        None => read(&text),
-    });
-    let service = service.map_err(|source| CliError::Manifest {
-        path: file.to_owned(),
-        source: Box::new(source),
-    })?;
+    let service = read_manifest(file, arguments.name.as_deref())?;
     service.warnings().iter().for_each(crate::output::warn);
     if let Some(given) = arguments.state {
         return Err(CliError::Option {
@@ -192,17 +185,36 @@ fn from_manifest(
         });
     }
     let words = if arguments.command.is_empty() {
-        let command = service.local_command();
-        let command = command.ok_or_else(|| CliError::NoLocalCommand {
-            path: file.to_owned(),
-        })?;
-        shlex::split(command).ok_or_else(|| CliError::OpenQuote {
-            command: command.to_owned(),
-        })?
+        local_command(&service, file)?
     } else {
         arguments.command.clone()
     };
     Ok((service, words))
+}
+
+pub(super) fn read_manifest(file: &Path, name: Option<&str>) -> Result<ByzantineService, CliError> {
+    let service = decode(&files::read(file)?).and_then(|text| match name {
+        Some(name) => read_named(&text, name),
+        None => read(&text),
+    });
+    service.map_err(|source| CliError::Manifest {
+        path: file.to_owned(),
+        source: Box::new(source),
+    })
+}
+
+/// The command in the annotation of the manifest in `file`.
+pub(super) fn local_command(
+    service: &ByzantineService,
+    file: &Path,
+) -> Result<Vec<String>, CliError> {
+    let command = service.local_command();
+    let command = command.ok_or_else(|| CliError::NoLocalCommand {
+        path: file.to_owned(),
+    })?;
+    shlex::split(command).ok_or_else(|| CliError::OpenQuote {
+        command: command.to_owned(),
+    })
 }
 
 fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<String>), CliError> {
@@ -274,6 +286,7 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
             ReplayOption::Report => Replay::Report,
         });
     }
+    spec.http.public_ledger |= arguments.public_ledger;
     let state = &mut spec.app.state;
     state.restart_every = arguments.restart_every.or(state.restart_every);
     state.exclude.extend_from_slice(&arguments.state_exclude);

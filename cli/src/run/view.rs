@@ -31,7 +31,7 @@ use relocation::Relocation;
 use store::Placement;
 use tree::{Content, Tree};
 
-pub(crate) use base::Base;
+pub(crate) use base::{AuditBase, Base, RecordedBase};
 pub(super) use base::{Scan, Stage};
 pub(super) use disk::read_record;
 pub(crate) use disk::remove;

@@ -46,6 +46,11 @@ pub struct Http {
     pub behavior: Option<u32>,
     /// Cross-origin access from browsers.
     pub cors: Cors,
+    /// Whether gateways serve every request and response to anybody, for `byz audit --replay`. That
+    /// includes credentials, and the app's random numbers become public. Nothing is pruned.
+    /// Immutable.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub public_ledger: bool,
 }
 
 impl Http {
@@ -78,6 +83,7 @@ impl Default for Http {
             client_signatures: false,
             behavior: None,
             cors: Cors::default(),
+            public_ledger: false,
         }
     }
 }

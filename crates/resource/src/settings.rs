@@ -43,6 +43,9 @@ impl Spec {
         if let Some(replay) = app.state.replay {
             settings["replay"] = json!(replay);
         }
+        if http.public_ledger {
+            settings["http"]["publicLedger"] = json!(true);
+        }
         if !app.state.exclude.is_empty() {
             settings["directory"]["exclude"] = json!(app.state.exclude);
         }

@@ -37,6 +37,7 @@ spec:
     maxBodyBytes: 65536
     behavior: 2
     clientSignatures: true
+    publicLedger: true
     keyRetention: 24h
     unorderedPaths: [/events]
     dropRequestHeaders: [user-agent]

@@ -20,12 +20,16 @@ pub fn secret(subject: Subject<'_>) -> Object {
     if subject.service.spec.storage.retention == Retention::Retain {
         metadata["ownerReferences"] = json!([]);
     }
-    let body = json!({
+    let mut body = json!({
         "metadata": metadata,
         "type": "Opaque",
         "immutable": true,
         "stringData": {BEHAVIOR_KEY: BEHAVIOR, START_KEY: format!("{}\n", created(subject))},
     });
+    if subject.service.spec.http.public_ledger {
+        // Auditors must draw the app's random numbers again.
+        body["stringData"][KEY] = json!("0".repeat(64));
+    }
     Object::new(Kind::Secret, names::secret(&subject.name()), body)
 }
 

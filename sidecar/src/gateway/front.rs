@@ -16,6 +16,7 @@ use crate::message::problem::{Problem, ProblemKind};
 use crate::message::request::RequestRules;
 use crate::message::rules::HttpRules;
 use crate::peers::BodyLinks;
+use crate::storage::replay_settings::ReplaySettings;
 use crate::submission::Driver;
 
 /// How one configuration takes requests.
@@ -32,6 +33,8 @@ pub(crate) struct Front {
     pub(super) member: bool,
     /// The rules under which a request that is retried now may have run.
     pub(super) earlier: Vec<Arc<HttpRules>>,
+    /// Present if the ledger is public.
+    pub(super) published: Option<ReplaySettings>,
     key_retention: Duration,
 }
 
@@ -62,6 +65,7 @@ impl Front {
             responses: pool(),
             member,
             earlier: Vec::new(),
+            published: None,
             key_retention: parts.key_retention,
         }
     }
@@ -77,6 +81,11 @@ impl Front {
     pub(crate) fn after(self, mut earlier: Vec<Arc<HttpRules>>) -> Self {
         earlier.truncate(EARLIER_RULES);
         Self { earlier, ..self }
+    }
+
+    /// The same for a service that may publish its ledger.
+    pub(crate) fn publishing(self, published: Option<ReplaySettings>) -> Self {
+        Self { published, ..self }
     }
 
     pub(super) fn canonical(&self, head: &Parts, body: Body) -> Result<Request, Problem> {

@@ -36,6 +36,7 @@ impl Seat<'_> {
         match (app.state.kind, &app.state.snapshot_path) {
             // The service's version may return here, and this one cannot tell what that needs.
             _ if app.label() != self.configuration().app() => Replays::All,
+            _ if self.foundation.config.http.public_ledger => Replays::All,
             (StateKind::None, _) => Replays::Never,
             (StateKind::Directory, _) | (_, Some(_)) => Replays::FromSnapshots,
             (_, None) => Replays::All,

@@ -2,6 +2,7 @@
 
 mod configuration;
 mod copied;
+mod description;
 mod evidence;
 mod http;
 mod journal;
@@ -23,10 +24,11 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 16] = [
+pub const DECODERS: [(&str, Check); 18] = [
     ("configuration", configuration::check),
     ("copied", copied::check),
     ("evidence", evidence::check),
+    ("description", description::check),
     ("http", http::check),
     ("journal", journal::check),
     ("leaf", leaf::check),

@@ -3,6 +3,8 @@
 //! The project is recorded at each start of `byz run`, and the seed at the first one. Views are
 //! made from the record alone, so an edit during a run reaches no replica.
 
+mod audited;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,6 +21,8 @@ use crate::error::CliError;
 use crate::run::Template;
 use crate::run::console::summary;
 use crate::{files, output};
+
+pub(crate) use audited::{AuditBase, RecordedBase};
 
 /// Inside a directory that only the owner can read, since digests reveal short secrets.
 const RECORD_FILE: &str = "base/record.json";

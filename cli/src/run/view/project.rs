@@ -52,6 +52,11 @@ impl ProjectArguments {
         self.project.as_deref()
     }
 
+    /// Whether any of these options was given.
+    pub(crate) fn is_given(&self) -> bool {
+        self.no_project || self.view.is_some() || self.first_given().is_some()
+    }
+
     /// The first option given that needs a view, with its value.
     pub(in crate::run) fn first_given(&self) -> Option<(&'static str, &Path)> {
         let options = [

@@ -295,6 +295,13 @@ const RULES: &[(&str, &str, &str)] = &[
         "members: a replica cannot move into or out of this cluster; list exactly the remote \
          replicas of status.members, and any that are to be added",
     ),
+    (
+        "spec.http",
+        "(has(self.publicLedger) && self.publicLedger) \
+         == (has(oldSelf.publicLedger) && oldSelf.publicLedger)",
+        "http.publicLedger is immutable because it decides whether past requests and the app's \
+         random numbers are secret; create a new service",
+    ),
     ("spec.storage.ledger", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
     ("spec.storage.app", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
 ];

@@ -274,7 +274,17 @@ fn reconfiguration() -> String {
 
 fn directories() -> String {
     format!(
-        "\n## Directory apps\n\n\
+        "\n## Audit by replay
+
+| Item | Limit |
+|---|---|
+| a gateway's description of its ledger | 64 KiB |
+| a piece of a ledger | 32 sequences, and 1 MiB unless it is a single entry; an auditor reads at most 15 MiB |
+| calls that a replay leaves out because the app does not survive them | 16; the audit is then undecided |
+| a content in which a difference is located | 8 MiB; a larger one is compared by its digest |
+| the auditor's temporary files | a copy of the ledger without large bodies, and the app's files |
+
+## Directory apps\n\n\
          Beyond the first four limits no [snapshot](../internals/directory-snapshots.md) is taken, and `/status` names the cause.\n\
          Files that match `state.exclude` do not count. The total size is limited by the listing, which has 32 bytes for each\n\
          {} KiB of content.\n\n| Item | Limit |\n|---|---|\n\

@@ -1,0 +1,210 @@
+//! `byz audit --replay`: one ledger, against the auditor's own copy of the app.
+//!
+//! `source` supplies the ledger, which is verified and judged as it is copied. `apps` prepares the
+//! app's versions, `rerun` makes the calls again, and `report` prints what `outcome` describes.
+
+mod apps;
+mod outcome;
+mod progress;
+mod report;
+mod rerun;
+mod source;
+mod witness;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use byzantine_consensus::Sequence;
+use byzantine_sidecar::config::StateKind;
+use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
+use clap::Args;
+
+use crate::error::CliError;
+use crate::output::{self, OutputFormat};
+use crate::run::{ProjectArguments, remove};
+use apps::{Apps, Commands};
+use outcome::{Cause, Stop};
+use progress::Progress;
+use report::Report;
+use rerun::Replays;
+use source::Source;
+
+/// The exit code of a process that was interrupted, as a shell reports it.
+const INTERRUPTED: i32 = 130;
+
+/// Arguments of `byz audit --replay`.
+#[derive(Debug, Args)]
+pub(super) struct ReplayArguments {
+    /// Replay the ledger against the app: that of the gateway at URL, or else that in --data
+    #[arg(long, value_name = "URL")]
+    #[allow(clippy::option_option, reason = "the flag's value is optional")]
+    replay: Option<Option<String>>,
+    /// Replay the ledger of the stopped sidecar with this configuration, instead of that in --data
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "replay",
+        conflicts_with = "data"
+    )]
+    config: Option<PathBuf>,
+    /// The membership that the service was created with, from a source that you trust; required
+    /// with a URL [default: the one beside the ledger]
+    #[arg(long, value_name = "FILE", requires = "replay")]
+    membership: Option<PathBuf>,
+    /// A manifest that supplies the app's command and variables
+    #[arg(short, long, value_name = "FILE", requires = "replay")]
+    file: Option<PathBuf>,
+    /// The command of a later version of the app, such as 'v2-1a2b3c4d=./app-2'; may be repeated
+    #[arg(long, value_name = "LABEL=COMMAND", requires = "replay")]
+    app_version: Vec<String>,
+    /// Run the project and seed that are recorded in the data directory; only if you trust it
+    #[arg(long, requires = "replay", conflicts_with_all = ["config", "no_project", "seed_dir"])]
+    recorded_base: bool,
+    /// How long the app may take for one call, and a gateway for one response [default: 30s]
+    #[arg(long, value_name = "DURATION", requires = "replay")]
+    timeout: Option<humantime::Duration>,
+    #[command(flatten)]
+    project: ProjectArguments,
+    /// The command of the app's first version, with {port} and {data}
+    #[arg(last = true, value_name = "COMMAND", requires = "replay")]
+    command: Vec<String>,
+}
+
+impl ReplayArguments {
+    /// Whether `--replay` was given.
+    pub(super) fn is_wanted(&self) -> Result<bool, CliError> {
+        if self.replay.is_none() && self.project.is_given() {
+            let (given, missing) = ("an option for the app's files", "--replay");
+            return Err(CliError::Lacks { given, missing });
+        }
+        Ok(self.replay.is_some())
+    }
+
+    fn url(&self) -> Option<&str> {
+        self.replay.as_ref()?.as_deref()
+    }
+
+    fn timeout(&self) -> std::time::Duration {
+        self.timeout
+            .map_or(std::time::Duration::from_secs(30), Into::into)
+    }
+
+    fn check(&self, data: Option<&Path>) -> Result<(), CliError> {
+        let usage = |problem: &str, next| {
+            let problem = problem.to_owned();
+            Err(CliError::Usage { problem, next })
+        };
+        if !(10..=86_400_000).contains(&self.timeout().as_millis()) {
+            return usage("--timeout is out of range", "choose from 10ms to 1day");
+        }
+        match (self.url(), &self.membership) {
+            (Some(_), _) if data.is_some() || self.config.is_some() || self.recorded_base => usage(
+                "--data, --config and --recorded-base are for a stopped ledger, not for a URL",
+                "remove the option, or the URL",
+            ),
+            (Some(_), None) => usage(
+                "no membership: a gateway cannot vouch for its own keys",
+                "add --membership FILE, with the file that lies beside the service's policy",
+            ),
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(super) async fn execute(
+    arguments: &ReplayArguments,
+    (data, checkpoints): (Option<&Path>, &[PathBuf]),
+    format: OutputFormat,
+) -> Result<ExitCode, CliError> {
+    arguments.check(data)?;
+    let (commands, mut report) = (Commands::new(arguments)?, Report::default());
+    let scratch = tempfile::tempdir().and_then(|it| Ok((it.path().canonicalize()?, it)));
+    let ended = match &scratch {
+        Ok((place, _)) => {
+            let inputs = (data, checkpoints, commands);
+            let auditing = Box::pin(audit(arguments, inputs, place, &mut report));
+            interruptible(auditing, place).await
+        }
+        Err(error) => Err(Stop::undecided(
+            Cause::Error,
+            format!("cannot create a temporary directory: {error}"),
+            "set TMPDIR to a writable directory",
+        )),
+    };
+    match ended {
+        Err(Stop::Usage(error)) => Err(*error),
+        ended => Ok(report.print(ended.err().as_ref(), format)),
+    }
+}
+
+/// Removes `place` at the end, also after Ctrl-C.
+async fn interruptible(
+    mut auditing: impl Future<Output = Result<(), Stop>> + Unpin,
+    place: &Path,
+) -> Result<(), Stop> {
+    let ended = tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => None,
+        ended = &mut auditing => Some(ended),
+    };
+    // A view can contain read-only directories, which `TempDir` would leave behind.
+    if let Err(error) = remove(place) {
+        output::warn(error);
+    }
+    // Dropping the audit would kill the guard and orphan the app. On exit the guard stops it.
+    ended.unwrap_or_else(|| std::process::exit(INTERRUPTED))
+}
+
+async fn audit(
+    arguments: &ReplayArguments,
+    (data, checkpoints, commands): (Option<&Path>, &[PathBuf], Commands),
+    place: &Path,
+    report: &mut Report,
+) -> Result<(), Stop> {
+    let (source, description, membership) = Source::open(arguments, data).await?;
+    let settings = &description.settings;
+    report.describe(&membership, &description);
+    let config = settings.config(place, 0, arguments.timeout());
+    let http = config.http_settings(settings.behavior());
+    let chain = source.chain(membership, http).await?;
+    let witnesses = checkpoints.iter().map(|it| witness::read(it, &chain));
+    let witnesses = witnesses.collect::<Result<_, _>>()?;
+    let (first, last) = (description.first_bodies, description.sequence);
+    let is_stateless = settings.state.kind == StateKind::None;
+    if first > 1 && !(is_stateless && source.has_pruned_entries()) {
+        return Err(outcome::pruned(first));
+    }
+    let apps = Apps::new(arguments, commands, (&source, settings, &chain), place)?;
+    std::fs::create_dir(&config.data).map_err(|source| CliError::Runtime { source })?;
+    let range = (Sequence(first), Sequence(last));
+    let mut copy = LedgerCopy::create(&config, chain, range, witnesses).map_err(CliError::from)?;
+    let copied = fill(&mut copy, &source, range).await;
+    report.checked = copy.checked();
+    let replays = Replays::new(&copy, &source, &apps, settings);
+    let replayed = replays.compare(&mut report.counts).await;
+    // The replay ends where the copy does, so what it finds is earlier.
+    match (replayed, copied) {
+        (Err(Stop::Undecided { .. }), Err(wrong @ Stop::Wrong(_))) => Err(wrong),
+        (replayed, copied) => replayed.and(copied),
+    }?;
+    match copy.unreached_witness() {
+        Some(size) => Err(witness::unreached(size)),
+        None if first > 1 => Err(outcome::pruned(copy.checked().pruned.0.0 + 1)),
+        None => Ok(()),
+    }
+}
+
+async fn fill(
+    copy: &mut LedgerCopy,
+    source: &Source,
+    (first_bodies, last): (Sequence, Sequence),
+) -> Result<(), Stop> {
+    let mut progress = Progress::new("verifying", last.0, "sequences");
+    while let Some(next) = copy.wanted() {
+        copy.take(source.entries(next, next >= first_bodies).await?)?;
+        progress.show(copy.checked().sequence.0);
+        // A stopped ledger is read without waiting, and Ctrl-C must still be noticed.
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}

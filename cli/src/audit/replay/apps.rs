@@ -1,0 +1,163 @@
+//! The versions of the app that the auditor has, and what may make them differ from the service's.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use byzantine_determinism::Secret;
+use byzantine_proof::{Chain, INITIAL_VERSION, is_version_label};
+use byzantine_sidecar::executor::Rerun;
+use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
+
+use super::ReplayArguments;
+use super::outcome::{Cause, Finding, Stop};
+use super::source::Source;
+use crate::error::CliError;
+use crate::run::{
+    AuditBase, AuditedApp, AuditedVersion, RecordedBase, Template, command_of_manifest,
+    own_program_directory,
+};
+use crate::{files, output};
+
+/// Response headers that servers derive from the modification time of a file.
+const FILE_TIME_HEADERS: [&str; 2] = ["etag", "last-modified"];
+
+/// The commands by version, and their variables. They never come from the audited service.
+pub(super) struct Commands(BTreeMap<String, Template>, Vec<(String, String)>);
+
+pub(super) struct Apps {
+    versions: BTreeMap<String, AuditedVersion>,
+    secret: Option<Secret>,
+    /// Why the service's app may have started from other files, unless the auditor has named them.
+    other_base: Option<String>,
+    has_times: bool,
+    timeout: Duration,
+    place: PathBuf,
+}
+
+impl Commands {
+    pub(super) fn new(arguments: &ReplayArguments) -> Result<Self, CliError> {
+        let (first, variables) = match &arguments.file {
+            Some(file) => command_of_manifest(file, &arguments.command)?,
+            None => (arguments.command.clone(), Vec::new()),
+        };
+        if first.is_empty() {
+            return Err(CliError::Usage {
+                problem: "no app to replay the ledger against".to_owned(),
+                next: "put its command after --, or give a manifest with -f",
+            });
+        }
+        let (beside, project) = (own_program_directory(), arguments.project.directory());
+        let template = |words: &[String]| Template::in_project(words, &beside, project);
+        let mut all = BTreeMap::from([(INITIAL_VERSION.to_owned(), template(&first)?)]);
+        for given in &arguments.app_version {
+            let parts = given.split_once('=').filter(|it| is_version_label(it.0));
+            let parts = parts.and_then(|(label, command)| Some((label, shlex::split(command)?)));
+            let parts =
+                parts.filter(|(label, words)| !words.is_empty() && !all.contains_key(*label));
+            let (label, words) = parts.ok_or_else(|| CliError::Option {
+                option: "--app-version",
+                given: given.clone(),
+                why: "it is not a new label with a command".to_owned(),
+                next: "write LABEL=COMMAND, with the label that the audit asks for".to_owned(),
+            })?;
+            all.insert(label.to_owned(), template(&words)?);
+        }
+        Ok(Self(all, variables))
+    }
+}
+
+impl Apps {
+    pub(super) fn new(
+        arguments: &ReplayArguments,
+        Commands(commands, variables): Commands,
+        (source, settings, chain): (&Source, &ReplaySettings, &Chain),
+        place: &Path,
+    ) -> Result<Self, Stop> {
+        let base = base(arguments, &source.base(settings), place)?;
+        let switched = chain.configurations().any(|it| it.app() != INITIAL_VERSION);
+        let mut other_base = base.difference.clone().or_else(|| {
+            switched.then(|| "the service keeps only the files of its newest version".to_owned())
+        });
+        if let Some(why) = other_base.take_if(|_| base.is_named() && !arguments.recorded_base) {
+            output::note(format_args!("note: {why}"));
+        }
+        let mut versions = BTreeMap::new();
+        for (label, command) in commands {
+            let version = AuditedVersion::new(command, &base, variables.clone())?;
+            versions.insert(label, version);
+        }
+        Ok(Self {
+            versions,
+            secret: source.secret(),
+            other_base,
+            has_times: base.has_times,
+            timeout: arguments.timeout(),
+            place: place.join("replica"),
+        })
+    }
+
+    /// Lays out a version as it was before its first start. Only one may exist at a time.
+    pub(super) fn prepare(
+        &self,
+        (label, sequence): (&str, u64),
+        settings: &ReplaySettings,
+        chain: &Chain,
+    ) -> Result<(AuditedApp, Rerun), Stop> {
+        let version = self.versions.get(label).ok_or_else(|| {
+            let why = format!("sequence {sequence} ran on version {label} of the app");
+            let next = format!("add --app-version '{label}=COMMAND'");
+            Stop::undecided(Cause::NoAppVersion, why, next)
+        })?;
+        let (app, config) =
+            AuditedApp::prepare(version, (settings, self.timeout), self.place.clone())?;
+        let substitute = Secret::new(PUBLIC_SECRET);
+        let secret = self.secret.as_ref().unwrap_or(&substitute).to_hex();
+        files::write_atomically(&config.app.secret, secret.as_bytes())?;
+        let rerun = Rerun::open(&config, settings.behavior(), chain);
+        Ok((app, rerun.map_err(CliError::from)?))
+    }
+
+    /// Why this difference may be the auditor's own doing.
+    pub(super) fn doubt(&self, finding: &Finding) -> Option<Stop> {
+        if self.secret.is_none() {
+            let why = "the service's secret is missing, so the app drew other random numbers";
+            let next = "ask the service's operator for the file `secret`";
+            return Some(Stop::undecided(Cause::NoSecret, why, next));
+        }
+        if let Some(why) = &self.other_base {
+            let next = "if your files are what the service must run, name them with --project DIR \
+                        or --no-project";
+            return Some(Stop::undecided(Cause::NoBase, why, next));
+        }
+        let mut names = finding.differences.iter().map(|it| it.name.as_deref());
+        let is_time = |name: Option<&str>| name.is_some_and(|it| FILE_TIME_HEADERS.contains(&it));
+        (!self.has_times && names.all(is_time)).then(|| {
+            let why = "the modification times of the service's files are unknown";
+            let next = "give your files the same times, or audit a stopped replica with --data";
+            Stop::undecided(Cause::NoBase, why, next)
+        })
+    }
+}
+
+fn base(
+    arguments: &ReplayArguments,
+    recorded: &RecordedBase,
+    place: &Path,
+) -> Result<AuditBase, Stop> {
+    if let (true, RecordedBase::Directory(data)) = (arguments.recorded_base, recorded) {
+        return AuditBase::recorded(&arguments.project, data, place)?.ok_or_else(|| {
+            let why = format!("{} lacks the recorded base", data.display());
+            let next = "remove --recorded-base, and name the app's files with --project DIR";
+            Stop::undecided(Cause::NoBase, why, next)
+        });
+    }
+    let base = AuditBase::own(&arguments.project, recorded, place)?;
+    if base.lacks_seed {
+        let why = "the service started from other initial data than yours";
+        let next = "give the --seed-dir that it was created with, and none if it had none; for a \
+                    data directory that you trust, add --recorded-base";
+        return Err(Stop::undecided(Cause::NoBase, why, next));
+    }
+    Ok(base)
+}

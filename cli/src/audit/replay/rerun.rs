@@ -1,0 +1,349 @@
+//! Sends the copied calls to a new app, and finds the first response that differs.
+
+use std::collections::BTreeSet;
+
+use byzantine_consensus::limits::BLOB_BYTES;
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Sequence};
+use byzantine_proof::{Handover, INITIAL_VERSION, ResponseLeaf};
+use byzantine_sidecar::config::StateKind;
+use byzantine_sidecar::executor::Rerun;
+use byzantine_sidecar::message::diff::differences;
+use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
+use byzantine_sidecar::storage::replay_settings::ReplaySettings;
+
+use super::apps::Apps;
+use super::outcome::{Cause, Finding, Kind, Stop, request_line};
+use super::progress::Progress;
+use super::source::Source;
+use crate::error::CliError;
+use crate::files;
+use crate::run::AuditedApp;
+
+/// The most calls that are left out because the app does not survive them. Each costs a replay.
+const MAX_SKIPPED: usize = 16;
+
+/// What a replay has covered.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Counts {
+    /// Calls whose certified response the app gave.
+    pub(super) equal: u64,
+    /// Calls with a certified 502 that the app did not give, and the first of them.
+    pub(super) lost: u64,
+    pub(super) first_lost: Option<u64>,
+}
+
+/// The replays of one ledger.
+pub(super) struct Replays<'a> {
+    copy: &'a LedgerCopy,
+    source: &'a Source,
+    apps: &'a Apps,
+    settings: &'a ReplaySettings,
+    /// Calls with a certified 502 that replicas leave out of their replays too.
+    skipped: BTreeSet<u64>,
+}
+
+/// The version that is running.
+struct Running {
+    label: String,
+    app: AuditedApp,
+    rerun: Rerun,
+}
+
+/// Why a replay ends early.
+enum Break {
+    /// With the leaf that the app's response made.
+    Differs(Box<Finding>, bytes::Bytes),
+    /// The app did not survive this call, which has a certified 502.
+    Skip(u64),
+    Stop(Stop),
+}
+
+impl<T: Into<Stop>> From<T> for Break {
+    fn from(stop: T) -> Self {
+        Self::Stop(stop.into())
+    }
+}
+
+impl<'a> Replays<'a> {
+    pub(super) const fn new(
+        copy: &'a LedgerCopy,
+        source: &'a Source,
+        apps: &'a Apps,
+        settings: &'a ReplaySettings,
+    ) -> Self {
+        Self {
+            copy,
+            source,
+            apps,
+            settings,
+            skipped: BTreeSet::new(),
+        }
+    }
+
+    /// A response is wrong only if a second new app gives the same other response.
+    pub(super) async fn compare(mut self, counts: &mut Counts) -> Result<(), Stop> {
+        let first = self.replay("replaying", self.copy.checked().calls, counts);
+        let Some((finding, leaf)) = first.await? else {
+            return Ok(());
+        };
+        if let Some(doubt) = self.doubt(&finding, counts) {
+            return Err(doubt.about(finding));
+        }
+        let (call, mut again) = (finding.call.unwrap_or_default(), Counts::default());
+        match self.replay("confirming", call, &mut again).await? {
+            Some((_, second)) if second == leaf => Err(Stop::Wrong(Box::new(finding))),
+            _ => {
+                let why = "two replays disagree with each other, so the app is not deterministic";
+                let next = "find the cause with `byz doctor`";
+                Err(Stop::undecided(Cause::ReplaysDisagree, why, next).about(finding))
+            }
+        }
+    }
+
+    fn doubt(&self, finding: &Finding, counts: &Counts) -> Option<Stop> {
+        let lost = counts.first_lost;
+        let lost = lost.filter(|_| self.settings.state.kind != StateKind::None);
+        self.apps.doubt(finding).or_else(|| {
+            let why = format!(
+                "call {} has a certified 502, so the log does not say what it did to the state",
+                lost?
+            );
+            let next = "compare the difference with what that call would have changed";
+            Some(Stop::undecided(Cause::AfterLostResponse, why, next))
+        })
+    }
+
+    /// The first difference up to the call `last`, and the leaf that the app made there.
+    async fn replay(
+        &mut self,
+        task: &'static str,
+        last: u64,
+        counts: &mut Counts,
+    ) -> Result<Option<(Finding, bytes::Bytes)>, Stop> {
+        loop {
+            let (mut running, mut progress) = (None, Progress::new(task, last, "calls"));
+            *counts = Counts::default();
+            let ended = self.walk(&mut running, last, (counts, &mut progress)).await;
+            if let Some(Running { app, .. }) = running {
+                app.finish().await?;
+            }
+            match ended {
+                Ok(()) => return Ok(None),
+                Err(Break::Differs(finding, leaf)) => return Ok(Some((*finding, leaf))),
+                Err(Break::Skip(call)) => self.skipped.insert(call),
+                Err(Break::Stop(stop)) => return Err(stop),
+            };
+        }
+    }
+
+    async fn walk(
+        &self,
+        running: &mut Option<Running>,
+        last: u64,
+        (counts, progress): (&mut Counts, &mut Progress),
+    ) -> Result<(), Break> {
+        let (mut sequence, mut done) = self.copy.checked().pruned;
+        while done < last {
+            let batch = self.batch_after(sequence)?;
+            let running = self.version_for(running, batch.sequence, done).await?;
+            for (item, certified, call) in calls(&batch).take_while(|it| it.2 <= last) {
+                let answer = self.call(running, (&batch, item), certified).await?;
+                match answer {
+                    Some(answer) if answer.leaf == certified.leaf => counts.equal += 1,
+                    Some(answer) if !is_lost(certified) => {
+                        return Err(self.differs(running, item, certified, answer).await);
+                    }
+                    _ => {
+                        counts.lost += 1;
+                        counts.first_lost.get_or_insert(call);
+                    }
+                }
+                done = call;
+                progress.show(done);
+            }
+            sequence = batch.sequence;
+        }
+        Ok(())
+    }
+
+    fn batch_after(&self, sequence: Sequence) -> Result<Execution, Stop> {
+        let batch = self.copy.calls_from(sequence.next());
+        let batch = batch.map_err(CliError::from)?;
+        Ok(batch.expect("the copy has every call that it has checked"))
+    }
+
+    /// The version that executed a sequence, in the state that it had after `done` calls.
+    async fn version_for<'r>(
+        &self,
+        running: &'r mut Option<Running>,
+        sequence: Sequence,
+        done: u64,
+    ) -> Result<&'r mut Running, Break> {
+        let chain = self.copy.chain();
+        let label = chain.at(sequence.0).app();
+        if let Some(old) = running.take_if(|it| it.label != label) {
+            old.app.finish().await?;
+        }
+        if let Some(running) = running {
+            return Ok(running);
+        }
+        let catches_up = self.catches_up(label, sequence)?;
+        let (app, rerun) = self
+            .apps
+            .prepare((label, sequence.0), self.settings, chain)?;
+        let label = label.to_owned();
+        let running = running.insert(Running { label, app, rerun });
+        running.start().await?;
+        let (mut sequence, mut repeated) = (Sequence(0), 0);
+        while catches_up && repeated < done {
+            let batch = self.batch_after(sequence)?;
+            for (item, certified, call) in calls(&batch) {
+                self.call(running, (&batch, item), certified).await?;
+                repeated = call;
+            }
+            sequence = batch.sequence;
+        }
+        Ok(running)
+    }
+
+    /// Rule 43: whether a version got its state by executing all earlier calls.
+    fn catches_up(&self, label: &str, sequence: Sequence) -> Result<bool, Stop> {
+        let earlier = self.copy.chain().steps().iter();
+        let earlier = earlier.take_while(|step| step.sequence() < sequence.0);
+        let switches = earlier.filter_map(|step| step.configuration().switch());
+        let handover = switches.filter(|it| it.version == label).last();
+        match handover.map(|it| it.handover) {
+            _ if self.settings.state.kind == StateKind::None => Ok(false),
+            None if label == INITIAL_VERSION => Ok(false),
+            Some(Handover::Replay) => Ok(true),
+            _ => {
+                let why = format!(
+                    "from sequence {sequence} on, version {label} of the app ran on a snapshot of \
+                     the version before it, and a replay does not repeat such a switch"
+                );
+                let next = "compare the replicas' ledgers with `byz audit`, without --replay";
+                Err(Stop::undecided(Cause::SnapshotSwitch, why, next))
+            }
+        }
+    }
+
+    /// The app's answer; `None` for a call that is left out.
+    async fn call(
+        &self,
+        running: &mut Running,
+        (batch, item): (&Execution, &ExecutionItem),
+        certified: &Answer,
+    ) -> Result<Option<Answer>, Break> {
+        if let Some(point) = running.rerun.stop_before(item) {
+            running.app.terminate().await;
+            running.rerun.pass(point).map_err(CliError::from)?;
+            running.start().await?;
+        }
+        let call = ordinal(item);
+        if self.skipped.contains(&call) {
+            return Ok(None);
+        }
+        let discarded = running.rerun.discard_responses();
+        discarded.map_err(|source| CliError::Runtime { source })?;
+        let body = item.request.body.blob();
+        let body = body.map(|body| (running.rerun.place_of(&body), body));
+        if let Some((path, body)) = &body {
+            self.source.fetch(body, path).await?;
+        }
+        let answer = running.rerun.call(batch, item).await;
+        // A response that echoes the body is stored in the same file.
+        let echoes = |body| answer.as_ref().is_ok_and(|it| it.blob() == Some(body));
+        if let Some((path, _)) = body.filter(|it| !echoes(it.1) || is_equal(&answer, certified)) {
+            files::remove(&path)?;
+        }
+        match answer {
+            Ok(answer) => Ok(Some(answer)),
+            Err(_) if is_lost(certified) && self.skipped.len() < MAX_SKIPPED => {
+                Err(Break::Skip(call))
+            }
+            Err(why) => {
+                let why = format!(
+                    "call {call}, {}, failed: {why}",
+                    request_line(&item.request)
+                );
+                let next = "check the app's command, and raise --timeout if the app is slow";
+                Err(Stop::undecided(Cause::AppFailed, why, next).into())
+            }
+        }
+    }
+
+    /// A content that is too large or unavailable is compared by its line in the leaf.
+    async fn differs(
+        &self,
+        running: &Running,
+        item: &ExecutionItem,
+        certified: &Answer,
+        answer: Answer,
+    ) -> Break {
+        let replayed = running.rerun.with_content(answer.clone());
+        let both = self.with_content(running, certified).await.zip(replayed);
+        let without = |it: &Answer| Answer {
+            content: bytes::Bytes::new(),
+            ..it.clone()
+        };
+        let (ours, theirs) = both.unwrap_or_else(|| (without(certified), without(&answer)));
+        let finding = Finding {
+            kind: Kind::Response,
+            sequence: item.place.sequence.0,
+            index: Some(item.place.index),
+            call: Some(ordinal(item)),
+            request: Some(request_line(&item.request)),
+            detail: None,
+            differences: differences(&ours, &theirs),
+        };
+        Break::Differs(Box::new(finding), answer.leaf)
+    }
+
+    async fn with_content(&self, running: &Running, certified: &Answer) -> Option<Answer> {
+        if let Some(body) = certified.blob().filter(|it| it.length <= BLOB_BYTES as u64) {
+            let path = running.rerun.place_of(&body);
+            self.source.fetch(&body, &path).await.ok()?;
+        }
+        running.rerun.with_content(certified.clone())
+    }
+}
+
+impl Running {
+    async fn start(&mut self) -> Result<(), Stop> {
+        let next = "check the app's command";
+        let started = self.app.start().await;
+        started.map_err(|error| Stop::of(Cause::AppFailed, &error, next))?;
+        self.rerun.started().await.map_err(|why| {
+            Stop::undecided(
+                Cause::AppFailed,
+                format!("the app is not healthy: {why}"),
+                next,
+            )
+        })
+    }
+}
+
+/// The calls of a batch from the ledger, each with its certified answer and its number.
+fn calls(batch: &Execution) -> impl Iterator<Item = (&ExecutionItem, &Answer, u64)> {
+    let certified = batch.recorded.iter().flatten().flatten();
+    let both = batch.items.iter().zip(certified);
+    both.map(|(item, answer)| (item, answer, ordinal(item)))
+}
+
+const fn ordinal(item: &ExecutionItem) -> u64 {
+    match item.judgement {
+        Judgement::Call(ordinal) => ordinal,
+        Judgement::Reused(..) | Judgement::Late => 0,
+    }
+}
+
+fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
+    answer.as_ref().is_ok_and(|it| it.leaf == certified.leaf)
+}
+
+/// Whether the replicas certified a 502 in place of the app's response. Its cause may have been a
+/// crash, a timeout, or a body limit that was raised since.
+fn is_lost(certified: &Answer) -> bool {
+    let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&certified.leaf));
+    leaf.is_ok_and(|leaf| leaf.status == 502)
+}

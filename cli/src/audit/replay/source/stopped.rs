@@ -1,0 +1,186 @@
+//! The ledger of a stopped replica, with the files beside it.
+
+use std::fs::File;
+use std::io::{Read as _, Take};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use byzantine_consensus::{Blob, Entries, Sequence};
+use byzantine_determinism::Secret;
+use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
+use byzantine_sidecar::ledger::{Ledger, LedgerError};
+use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
+use byzantine_sidecar::{Config, SidecarError};
+
+use super::super::outcome::{Cause, Stop, invalid};
+use super::{membership, unavailable};
+use crate::data::ReplicaDirectory;
+use crate::output;
+
+const LEDGER_FILE: &str = "ledger.redb";
+
+/// The longest of the small files that settings and proofs are read from.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+pub(in super::super) struct Stopped {
+    ledger: Ledger,
+    config: Config,
+    membership: Arc<Membership>,
+    /// The data directory of `byz run`, if it is in one.
+    service: Option<PathBuf>,
+}
+
+impl Stopped {
+    /// Of the replicas in a data directory of `byz run`, the one that has most to replay.
+    pub(super) fn of_service(directory: &Path, trusted: Option<Membership>) -> Result<Self, Stop> {
+        check_files(directory)?;
+        let first = trusted.map_or_else(|| membership(&directory.join("membership")), Ok)?;
+        let (first, mut best, mut failure) = (Arc::new(first), None::<Self>, None);
+        let rank = |it: &Self| (it.ledger.first_bodies().0 <= 1, it.ledger.sequence());
+        for replica in (0..MAX_MEMBERS).map(|it| ReplicaDirectory::of(directory, it)) {
+            if !replica.ledger().join(LEDGER_FILE).exists() {
+                continue;
+            }
+            match Self::of_replica(directory, &replica, &first) {
+                Ok(one) if best.as_ref().is_none_or(|it| rank(it) < rank(&one)) => best = Some(one),
+                Ok(_) => {}
+                Err(stop) => failure = failure.or(Some(stop)),
+            }
+        }
+        let shown = directory.display();
+        match (best, failure) {
+            (Some(best), Some(Stop::Undecided { why, .. })) => {
+                output::warn(format_args!("another replica's ledger is used: {why}"));
+                Ok(best)
+            }
+            (Some(best), _) => Ok(best),
+            (None, Some(failure)) => Err(failure),
+            (None, None) => Err(unavailable(format!("{shown} holds no ledger"))),
+        }
+    }
+
+    /// The replica with the configuration in `file`.
+    pub(super) fn of_sidecar(file: &Path, trusted: Option<Membership>) -> Result<Self, Stop> {
+        let config = load(file)?;
+        let first = trusted.map_or_else(|| membership(&config.membership), Ok)?;
+        Self::open(config, Arc::new(first), None)
+    }
+
+    /// The directory may have been copied, so the paths in its configuration do not count.
+    fn of_replica(
+        service: &Path,
+        replica: &ReplicaDirectory,
+        first: &Arc<Membership>,
+    ) -> Result<Self, Stop> {
+        check_files(&replica.0)?;
+        let mut config = load(&replica.configuration())?;
+        (config.keys, config.data) = (replica.keys(), replica.ledger());
+        config.app.secret = service.join("secret");
+        Self::open(config, Arc::clone(first), Some(service.to_owned()))
+    }
+
+    fn open(
+        config: Config,
+        first: Arc<Membership>,
+        service: Option<PathBuf>,
+    ) -> Result<Self, Stop> {
+        let (file, keys) = (config.data.join(LEDGER_FILE), &config.keys);
+        for directory in [keys, &keys.join("configurations"), &config.data] {
+            check_files(directory)?;
+        }
+        // Opening would create it, also at the end of a link.
+        if !std::fs::symlink_metadata(&file).is_ok_and(|it| it.is_file() && it.len() > 0) {
+            return Err(unavailable(format!("{} is no ledger", file.display())));
+        }
+        byzantine_sidecar::data::check(&config.data).map_err(|it| unusable(&it))?;
+        let ledger = Ledger::open(&file, Arc::clone(&first), ReplicaId(config.replica));
+        let ledger = ledger.map_err(|error| match error {
+            LedgerError::InUse { .. } => {
+                let why = format!("{} is in use", file.display());
+                let next = "stop the service, or give the URL of a gateway with a public ledger";
+                Stop::undecided(Cause::Unavailable, why, next)
+            }
+            error => unusable(&error.into()),
+        })?;
+        Ok(Self {
+            membership: first,
+            ledger,
+            config,
+            service,
+        })
+    }
+
+    pub(super) fn membership(&self) -> &Membership {
+        &self.membership
+    }
+
+    pub(super) fn service_directory(&self) -> Option<&Path> {
+        self.service.as_deref()
+    }
+
+    pub(super) fn description(&self) -> Result<LedgerDescription, Stop> {
+        let settings = ReplaySettings::of(&self.config).map_err(|it| unusable(&it))?;
+        Ok(LedgerDescription::new(&self.ledger, settings))
+    }
+
+    pub(super) fn chain(&self, http: HttpSettings) -> Result<Chain, Stop> {
+        let stored = Configurations::new(&self.config.keys);
+        let chain = stored.load(self.membership().clone(), http);
+        chain.map_err(|it| unusable(&it))
+    }
+
+    pub(super) fn entries(&self, first: Sequence, whole: bool) -> Result<Entries, Stop> {
+        let piece = if whole {
+            self.ledger.entries(first)
+        } else {
+            self.ledger.bare_entries(first)
+        };
+        let piece = piece.map_err(|error| unusable(&error.into()))?;
+        piece.ok_or_else(|| invalid(format!("the ledger lacks sequence {first}")))
+    }
+
+    /// A body that was not synced yet has an extension.
+    pub(super) fn body(&self, body: &Blob) -> Result<Take<File>, Stop> {
+        let path = self.config.data.join("blobs").join(body.digest.to_string());
+        let mut names = [path.clone(), path.with_extension("new")].into_iter();
+        let file = names.find(|it| it.is_file()).map(File::open);
+        match file {
+            Some(Ok(file)) => Ok(file.take(body.length)),
+            _ => Err(unavailable(format!("cannot read {}", path.display()))),
+        }
+    }
+
+    pub(super) fn secret(&self) -> Option<Secret> {
+        Secret::read(&self.config.app.secret).ok()
+    }
+}
+
+fn load(file: &Path) -> Result<Config, Stop> {
+    Config::load(file).map_err(|error| unusable(&error.into()))
+}
+
+/// Refuses pipes, devices and huge settings, which a reader would wait for or fill its memory with.
+fn check_files(directory: &Path) -> Result<(), Stop> {
+    let small = ["FORMAT", "behavior", "membership", "secret", "start"];
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+        let Ok(metadata) = std::fs::metadata(entry.path()) else {
+            continue;
+        };
+        let is_socket = std::os::unix::fs::FileTypeExt::is_socket(&metadata.file_type());
+        let is_small = small.iter().any(|name| entry.file_name() == *name);
+        let fits = metadata.is_file() && !(is_small && metadata.len() > MAX_FILE_BYTES);
+        if !(fits || metadata.is_dir() || is_socket) {
+            let path = entry.path();
+            let why = format!("{} is too large, or not a regular file", path.display());
+            return Err(invalid(why));
+        }
+    }
+    Ok(())
+}
+
+/// The sidecar's next steps are for the ledger's owner.
+fn unusable(error: &SidecarError) -> Stop {
+    let text = error.to_string();
+    invalid(text.lines().next().unwrap_or_default())
+}

@@ -1,0 +1,140 @@
+//! An auditor's copy of the app, started and stopped as `byz run` does it for a replica.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_sidecar::storage::replay_settings::ReplaySettings;
+use byzantine_sidecar::{Behavior, Config};
+
+use super::app::{guarded_in, provided, renew_instance};
+use super::child::Launch;
+use super::command::{Template, Values};
+use super::control::Control;
+use super::instance::{Instance, free_port};
+use super::view::{self, AuditBase, Base, View};
+use super::{launcher, plan};
+use crate::data::ReplicaDirectory;
+use crate::error::CliError;
+
+/// Variables of an app, by name.
+type Variables = Vec<(String, String)>;
+
+/// One version of the app.
+pub(crate) struct AuditedVersion {
+    command: Template,
+    base: Arc<Base>,
+    variables: Variables,
+}
+
+/// An app with a directory of its own. It must be finished, not dropped.
+pub(crate) struct AuditedApp {
+    directory: ReplicaDirectory,
+    view: View,
+    launch: Launch,
+    port: u16,
+    instance: Option<Instance>,
+}
+
+/// The command and the variables of a manifest; a `given` command takes precedence.
+pub(crate) fn command_of_manifest(
+    file: &Path,
+    given: &[String],
+) -> Result<(Vec<String>, Variables), CliError> {
+    let service = plan::read_manifest(file, None)?;
+    let all = service.spec.app.env.iter();
+    let variables = all.filter_map(|it| Some((it.name.clone(), it.value.clone()?)));
+    let words = match given {
+        [] => plan::local_command(&service, file)?,
+        given => given.to_vec(),
+    };
+    Ok((words, variables.collect()))
+}
+
+impl AuditedVersion {
+    pub(crate) fn new(
+        command: Template,
+        base: &AuditBase,
+        variables: Variables,
+    ) -> Result<Self, CliError> {
+        Ok(Self {
+            base: base.open(&command)?,
+            command,
+            variables,
+        })
+    }
+}
+
+impl AuditedApp {
+    /// Creates `place` with the app's files. Returns the configuration of a sidecar for it too.
+    pub(crate) fn prepare(
+        version: &AuditedVersion,
+        (settings, timeout): (&ReplaySettings, Duration),
+        place: PathBuf,
+    ) -> Result<(Self, Config), CliError> {
+        let failed = |source| CliError::Runtime { source };
+        std::fs::create_dir(&place).map_err(failed)?;
+        let port = free_port().map_err(failed)?;
+        let mut config = settings.config(&place, port, timeout);
+        let (view, directory) = (View::new(&version.base, &place), ReplicaDirectory(place));
+        match &mut config.directory {
+            Some(state) => {
+                let roots = serde_json::from_value(serde_json::json!(view.prepare_roots()?));
+                state.roots = roots.expect("a view's roots are those of a sidecar");
+            }
+            None => view.reset()?,
+        }
+        let mut agreed = Vec::new();
+        if let Some(it) = &config.app.determinism {
+            agreed = provided(&it.library, &it.page, &version.variables);
+            let launched = settings.behavior() > Behavior::V1;
+            agreed.extend(launched.then(|| launcher::variable(&it.page)));
+        }
+        let values = Values {
+            port,
+            replica: 0,
+            data: &view.data_directory(),
+        };
+        let mut launch = guarded_in(&view, &version.command, &values, &agreed)?;
+        if config.directory.is_some() {
+            let lock = view.translate_path(Control::of(&directory).lock());
+            launch.arguments.splice(1..1, ["--lock".into(), lock]);
+        }
+        let given = version.variables.iter();
+        let given = given.map(|(name, value)| (name.clone(), view.translate(value)));
+        let ours = launch.environment.len() - super::app::OWN_VARIABLES;
+        launch.environment.splice(ours..ours, given);
+        let app = Self {
+            directory,
+            view,
+            launch,
+            port,
+            instance: None,
+        };
+        Ok((app, config))
+    }
+
+    /// Starts a process, and waits until it listens.
+    pub(crate) async fn start(&mut self) -> Result<(), CliError> {
+        self.view.discard_layers()?;
+        renew_instance(&self.directory.instance())?;
+        self.instance = Some(Instance::launch(&self.launch, self.port).await?);
+        Ok(())
+    }
+
+    /// Lets a `Directory` app shut down at a restart point.
+    pub(crate) async fn terminate(&mut self) {
+        if let Some(instance) = self.instance.take() {
+            let control = Control::of(&self.directory);
+            instance.terminate(control.wait_for_exit()).await;
+        }
+    }
+
+    /// Kills the app, whose files nobody needs any more, and removes them.
+    pub(crate) async fn finish(self) -> Result<(), CliError> {
+        if let Some(instance) = self.instance {
+            instance.kill().await;
+        }
+        view::remove(&self.directory.0)
+    }
+}

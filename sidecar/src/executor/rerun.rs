@@ -1,0 +1,160 @@
+//! Makes certified calls again for an auditor, exactly as a replica's executor made them.
+//!
+//! It decides nothing and repairs nothing. Its user starts and stops the app, and compares answers.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use byzantine_consensus::limits::BLOB_BYTES;
+use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
+use byzantine_proof::Chain;
+use tokio::sync::watch;
+
+use super::caller::{Caller, CallerParts};
+use super::client::AppClient;
+use super::determinism::Inputs;
+use super::health::Health;
+use super::instance::{Instance, Instances};
+use super::stamp::ordinal;
+use crate::config::{Behavior, Config};
+use crate::error::SidecarError;
+use crate::message::rules::{HttpRules, RulesHistory};
+use crate::storage::blobs::BlobStore;
+use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
+use crate::submission::AppHealth;
+
+/// The calls to one app, from its first start on.
+pub struct Rerun {
+    app: Caller,
+    blobs: Arc<BlobStore>,
+    timeout: Duration,
+    /// The files of a `Directory` app, and the calls between two restart points.
+    directory: Option<(DirectorySnapshots, u64)>,
+    started_after: u64,
+    instance: Option<Instance>,
+}
+
+impl Rerun {
+    /// Lays out what the app starts with: its time and randomness, and the files of a `Directory` app.
+    pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
+        config.check()?;
+        let rules = Arc::new(RulesHistory::new(HttpRules::of(config, chain.at(0))?));
+        rules.follow(config, chain)?;
+        let (path, first) = (config.data.join("blobs"), rules.at(Sequence(0)));
+        let blobs = BlobStore::open(path.clone(), |_| false);
+        let blobs = Arc::new(blobs.map_err(|source| SidecarError::DataDirectory { path, source })?);
+        let (app, responder) = (config.app.clone(), first.responder.clone());
+        let (address, host) = (app.address.clone(), first.host.clone());
+        let client = AppClient::new(address, host, responder.clone(), app.timeout);
+        client.follow(rules);
+        let (mut inputs, mut directory) = (Inputs::open_with(&app, behavior)?, None);
+        if let Some(settings) = &config.directory {
+            let store = DirectorySnapshots::open(&config.data, settings)?;
+            store.restore()?;
+            inputs.start_at(None);
+            directory = Some((store, settings.restart_every));
+        }
+        Ok(Self {
+            timeout: app.timeout,
+            app: Caller::new(CallerParts {
+                instances: Instances::of(&app, config.data.join("instance")),
+                late_timeout: app.timeout,
+                blobs: Arc::clone(&blobs),
+                observer: Box::new(|_| {}),
+                app,
+                client,
+                inputs,
+                responder,
+            }),
+            blobs,
+            directory,
+            started_after: 0,
+            instance: None,
+        })
+    }
+
+    /// Waits until the app, which has just been started, is healthy.
+    ///
+    /// # Errors
+    /// Why it was not within the app's timeout.
+    pub async fn started(&mut self) -> Result<(), String> {
+        self.app.instances().advance();
+        let (sender, seen) = watch::channel(AppHealth::default());
+        let health = Health::new(sender);
+        let up = tokio::time::timeout(self.timeout, self.app.prober().wait_until_up(&health));
+        self.instance = Some(up.await.map_err(|_| seen.borrow().detail.clone())?);
+        Ok(())
+    }
+
+    /// If a restart point lies before this call: sets what the app finds while it shuts down. It must
+    /// then be stopped, and started again after [`Rerun::pass`].
+    pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
+        let last = self
+            .started_after
+            .saturating_add(self.directory.as_ref()?.1);
+        let point = (last < ordinal(item)?).then_some(RestartPoint {
+            sequence: item.place.sequence.previous(),
+            ordinal: last,
+            time: item.place.time.0,
+        })?;
+        self.app.inputs().stop_at(point);
+        Some(point)
+    }
+
+    /// Leaves the files of the stopped app as a replica's are at this point.
+    pub fn pass(&mut self, point: RestartPoint) -> Result<(), SidecarError> {
+        if let Some((store, _)) = &self.directory {
+            store.capture(point)?;
+            store.collect_garbage()?;
+        }
+        self.started_after = point.ordinal;
+        self.app.inputs().start_at(Some(point));
+        Ok(())
+    }
+
+    /// Where the large body of a request must be while it is called.
+    pub fn place_of(&self, body: &Blob) -> PathBuf {
+        self.blobs.directory().join(body.digest.to_string())
+    }
+
+    /// The answer that a replica with this app would have given.
+    ///
+    /// # Errors
+    /// Why the app gave none. It must not be called again.
+    pub async fn call(
+        &mut self,
+        batch: &Execution,
+        item: &ExecutionItem,
+    ) -> Result<Answer, String> {
+        let both = ordinal(item).zip(self.instance.clone());
+        let (ordinal, instance) = both.ok_or("it is no call, or the app has not started")?;
+        let rules = self.app.rules(item.place);
+        let base = match rules.responder.admit(item.place, &item.request) {
+            Ok(base) => base,
+            Err(refusal) => return Ok(*refusal),
+        };
+        let request = self.app.begin(batch, item, ordinal);
+        let request = request.ok_or("the request's body cannot be read")?;
+        let result = self.app.call(request, &instance, ordinal).await;
+        let answer = self.app.answer((item, &base), ordinal, result);
+        answer.map_err(|failure| failure.to_string())
+    }
+
+    /// The last answer with its content, unless that is too large to compare in memory.
+    pub fn with_content(&self, mut answer: Answer) -> Option<Answer> {
+        if let Some(blob) = answer.blob().filter(|_| answer.content.is_empty()) {
+            let fits = blob.length <= BLOB_BYTES as u64;
+            answer.content = fits.then(|| self.blobs.read(&blob).ok())??;
+        }
+        Some(answer)
+    }
+
+    /// Removes the large responses of earlier calls.
+    pub fn discard_responses(&self) -> io::Result<()> {
+        let (named, certified) = (BTreeSet::new(), (Sequence(0), Sequence(0)));
+        self.blobs.sweep(&named, certified, |_| false)
+    }
+}

@@ -1,0 +1,111 @@
+//! What a service with `http.publicLedger` serves to auditors: its ledger, piece by piece.
+
+use byzantine_consensus::limits::GIVE_BYTES;
+use byzantine_consensus::{Blob, Frame, Give, Sequence};
+use byzantine_proof::Digest;
+use http::request::Parts;
+use http::{HeaderValue, Method, header};
+
+use super::budget::Charge;
+use super::well_known::PREFIX;
+use super::{Front, Gateway, RETRY_SECONDS, Served, overloaded, reply};
+use crate::config::limits::TRANSFER_BYTES;
+use crate::message::problem::{Problem, ProblemKind};
+use crate::runtime::connection_limit::Visitor;
+use crate::runtime::tasks::beside;
+use crate::storage::replay_settings::LedgerDescription;
+
+const BINARY: &str = "application/octet-stream";
+
+/// What follows `ledger` in the path of a GET for it.
+pub(super) fn route(head: &Parts) -> Option<&str> {
+    let path = head.uri.path().strip_prefix(PREFIX)?;
+    let rest = path.strip_prefix("/ledger")?;
+    (head.method == Method::GET && (rest.is_empty() || rest.starts_with('/'))).then_some(rest)
+}
+
+impl Gateway {
+    /// Responses are charged to their client's memory like those of the app.
+    pub(super) async fn public_ledger(
+        &self,
+        front: &Front,
+        route: &str,
+        (visitor, charge): (&Visitor, &mut Charge),
+    ) -> Result<Served, Problem> {
+        let Some(settings) = &front.published else {
+            return Err(missing("This service does not publish its ledger."));
+        };
+        match route.splitn(5, '/').collect::<Vec<_>>()[..] {
+            [""] => {
+                let description = LedgerDescription::new(front.driver.ledger(), settings.clone());
+                let document = reply::document(description.to_json(), "application/json");
+                Ok(Served::Whole(document))
+            }
+            ["", "entries", first] => {
+                let first = first.parse().map_err(|_| no_entry())?;
+                self.entries(front, Sequence(first), charge).await
+            }
+            ["", "bodies", digest, length] => {
+                let named = Digest::from_hex(digest).zip(length.parse().ok());
+                let (digest, length) = named.ok_or_else(no_body)?;
+                self.body(front, Blob { digest, length }, visitor).await
+            }
+            _ => Err(missing("There is no such page.")),
+        }
+    }
+
+    async fn entries(
+        &self,
+        front: &Front,
+        first: Sequence,
+        charge: &mut Charge,
+    ) -> Result<Served, Problem> {
+        // Only a piece of one large entry is longer, and it is charged once it has been read.
+        let reserved = charge.grow(GIVE_BYTES, GIVE_BYTES).await;
+        reserved.map_err(|_| overloaded())?;
+        // Nobody closes the semaphore.
+        let _turn = self.lookups.acquire().await;
+        let driver = front.driver.clone();
+        let piece = beside(move || driver.ledger().entries(first)).await;
+        let piece = piece.map_err(|it| unreadable(&it))?.ok_or_else(no_entry)?;
+        let bytes = Frame::Give(Give::Entries(Box::new(piece))).encode();
+        charge.set(bytes.len());
+        Ok(Served::Whole(reply::document(bytes, BINARY)))
+    }
+
+    /// The store also has the bodies of requests that were never ordered, and those are not public.
+    async fn body(&self, front: &Front, blob: Blob, visitor: &Visitor) -> Result<Served, Problem> {
+        let named = {
+            let (_turn, driver) = (self.lookups.acquire().await, front.driver.clone());
+            beside(move || driver.ledger().names_blob(&blob.digest)).await
+        };
+        if !named.map_err(|it| unreadable(&it))? {
+            return Err(no_body());
+        }
+        let buffers = self.memory.transfers.charge(visitor, TRANSFER_BYTES).await;
+        let buffers = buffers.map_err(|_| overloaded())?;
+        let mut rest = front.driver.blobs().reader(&blob).map_err(|_| no_body())?;
+        let first = rest.chunk().await.map_err(|it| unreadable(&it))?;
+        let mut reply = reply::document(first.unwrap_or_default(), BINARY);
+        let length = HeaderValue::from(blob.length);
+        reply.headers_mut().insert(header::CONTENT_LENGTH, length);
+        Ok(Served::Stored(reply, Box::new(rest), buffers))
+    }
+}
+
+fn missing(detail: &str) -> Problem {
+    Problem::new(ProblemKind::NotFound, detail)
+}
+
+fn no_entry() -> Problem {
+    missing("The ledger has no such sequence.")
+}
+
+fn no_body() -> Problem {
+    missing("The ledger names no body with this digest and length.")
+}
+
+fn unreadable(error: &dyn std::error::Error) -> Problem {
+    let detail = format!("This replica's ledger cannot be read: {error}. Try another gateway.");
+    Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS)
+}

@@ -1,0 +1,247 @@
+//! What a replay needs besides the log, and the document in which a public gateway states it.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::time::Duration;
+
+use byzantine_determinism::Secret;
+use byzantine_proof::Digest;
+use serde::{Deserialize, Serialize};
+
+use super::inputs_record;
+use super::ledger::Ledger;
+use crate::config::{
+    App, AppState, Behavior, Config, ConfigError, Consensus, Determinism, Http, Listen, Log,
+    Proofs, StateDirectory, StateRoot, Storage,
+};
+use crate::error::SidecarError;
+
+/// Beside the secret: the digests of the project and of the seed, if `byz run` has recorded them.
+pub const BASE_DIGESTS: &str = "base-digests";
+
+/// The secret of every service with a public ledger.
+pub const PUBLIC_SECRET: [u8; 32] = [0; 32];
+
+/// The longest description of a ledger.
+pub const MAX_DESCRIPTION_BYTES: usize = 64 << 10;
+
+/// Where a ledger ends, and how its calls were made. Nobody has signed any of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct LedgerDescription {
+    /// The last sequence.
+    pub sequence: u64,
+    /// The first sequence whose requests and responses are kept.
+    pub first_bodies: u64,
+    /// The settings.
+    pub settings: ReplaySettings,
+}
+
+/// The settings that decide what an app receives, as of configuration 0. An unknown one is refused,
+/// because a replay without it could blame a correct service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ReplaySettings {
+    /// The behavior version that the service was created with.
+    pub behavior: u32,
+    /// The agreed time of the app's first start, if its time and randomness are provided.
+    pub start: Option<u64>,
+    /// What the app keeps.
+    pub state: AppState,
+    /// The path of its health checks.
+    pub health_path: Option<String>,
+    /// The calls between two restart points of a `Directory` app.
+    pub restart_every: Option<u64>,
+    /// The files that are deleted at a restart point.
+    pub exclude: Vec<String>,
+    /// The HTTP settings.
+    pub http: Http,
+    /// The digests of the project and of the seed, in hexadecimal.
+    pub base: Option<[String; 2]>,
+}
+
+impl LedgerDescription {
+    /// Describes a ledger as it is now.
+    pub fn new(ledger: &Ledger, settings: ReplaySettings) -> Self {
+        Self {
+            sequence: ledger.sequence().0,
+            first_bodies: ledger.first_bodies().0.max(1),
+            settings,
+        }
+    }
+
+    /// Reads the document that [`LedgerDescription::to_json`] writes.
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+        if bytes.len() > MAX_DESCRIPTION_BYTES {
+            return Err(format!("it is longer than {MAX_DESCRIPTION_BYTES} bytes"));
+        }
+        let description: Self = serde_json::from_slice(bytes).map_err(|it| it.to_string())?;
+        let settings = &description.settings;
+        if !(1..=Behavior::LATEST.number()).contains(&settings.behavior) {
+            return Err(format!("behavior version {} is unknown", settings.behavior));
+        }
+        let mut config = settings.config(Path::new(""), 0, Duration::from_secs(1));
+        if let Some(directory) = &mut config.directory {
+            // The roots are the auditor's own, and the check needs one.
+            directory.roots.push(StateRoot {
+                name: "app".to_owned(),
+                path: "app".into(),
+                base: None,
+            });
+        }
+        config.check().map_err(|error| error.to_string())?;
+        Ok(description)
+    }
+
+    /// The document.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("text and numbers always serialise")
+    }
+}
+
+impl ReplaySettings {
+    /// Those of the replica with this configuration. Changes nothing on disk.
+    pub fn of(config: &Config) -> Result<Self, SidecarError> {
+        let config = inputs_record::apply(config.clone())?;
+        let directory = config.directory.as_ref();
+        Ok(Self {
+            behavior: Behavior::of(&config)?.number(),
+            start: config.app.determinism.as_ref().map(|it| it.start),
+            restart_every: directory.map(|it| it.restart_every),
+            exclude: directory.map(|it| it.exclude.clone()).unwrap_or_default(),
+            base: base_digests(&config.app.secret.with_file_name(BASE_DIGESTS)),
+            state: config.app.state,
+            health_path: config.app.health_path,
+            http: config.http,
+        })
+    }
+
+    /// Those that a gateway publishes. A service with a secret of its own was not created with a
+    /// public ledger, and its clients have not agreed to one.
+    pub(crate) fn published(config: &Config) -> Result<Option<Self>, SidecarError> {
+        if !config.http.public_ledger {
+            return Ok(None);
+        }
+        if *Secret::read(&config.app.secret)?.to_hex() != *Secret::new(PUBLIC_SECRET).to_hex() {
+            return Err(SidecarError::Config(ConfigError::Field {
+                field: "http.publicLedger",
+                found: true.to_string(),
+                rule: "only a service that was created with it may publish its ledger; remove it, \
+                       or create a new service whose app.secret is 64 zeros",
+            }));
+        }
+        Self::of(config).map(Some)
+    }
+
+    /// The behavior version that the service was created with.
+    pub const fn behavior(&self) -> Behavior {
+        match self.behavior {
+            1 => Behavior::V1,
+            _ => Behavior::V2,
+        }
+    }
+
+    /// The configuration of a replay that has its files in `place`, and an app on a local port. A
+    /// `Directory` app has no roots yet.
+    pub fn config(&self, place: &Path, port: u16, timeout: Duration) -> Config {
+        let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let determinism = |start| Determinism {
+            library: place.join("libbyzantine.so"),
+            page: place.join("page"),
+            start,
+        };
+        Config {
+            replica: 0,
+            membership: place.join("membership"),
+            keys: place.join("keys"),
+            data: place.join("ledger"),
+            listen: Listen {
+                http: nowhere,
+                peer: nowhere,
+                admin: nowhere,
+            },
+            peers: Vec::new(),
+            app: App {
+                address: format!("127.0.0.1:{port}"),
+                instance_file: Some(place.join("instance")),
+                health_path: self.health_path.clone(),
+                timeout,
+                concurrent_reads: false,
+                secret: place.join("secret"),
+                determinism: self.start.map(determinism),
+                state: self.state.clone(),
+                version: None,
+            },
+            http: self.http.clone(),
+            consensus: Consensus::default(),
+            proofs: Proofs::default(),
+            storage: Storage::default(),
+            replay: None,
+            directory: self.restart_every.map(|restart_every| StateDirectory {
+                roots: Vec::new(),
+                control: place.join("control.sock"),
+                displaced: place.join("displaced"),
+                exclude: self.exclude.clone(),
+                restart_every,
+            }),
+            launcher: None,
+            log: Log::default(),
+            enrolment: None,
+        }
+    }
+}
+
+fn base_digests(path: &Path) -> Option<[String; 2]> {
+    let metadata = std::fs::metadata(path).ok();
+    metadata.filter(|it| it.is_file() && it.len() <= 256)?;
+    let text = std::fs::read_to_string(path).ok()?;
+    let (project, seed) = text.trim().split_once(' ')?;
+    let valid = Digest::from_hex(project).and(Digest::from_hex(seed));
+    valid.map(|_| [project.to_owned(), seed.to_owned()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DOCUMENT: &str = r#"{"sequence":7,"firstBodies":1,"settings":{"behavior":2,"start":5,
+        "state":{"type":"Directory"},"healthPath":"/up","restartEvery":10,"exclude":["*.log"],
+        "http":{"maxBodyBytes":99,"publicLedger":true},"base":null}}"#;
+
+    #[test]
+    fn settings_that_no_sidecar_accepts_are_refused() {
+        assert!(LedgerDescription::parse(DOCUMENT.as_bytes()).is_ok());
+        for (from, to, cause) in [
+            ("\"behavior\":2", "\"behavior\":3", "version 3 is unknown"),
+            ("\"restartEvery\":10", "\"restartEvery\":0", "restartEvery"),
+            ("\"restartEvery\":10", "\"restartEvery\":null", "Directory"),
+            ("99", "0", "maxBodyBytes"),
+            ("/up", "up", "healthPath"),
+            ("\"base\"", "\"newer\"", "unknown field `newer`"),
+            ("null", &" ".repeat(MAX_DESCRIPTION_BYTES), "longer than"),
+        ] {
+            let error = LedgerDescription::parse(DOCUMENT.replace(from, to).as_bytes());
+            assert!(error.clone().unwrap_err().contains(cause), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn a_mutated_document_is_refused_or_survives_a_round_trip() {
+        let (mut random, mut accepted) = (fastrand::Rng::with_seed(38), 0);
+        for _ in 0..5000 {
+            let mut bytes = DOCUMENT.as_bytes().to_vec();
+            for _ in 0..random.usize(1..3) {
+                let place = random.usize(..bytes.len());
+                bytes[place] = random.choice(*b"019 \"{}[],:-a/").unwrap();
+            }
+            if let Ok(read) = LedgerDescription::parse(&bytes) {
+                let again = LedgerDescription::parse(read.to_json().as_bytes());
+                assert_eq!(again, Ok(read));
+                accepted += 1;
+            }
+        }
+        assert!((50..2500).contains(&accepted), "{accepted}");
+    }
+}
