@@ -92,6 +92,7 @@ Examples:
   byz run -f byzantineservice.yaml
   byz run -f byzantineservice.yaml --fault 2=wrong-answer
   byz run --state none --health-path /healthz -- ./my-service --port {port}")]
+#[allow(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct RunArguments {
     /// The service's manifest, in YAML or JSON
     #[arg(short, long, value_name = "FILE")]

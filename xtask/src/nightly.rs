@@ -40,6 +40,7 @@ const SEARCHES: &str = "
     drains, restarts and chart upgrades: env BYZANTINE_REQUESTS=1 cargo xtask e2e s19_long
     recovery on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s15_long_re
     adoption with deleted pods: env BYZANTINE_REQUESTS=1 cargo xtask e2e s16_long
+    convictions on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s21_long
     upgrades and old clients: cargo xtask releases
     JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
     Python client: env BYZANTINE_FULL=1 bash clients/python/check -s

@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-f7a9ce99fc.yaml: |
+  sidecar-2cd6027319.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: true
@@ -39,6 +39,7 @@ data:
       - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
+      publicLedger: true
       unorderedPaths:
       - /events
     keys: /var/lib/byzantine/keys
@@ -101,6 +102,7 @@ data:
       - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
+      publicLedger: true
       unorderedPaths:
       - /events
     keys: /var/lib/byzantine/keys
@@ -130,7 +132,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: bdfb00e3f3
+    byzantine.dev/applied: 655f427ed5
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -149,7 +151,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: 8e261f3074
+    byzantine.dev/applied: 4e15af16aa
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -164,6 +166,7 @@ metadata:
 stringData:
   behavior: |
     2
+  secret: '0000000000000000000000000000000000000000000000000000000000000000'
   start: |
     0
 type: Opaque
@@ -226,6 +229,7 @@ data:
       - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
+      publicLedger: true
       unorderedPaths:
       - /events
     keys: /var/lib/byzantine/keys
@@ -266,6 +270,7 @@ data:
     - '[::1]:65535'
     keyRetention: 24h
     maxBodyBytes: 65536
+    publicLedger: true
     unorderedPaths:
     - /events
   template:
@@ -431,7 +436,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f7a9ce99fc.yaml
+          - key: sidecar-2cd6027319.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -465,14 +470,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 9c417282f1
+    byzantine.dev/applied: 7b5f38179a
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-bd5baa632c
+  name: wallet-0-ed1c164b74
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -542,6 +547,7 @@ data:
       - '[::1]:65535'
       keyRetention: 24h
       maxBodyBytes: 65536
+      publicLedger: true
       unorderedPaths:
       - /events
     keys: /var/lib/byzantine/keys
@@ -582,6 +588,7 @@ data:
     - '[::1]:65535'
     keyRetention: 24h
     maxBodyBytes: 65536
+    publicLedger: true
     unorderedPaths:
     - /events
   template:
@@ -749,7 +756,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f7a9ce99fc.yaml
+          - key: sidecar-2cd6027319.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -783,14 +790,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: e9948ff4f6
+    byzantine.dev/applied: c1fbd2c2fc
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-771f7cb3e7
+  name: wallet-3-a1bfa74a07
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -1064,7 +1071,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 1ed8228606
+    byzantine.dev/applied: 50e3989ebd
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1090,7 +1097,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: bd5baa632c
+        byzantine.dev/revision: ed1c164b74
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1256,7 +1263,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f7a9ce99fc.yaml
+          - key: sidecar-2cd6027319.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1294,7 +1301,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 58a80c62e7
+    byzantine.dev/applied: e86fa4244b
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1320,7 +1327,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 771f7cb3e7
+        byzantine.dev/revision: a1bfa74a07
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1488,7 +1495,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-f7a9ce99fc.yaml
+          - key: sidecar-2cd6027319.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

@@ -134,6 +134,7 @@ mod tests {
             drop_request_headers: Vec::new(),
             drop_response_headers: Vec::new(),
             hosts: Vec::new(),
+            client_signatures: false,
         };
         Chain::new(membership.unwrap(), http)
     }

@@ -49,6 +49,7 @@ pub(crate) fn http(max_body_bytes: u64) -> HttpSettings {
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),
+        client_signatures: false,
     }
 }
 

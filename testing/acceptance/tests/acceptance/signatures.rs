@@ -1,6 +1,7 @@
 //! Client signatures: a faulty gateway cannot act in a client's name, and a reconfiguration turns them
 //! on and off.
 
+use std::process::Command;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::exchange::{Http, Received};
 use byzantine_acceptance::liar::Liar;
-use byzantine_acceptance::programs::repository;
+use byzantine_acceptance::programs::{program, repository};
 use byzantine_acceptance::reconfigure::{all_in, apply};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::signing::{now, post, to_http};
@@ -135,7 +136,7 @@ fn forgeries(service: &Service, own: &Request, large: &Bytes) -> Vec<(&'static s
     let invented = own.signed(&eve, &origin).expect("its key has an expiry");
     let keys = [&eve, &ada()].map(|it| it.public_key().to_base64());
     let old = edited(own, |it| {
-        it.key = format!("until-{}-a", now().0 - 2 * 3_600_000)
+        it.key = format!("until-{}-a", now().0 - 2 * 3_600_000);
     });
     let (intended, swap) = (Bytes::from(vec![b'a'; large.len()]), |it: &mut Request| {
         it.body = Body::of(large.clone());
@@ -265,4 +266,15 @@ async fn a_reconfiguration_turns_signatures_on_and_off_and_replays_keep_each_cal
     until("the apps are rebuilt", replayed, |status| *status == 200).await;
     assert_eq!(calls(&service).await, expected);
     service.stop().await;
+    an_audit_names_the_same_clients(&service);
+}
+
+/// The app's responses hold the client's key, so they differ unless each call is judged as it was.
+fn an_audit_names_the_same_clients(service: &Service) {
+    let mut audit = Command::new(program("byz"));
+    audit.args(["audit", "--replay", "--recorded-base", "--data"]);
+    audit.arg(service.data()).args(["--", "python3"]);
+    audit.arg(repository().join("testing/acceptance/apps/callers.py"));
+    let output = audit.output().expect("byz runs");
+    assert!(output.status.success(), "{output:?}");
 }

@@ -107,19 +107,29 @@ async fn a_provider_that_runs_a_request_twice_or_shows_two_logs_is_found_out() {
 
     restore();
     service.start().await;
-    let seen = text(&service.data().with_file_name("seen"));
+    let witnessed = text(&service.data().with_file_name("seen"));
     let (url, policy) = (service.gateway(0), text(&service.policy_file()));
-    let called = byz(["call", &url, "--policy", &policy, "--checkpoint", &seen]);
+    let called = byz([
+        "call",
+        &url,
+        "--policy",
+        &policy,
+        "--checkpoint",
+        &witnessed,
+    ]);
     assert_eq!(called.code, Some(0), "{called:#?}");
     service.stop().await;
-    report(&source, &["--checkpoint", &seen], 0);
+    report(&source, &["--checkpoint", &witnessed], 0);
     restore();
-    assert_eq!(cause(&source, &["--checkpoint", &seen]), "short-ledger");
+    assert_eq!(
+        cause(&source, &["--checkpoint", &witnessed]),
+        "short-ledger"
+    );
     service.start().await;
     add(&service, 2..4).await;
     service.stop().await;
     report(&source, &[], 0);
-    let found = report(&source, &["--checkpoint", &seen], 1);
+    let found = report(&source, &["--checkpoint", &witnessed], 1);
     assert_eq!(found["finding"]["kind"], "fork");
 
     let file = service.replica_directory(0).join("ledger/ledger.redb");
