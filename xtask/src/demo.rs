@@ -9,10 +9,18 @@ use crate::command::{BUILD_ALL, built, command, run as run_command};
 const BUILD: &str =
     "cargo build --locked --package byz --package wallet --package byzantine-acceptance";
 
+/// Demos with a program of their own, `demo-NAME`.
+const NAMED: [&str; 2] = ["banks", "index"];
+
+/// Runs the demo that the first argument names, or else the wallet's.
 pub(crate) fn run(arguments: &[String]) -> Done {
+    let (program, arguments) = match arguments {
+        [name, rest @ ..] if NAMED.contains(&name.as_str()) => (format!("demo-{name}"), rest),
+        _ => ("demo".to_owned(), arguments),
+    };
     println!("Building the programs (the first build takes a few minutes)");
     run_command(&mut command(BUILD_ALL))?;
-    run_command(Command::new(built("demo")).args(arguments))
+    run_command(Command::new(built(&program)).args(arguments))
 }
 
 /// Runs programs that nobody changed, or those named, on four replicas.
