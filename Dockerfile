@@ -61,6 +61,13 @@ LABEL org.opencontainers.image.title="Byzantine end-to-end tool" \
 COPY --from=programs /byzantine-e2e-tool /byzantine-e2e-tool
 ENTRYPOINT ["/byzantine-e2e-tool"]
 
+FROM base AS bank
+LABEL org.opencontainers.image.title="Bank" \
+      org.opencontainers.image.description="Example app that settles orders with other banks, and its courier"
+COPY --from=programs /bank /bank
+ENTRYPOINT ["/bank"]
+CMD ["--data", "/data"]
+
 FROM base AS wallet
 LABEL org.opencontainers.image.title="Wallet" \
       org.opencontainers.image.description="Example app that keeps account balances in SQLite"

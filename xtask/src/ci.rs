@@ -65,7 +65,7 @@ const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
 /// Leaves the crates of the workspace that are shipped.
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
      --exclude byzantine-e2e* --exclude byzantine-fuzzing --exclude byzantine-models \
-     --exclude byzantine-simulator --exclude wallet --exclude xtask";
+     --exclude byzantine-simulator --exclude bank --exclude wallet --exclude xtask";
 
 /// Names steps that this machine cannot do, separated by commas; `.ci/run` finds them out.
 const SKIP: &str = "BYZANTINE_SKIP";

@@ -26,6 +26,7 @@ const MAY_LINK: &str = "
     byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof
     byzantine-e2e-tool:
     byzantine-fuzzing: migration resource sidecar simulator consensus determinism evidence journal proof
+    bank: proof
     wallet:
     xtask:";
 

@@ -40,6 +40,7 @@ const SHARING: &[&str] = &[
 /// Images that only some tests need, and parts of those tests' names. All other images of the
 /// project are always loaded.
 const NEEDED_BY: &[(&str, &[&str])] = &[
+    ("bank", &["bank"]),
     ("byz", &["helm_test"]),
     ("wallet-v2", &["s14_long_"]),
     ("json-server", &["json_server", "s15_long_re"]),

@@ -1,0 +1,30 @@
+# Bank B, where receivers have their wallets. See docs/guides/banks.md.
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: bank
+  namespace: bank-b
+  annotations:
+    # Only `byz run` uses this. It sets PORT, and looks for the program next to byz, then in PATH.
+    byzantine.dev/local-command: "bank --data {data}"
+spec:
+  app:
+    image: registry.invalid/byzantine/bank:dev
+    args: [--data, /data]
+    port: 8080
+    healthPath: /healthz
+    env:
+      # Replace the value with the public key that `byz keygen --client FILE` prints.
+      - name: BANK_ADMINISTRATOR
+        value: "ADMINISTRATOR_KEY"
+    state:
+      type: Durable
+      appliedPath: /byzantine/applied
+      snapshotPath: /byzantine/snapshot
+      mountPath: /data
+  http:
+    clientSignatures: true
+    maxBodyBytes: 8388608
+    # The page calls every gateway. Signatures authorize requests, so any origin may send them.
+    cors:
+      allowOrigins: ["*"]

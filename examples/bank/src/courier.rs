@@ -1,0 +1,208 @@
+//! The courier, which carries receipts and reconfiguration proofs between banks.
+//!
+//! Nobody trusts it, and it stores nothing: each pass starts from the banks' lists of pending
+//! orders. Any number of couriers can run. A faulty gateway can mislead one pass, so each pass
+//! starts at the next gateway of every bank.
+
+mod gateways;
+mod transport;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, RandomState};
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use tokio::time::{sleep, timeout};
+
+use crate::order::{Order, State};
+use crate::peers::SELF;
+use gateways::Peer;
+pub use gateways::{Delivery, Failure, Gateways, Pending, Receipt};
+
+/// The orders that are carried at the same time.
+const MAX_CONCURRENT: usize = 32;
+
+/// The time for each of the three phases of a pass. What is left waits for a later pass.
+const MAX_PHASE: Duration = Duration::from_mins(1);
+
+/// Carries receipts among a set of banks.
+pub struct Courier {
+    banks: Vec<Gateways>,
+}
+
+/// What happened in one pass.
+#[derive(Debug, Default)]
+pub struct Pass {
+    /// How many deliveries changed a bank.
+    pub moved: usize,
+    /// The cause of each failure, by the bank, peer or order that it concerns.
+    pub problems: BTreeMap<String, String>,
+}
+
+/// A bank as one of its gateways described it at the start of a pass.
+struct Survey<'a> {
+    gateways: &'a Gateways,
+    origin: String,
+    peers: Vec<Peer>,
+    pending: Pending,
+    pending_ids: BTreeSet<String>,
+}
+
+/// What changed, if anything, or why the attempt failed.
+type Step = Result<Option<String>, Box<dyn std::error::Error + Send + Sync>>;
+
+impl Courier {
+    /// A courier for these banks.
+    pub fn new(banks: Vec<Gateways>) -> Self {
+        Self { banks }
+    }
+
+    /// The number of passes in which every gateway has its turn.
+    pub fn rotation(&self) -> usize {
+        let counts = self.banks.iter().map(|bank| bank.urls().len());
+        counts.max().unwrap_or(1)
+    }
+
+    /// Moves each pending order one hop, if it can move. `turn` selects the first gateway of each
+    /// bank, and `report` gets a line for each change.
+    pub async fn pass(&self, turn: usize, report: impl Fn(&str)) -> Pass {
+        let mut pass = Pass::default();
+        let mut record = |subject: String, step: Step| match step {
+            Ok(None) => {}
+            Ok(Some(change)) => {
+                pass.moved += 1;
+                report(&format!("{subject}: {change}"));
+            }
+            Err(cause) => drop(pass.problems.insert(subject, cause.to_string())),
+        };
+
+        let surveys = self.banks.iter().map(|bank| Survey::take(bank, turn));
+        let mut banks = Vec::new();
+        for (bank, survey) in self.banks.iter().zip(join_all(surveys).await) {
+            match survey {
+                Ok(survey) => banks.push(survey),
+                Err(cause) => record(format!("bank at {}", bank.urls()[0]), Err(cause.into())),
+            }
+        }
+
+        let mut peers = Vec::new();
+        let mut orders = Vec::new();
+        for bank in &banks {
+            for peer in &bank.peers {
+                let subject = format!("peer {} of {}", peer.name, bank.name());
+                peers.push((subject, follow(&banks, bank, peer)));
+            }
+            for order in &bank.pending.orders {
+                let subject = format!("order {} at {}", order.id, bank.name());
+                orders.push((subject, (bank, order)));
+            }
+        }
+        run_all(peers, |step| step, &mut record).await;
+        run_all(
+            orders,
+            |(bank, order)| carry(&banks, bank, order),
+            &mut record,
+        )
+        .await;
+        pass
+    }
+}
+
+impl<'a> Survey<'a> {
+    async fn take(gateways: &'a Gateways, turn: usize) -> Result<Self, String> {
+        gateways.prefer(turn);
+        let read = async { Ok::<_, Failure>((gateways.peers().await?, gateways.pending().await?)) };
+        let read = timeout(MAX_PHASE, read).await;
+        let read = read.map_err(|_| format!("its lists did not arrive within {MAX_PHASE:?}"))?;
+        let (peers, pending) = read.map_err(|failure| failure.to_string())?;
+        let own = peers.iter().find(|peer| peer.name == SELF);
+        let own = own.ok_or("it is not set up; its administrator must PUT /banks/self")?;
+        Ok(Self {
+            gateways,
+            origin: own.origin.clone(),
+            pending_ids: pending.orders.iter().map(|it| it.id.clone()).collect(),
+            peers,
+            pending,
+        })
+    }
+
+    fn name(&self) -> &str {
+        self.origin.split('/').next().unwrap_or_default()
+    }
+}
+
+/// Runs steps in random order, so that neither a backlog nor a second courier starves any of them.
+async fn run_all<T, F: Future<Output = Step>>(
+    mut steps: Vec<(String, T)>,
+    start: impl Fn(T) -> F,
+    record: &mut impl FnMut(String, Step),
+) {
+    let random = RandomState::new();
+    steps.sort_by_cached_key(|(subject, _)| random.hash_one(subject));
+    let mut left = steps.len();
+    let started = stream::iter(steps).map(|(subject, input)| {
+        let step = start(input);
+        async { (subject, step.await) }
+    });
+    let finished = started.buffer_unordered(MAX_CONCURRENT);
+    let mut finished = pin!(finished.take_until(sleep(MAX_PHASE)));
+    while let Some((subject, step)) = finished.next().await {
+        left -= 1;
+        record(subject, step);
+    }
+    if left > 0 {
+        let cause = format!("{left} deliveries wait for a later pass; run more couriers");
+        record("backlog".to_owned(), Err(cause.into()));
+    }
+}
+
+/// Tells a bank that a peer, or the bank itself, has entered its next epoch.
+async fn follow(banks: &[Survey<'_>], bank: &Survey<'_>, peer: &Peer) -> Step {
+    let Some(source) = banks.iter().find(|it| it.origin == peer.origin) else {
+        return Ok(None);
+    };
+    let Some(proof) = source.gateways.end_of_epoch(peer.epoch).await else {
+        return Ok(None);
+    };
+    let epoch = bank.gateways.announce(&peer.name, proof).await?.epoch;
+    Ok((epoch > peer.epoch).then(|| format!("now in epoch {epoch}")))
+}
+
+/// Takes a pending order to the next bank, or brings back its outcome.
+async fn carry(banks: &[Survey<'_>], bank: &Survey<'_>, order: &Order) -> Step {
+    let Order { id, terms, .. } = order;
+    let Some(next) = terms.neighbors(&bank.origin)?.next else {
+        if bank.pending.time <= terms.deadline {
+            return Ok(None);
+        }
+        let state = bank.gateways.expire(terms).await?.order.state;
+        return Ok(Some(format!("{state}, after its deadline")));
+    };
+    let Some(next) = banks.iter().find(|it| it.origin == next) else {
+        return Err(format!("its next bank, {next}, is down or lacks a --bank option").into());
+    };
+    if next.pending_ids.contains(id) {
+        return Ok(None);
+    }
+    let receipt = if next.pending.time > terms.deadline {
+        Some(next.gateways.expire(terms).await?)
+    } else {
+        next.gateways.receipt(id).await?
+    };
+    if let Some(receipt) = receipt {
+        if receipt.order.state == State::Pending {
+            return Ok(None);
+        }
+        let Delivery { order, changed } = bank.gateways.deliver(&receipt).await?;
+        return Ok(changed.then(|| format!("{}, as at {}", order.state, next.name())));
+    }
+    // Another courier may have settled the order since it was listed.
+    let receipt = bank.gateways.receipt(id).await?;
+    let Some(receipt) = receipt.filter(|it| it.order.state == State::Pending) else {
+        return Ok(None);
+    };
+    let Delivery { order, changed } = next.gateways.deliver(&receipt).await?;
+    Ok(changed.then(|| format!("carried to {}, where it is {}", next.name(), order.state)))
+}

@@ -1,0 +1,76 @@
+//! One HTTP exchange, limited in time and size.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Method, Request, Response};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper_rustls::{ConfigBuilderExt, HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use rustls::{ClientConfig, RootCertStore};
+
+/// More than the list of a bank with the most peers and limits.
+const MAX_RESPONSE_BYTES: usize = 8 << 20;
+
+pub(super) struct Transport {
+    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    timeout: Duration,
+}
+
+impl Transport {
+    /// With `tls`, it trusts the system's certificate authorities.
+    pub(super) fn new(tls: bool, timeout: Duration) -> Result<Self, String> {
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider);
+        let config = config.with_safe_default_protocol_versions();
+        let config = config.map_err(|error| error.to_string())?;
+        let config = if tls {
+            config.with_native_roots().map_err(|error| {
+                format!("cannot load certificate authorities: {error}; set SSL_CERT_FILE")
+            })?
+        } else {
+            config.with_root_certificates(RootCertStore::empty())
+        };
+        let mut tcp = HttpConnector::new();
+        tcp.set_nodelay(true);
+        tcp.enforce_http(false);
+        let connector = HttpsConnectorBuilder::new()
+            .with_tls_config(config.with_no_client_auth())
+            .https_or_http()
+            .enable_http1()
+            .wrap_connector(tcp);
+        let client = Client::builder(TokioExecutor::new()).build(connector);
+        Ok(Self { client, timeout })
+    }
+
+    pub(super) async fn get(&self, url: &str) -> Result<Response<Bytes>, String> {
+        self.send(Method::GET, url, Bytes::new()).await
+    }
+
+    pub(super) async fn send(
+        &self,
+        method: Method,
+        url: &str,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, String> {
+        let exchange = async {
+            let request = Request::builder().method(method).uri(url);
+            let response = self.client.request(request.body(Full::new(body))?).await?;
+            let (head, body) = response.into_parts();
+            let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?;
+            Ok::<_, Box<dyn Error + Send + Sync>>(Response::from_parts(head, body.to_bytes()))
+        };
+        match tokio::time::timeout(self.timeout, exchange).await {
+            Ok(result) => result.map_err(|error| innermost(&*error)),
+            Err(_) => Err(format!("no response within {:?}", self.timeout)),
+        }
+    }
+}
+
+fn innermost(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), innermost)
+}
