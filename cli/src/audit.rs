@@ -1,7 +1,6 @@
 //! `byz audit`: the ledgers of stopped replicas, against each other and against the policy.
 
 mod evidence;
-mod history;
 mod replay;
 mod replica;
 
@@ -19,8 +18,6 @@ use crate::error::CliError;
 use crate::membership;
 use crate::output::{self, OutputFormat};
 use replica::Audited;
-
-pub(crate) use history::longest as longest_chain;
 
 /// Sequences compared at a time.
 const STRIDE: usize = 1024;
@@ -73,7 +70,7 @@ pub(crate) async fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliE
         audited.extend(Audited::open(&directory, replica, &membership)?);
     }
     let mut findings = Vec::new();
-    let chain = history::longest(&directory, replicas, &membership, &mut findings);
+    let chain = crate::configurations::longest(&directory, replicas, &membership, &mut findings);
     let compared = compare(&audited, &mut findings)?;
     let mut checkpoints = 0;
     for one in &audited {

@@ -22,6 +22,8 @@ mod bench;
 mod byte_size;
 mod call;
 mod client;
+#[cfg(target_os = "linux")]
+mod configurations;
 mod data;
 #[cfg(target_os = "linux")]
 mod doctor;

@@ -8,7 +8,7 @@ use byzantine_proof::MAX_MEMBERS;
 use byzantine_sidecar::status::{EvidenceStatus, Status};
 use serde::Serialize;
 
-use crate::{audit, membership, output};
+use crate::{configurations, membership, output};
 
 /// Evidence against a current member, as one or more replicas report it.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -27,7 +27,7 @@ pub(super) fn of(statuses: &[Option<Status>], directory: Option<&Path>) -> Vec<C
     let any = statuses.iter().flatten().any(|it| !it.evidence.is_empty());
     let trust = directory.filter(|_| any).and_then(|directory| {
         let first = membership::read(directory).ok()?;
-        let chain = audit::longest_chain(directory, statuses.len(), &first, &mut Vec::new());
+        let chain = configurations::longest(directory, statuses.len(), &first, &mut Vec::new());
         Some(Trust::new(chain.current().membership().clone()))
     });
     gather(statuses, trust.as_ref())

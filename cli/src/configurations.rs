@@ -14,7 +14,7 @@ pub(crate) fn longest(
     first: &Membership,
     findings: &mut Vec<String>,
 ) -> Chain {
-    // The audit does not use the settings, and the first proof replaces them.
+    // No caller uses the settings, and the first proof replaces them.
     let http = HttpSettings {
         behavior: 1,
         max_body_bytes: 1,
