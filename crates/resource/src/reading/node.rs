@@ -23,7 +23,12 @@ const NODE_BYTES: usize = 16;
 /// A YAML value.
 #[derive(Debug, Clone)]
 pub(super) enum Node {
-    Scalar { value: Value, text: String },
+    Scalar {
+        value: Value,
+        text: String,
+        /// Whether this is a tag without content, such as `!Durable`.
+        is_tag: bool,
+    },
     List(Vec<Self>),
     Map(Vec<(Self, Self)>),
 }
@@ -34,7 +39,11 @@ impl Node {
         let text = value
             .as_str()
             .map_or_else(|| value.to_string(), str::to_owned);
-        Self::Scalar { value, text }
+        Self::Scalar {
+            value,
+            text,
+            is_tag: false,
+        }
     }
 
     pub(super) fn is_null(&self) -> bool {
@@ -212,7 +221,11 @@ impl<'de> Visitor<'de> for &Loader {
         let (tag, content) = access.variant::<String>()?;
         let node = content.newtype_variant_seed(self)?;
         Ok(if node.is_null() {
-            Node::scalar(tag)
+            Node::Scalar {
+                value: tag.as_str().into(),
+                text: tag,
+                is_tag: true,
+            }
         } else {
             node
         })

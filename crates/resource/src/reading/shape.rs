@@ -36,7 +36,7 @@ impl Mismatch {
             }
             Node::Map(_) => "a mapping".to_owned(),
             Node::List(_) => "a list".to_owned(),
-            Node::Scalar { value, text } if value.is_string() => {
+            Node::Scalar { value, text, .. } if value.is_string() => {
                 format!("the string \"{}\"", excerpt(text))
             }
             Node::Scalar { .. } if node.is_null() => "nothing".to_owned(),
@@ -85,7 +85,11 @@ fn convert(node: &Node, schema: &Value) -> Result<Value, Mismatch> {
     }
     // The API server checks the content of Kubernetes' own types.
     let is_embedded = schema["x-kubernetes-preserve-unknown-fields"] == true;
+    let is_tag = matches!(node, Node::Scalar { is_tag: true, .. });
     match schema::type_name(schema) {
+        // Earlier releases read a tag without content as an empty collection.
+        Some("object") if is_tag => convert(&Node::Map(Vec::new()), schema),
+        Some("array") if is_tag => Ok(Value::Array(Vec::new())),
         Some("object") if is_embedded && !schema["default"].is_object() => Ok(node.to_json()),
         Some("object") => object(node, schema),
         Some("array") => list(node, &schema["items"]),
