@@ -978,6 +978,21 @@ spec:
                       type: string
                     description: Annotations of the Service.
                     type: object
+                  gateways:
+                    description: |-
+                      The origin at which browsers reach each replica's gateway, in the order of the replicas, such
+                      as `https://r0.bank.example`. A page from one of them learns the others, and may call them
+                      without cookies. The operator creates a `ClusterIP` Service `NAME-N-http` for each replica,
+                      to route these origins to.
+                    items:
+                      maxLength: 300
+                      type: string
+                      x-kubernetes-validations:
+                      - message: it is not a web origin as browsers write it; write scheme and host without a trailing slash or a default port, such as `https://r0.bank.example`
+                        rule: self.matches('^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$') && !self.matches('^(http://.*:80|https://.*:443)$')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   port:
                     default: 80
                     description: Port of the Service.

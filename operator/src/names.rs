@@ -74,6 +74,11 @@ pub fn external_peer(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-peer")
 }
 
+/// The Service through which clients reach this replica's gateway.
+pub fn gateway(service: &str, ordinal: u32) -> String {
+    format!("{service}-{ordinal}-http")
+}
+
 /// The replica's pod.
 pub fn pod(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-0")

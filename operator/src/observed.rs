@@ -119,6 +119,9 @@ impl Observed {
             if service.spec.is_distributed() {
                 names.insert((Kind::Service, names::external_peer(&name, ordinal)));
             }
+            if !service.spec.service.gateways.is_empty() {
+                names.insert((Kind::Service, names::gateway(&name, ordinal)));
+            }
             let replica = names::replica(&name, ordinal);
             names.insert((Kind::Service, replica.clone()));
             names.insert((Kind::StatefulSet, replica));

@@ -82,6 +82,7 @@ fn follow(observed: &Observed) -> Plan {
     actions.extend(retired::actions(&situation, &course));
     actions.extend(surplus::actions(&situation));
     actions.extend(remote::unused_services(&situation));
+    actions.extend(objects::unwanted_gateways(&situation));
     let status = assess::status(&situation, &claims, &course, &conflicts);
     let busy = status.replacing.is_some()
         || !situation.leaving.is_empty()

@@ -48,6 +48,7 @@ pub(crate) use revision::{Origins, agreed};
 pub(crate) use secret::created;
 pub use secret::{KEY, secret};
 pub use service::client_service;
+pub(crate) use service::gateway_service;
 pub use workload::stateful_set;
 
 /// A service and what the operator adds to all services.

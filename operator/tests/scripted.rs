@@ -16,6 +16,8 @@ mod consortium;
 mod convergence;
 #[path = "scripted/convictions.rs"]
 mod convictions;
+#[path = "scripted/gateways.rs"]
+mod gateways;
 #[path = "scripted/kubelet.rs"]
 mod kubelet;
 #[path = "scripted/members.rs"]

@@ -214,6 +214,9 @@ pub struct Http {
     /// The ports of all gateways, where they listen on loopback alone: then only loopback names
     /// are answered, and the pages of all gateways are one site.
     pub loopback_ports: Vec<u16>,
+    /// The origins at which browsers reach the gateways, in the order of the replicas.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gateways: Vec<String>,
     /// Whether anybody may read every request and response. `app.secret` must then be all zeros.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub public_ledger: bool,
@@ -231,6 +234,7 @@ impl Default for Http {
             client_signatures: false,
             cors_allow_origins: Vec::new(),
             loopback_ports: Vec::new(),
+            gateways: Vec::new(),
             public_ledger: false,
         }
     }

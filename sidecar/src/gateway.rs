@@ -148,10 +148,12 @@ impl Gateway {
 
     /// The same, where each request goes to the newest of `fronts`.
     pub(crate) fn following(parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Self {
+        let cors = Cors::new(parts.cors_allow_origins.clone()).among(&parts.loopback_ports);
+        let cors = cors.including(&fronts.borrow().about.gateways);
         Self {
             fronts,
             transport: parts.transport,
-            cors: Cors::new(parts.cors_allow_origins.clone()).among(&parts.loopback_ports),
+            cors,
             interposer: Arc::clone(&parts.interposer),
             telemetry: Arc::clone(&parts.telemetry),
             unordered: None,

@@ -72,8 +72,9 @@ async function load(name) {
 
 async function start() {
   const [policy, service] = await Promise.all([load('policy'), load('service').then(JSON.parse)])
-  gateways = service.ports.map((port) => Object.assign(new URL(location), { port }).origin)
-  // Behind a proxy or a tunnel, the ports are those of another machine.
+  const local = service.ports.map((port) => Object.assign(new URL(location), { port }).origin)
+  gateways = service.gateways ?? local
+  // A page that came through another proxy or a tunnel may not call them.
   if (!gateways.includes(location.origin)) gateways = []
   settings.policy.value = policy
   settings.servers.value = gateways.join('\n') || location.origin

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::format;
+
 /// `spec.service`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -17,6 +19,13 @@ pub struct Exposure {
     pub port: u32,
     /// Annotations of the Service.
     pub annotations: BTreeMap<String, String>,
+    /// The origin at which browsers reach each replica's gateway, in the order of the replicas, such
+    /// as `https://r0.bank.example`. A page from one of them learns the others, and may call them
+    /// without cookies. The operator creates a `ClusterIP` Service `NAME-N-http` for each replica,
+    /// to route these origins to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "format::gateways")]
+    pub gateways: Vec<String>,
 }
 
 impl Default for Exposure {
@@ -25,6 +34,7 @@ impl Default for Exposure {
             kind: ExposureType::default(),
             port: 80,
             annotations: BTreeMap::new(),
+            gateways: Vec::new(),
         }
     }
 }

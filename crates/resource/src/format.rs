@@ -121,6 +121,15 @@ static FORMATS: &[Format] = &[
                     `https://example.org`, or `*`",
     },
     Format {
+        name: "gateway",
+        longest: 300,
+        pattern: "^https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$",
+        except: Some("^(http://.*:80|https://.*:443)$"),
+        why: "it is not a web origin as browsers write it",
+        next_step: "write scheme and host without a trailing slash or a default port, such as \
+                    `https://r0.bank.example`",
+    },
+    Format {
         name: "path",
         longest: 1024,
         pattern: "^/[!-~]*$",
@@ -219,6 +228,11 @@ pub(crate) fn patterns(_: &mut SchemaGenerator) -> Schema {
 /// The schema of web origins.
 pub(crate) fn origins(_: &mut SchemaGenerator) -> Schema {
     list("origin", "atomic")
+}
+
+/// The schema of the origins of gateways.
+pub(crate) fn gateways(_: &mut SchemaGenerator) -> Schema {
+    list("gateway", "set")
 }
 
 fn list(format: &str, kind: &str) -> Schema {

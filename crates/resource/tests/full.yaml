@@ -54,7 +54,7 @@ spec:
     ledger: {size: 2Gi, storageClassName: fast, accessMode: ReadWriteOnce, keepBodies: 24h}
     app: {size: 1Gi}
     retention: Delete
-  service: {type: NodePort, port: 80, annotations: {a: b}}
+  service: {type: NodePort, port: 80, annotations: {a: b}, gateways: ["https://r0.wallet.example"]}
   sidecar: {image: sidecar, logFormat: text, logLevel: debug}
   overrides:
     - {ordinal: 3, image: other-wallet, command: [/other], env: [{name: A, value: b}]}

@@ -23,6 +23,17 @@ fn null_means_unset() {
 }
 
 #[test]
+fn a_tag_without_content_is_an_empty_collection() {
+    let text = FULL.replace(
+        "annotations: {a: b}, gateways",
+        "annotations: !t , gateways",
+    );
+    let text = text.replace(r#"["https://r0.wallet.example"]"#, "!t ");
+    let service = read(&text).unwrap().spec.service;
+    assert!(service.annotations.is_empty() && service.gateways.is_empty());
+}
+
+#[test]
 fn own_keys_win_over_merged_ones_and_earlier_sources_over_later_ones() {
     let merged = "{app: {<<: [{<<: {port: 1}, image: b}, {port: 2, timeout: 5s}], image: a}}";
     assert_eq!(

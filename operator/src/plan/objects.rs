@@ -27,6 +27,9 @@ pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> 
     let mut configs: Vec<&str> = Vec::new();
     for ordinal in situation.local() {
         objects.push(render::peer_service(subject, ordinal));
+        if !subject.service.spec.service.gateways.is_empty() {
+            objects.push(render::gateway_service(subject, ordinal));
+        }
         let Some((revision, kept)) = assignment(situation, course, ordinal) else {
             continue;
         };
@@ -124,6 +127,18 @@ fn unwanted_policy(observed: &Observed) -> Option<Action> {
     let unwanted = !observed.service.spec.network_policy.enabled;
     (unwanted && observed.owns(existing) && !existing.is_going())
         .then(|| delete(Kind::NetworkPolicy, existing))
+}
+
+/// Deletes the Services of single gateways once the spec lists none.
+pub(super) fn unwanted_gateways(situation: &Situation<'_>) -> Vec<Action> {
+    let (observed, name) = (situation.observed, situation.subject().name());
+    if !observed.service.spec.service.gateways.is_empty() {
+        return Vec::new();
+    }
+    let service = |ordinal| observed.object(Kind::Service, &names::gateway(&name, ordinal));
+    let unwanted = situation.local().filter_map(service);
+    let unwanted = unwanted.filter(|it| observed.owns(it) && !it.is_going());
+    unwanted.map(|it| delete(Kind::Service, it)).collect()
 }
 
 pub(super) fn delete(kind: Kind, existing: &Existing) -> Action {

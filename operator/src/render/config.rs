@@ -50,6 +50,9 @@ pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origin
     if Parts::of(spec).seed.is_some() {
         seed::configure(&mut config);
     }
+    if !spec.service.gateways.is_empty() {
+        config["http"]["gateways"] = json!(spec.service.gateways);
+    }
     config["membership"] = json!("/var/lib/byzantine/membership");
     config["keys"] = json!("/var/lib/byzantine/keys");
     config["data"] = json!("/var/lib/byzantine/data");

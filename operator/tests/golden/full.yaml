@@ -3,7 +3,7 @@ apiVersion: v1
 data:
   ca.crt: |
     -----BEGIN CERTIFICATE-----
-  sidecar-2cd6027319.yaml: |
+  sidecar-c976d1f807.yaml: |
     app:
       address: 127.0.0.1:8080
       concurrentReads: true
@@ -33,6 +33,8 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      gateways:
+      - https://r0.wallet.example
       hosts:
       - https://wallet.example
       - localhost
@@ -96,6 +98,8 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      gateways:
+      - https://r0.wallet.example
       hosts:
       - https://wallet.example
       - localhost
@@ -132,7 +136,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    byzantine.dev/applied: 655f427ed5
+    byzantine.dev/applied: d479e7853b
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -223,6 +227,8 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      gateways:
+      - https://r0.wallet.example
       hosts:
       - https://wallet.example
       - localhost
@@ -436,7 +442,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-2cd6027319.yaml
+          - key: sidecar-c976d1f807.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -470,14 +476,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 7b5f38179a
+    byzantine.dev/applied: ed8731329b
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-ed1c164b74
+  name: wallet-0-c7d8946390
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -541,6 +547,8 @@ data:
       - user-agent
       dropResponseHeaders:
       - x-trace
+      gateways:
+      - https://r0.wallet.example
       hosts:
       - https://wallet.example
       - localhost
@@ -756,7 +764,7 @@ data:
       volumes:
       - configMap:
           items:
-          - key: sidecar-2cd6027319.yaml
+          - key: sidecar-c976d1f807.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -790,14 +798,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: c1fbd2c2fc
+    byzantine.dev/applied: d56a8c9351
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-a1bfa74a07
+  name: wallet-3-d1466c9fa8
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -873,6 +881,35 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    byzantine.dev/applied: 3f7a196e17
+  labels:
+    app.kubernetes.io/instance: wallet
+    app.kubernetes.io/managed-by: byzantine-operator
+    app.kubernetes.io/name: byzantine
+    byzantine.dev/replica: '0'
+    byzantine.dev/service: wallet
+  name: wallet-0-http
+  ownerReferences:
+  - apiVersion: byzantine.dev/v1alpha1
+    controller: true
+    kind: ByzantineService
+    name: wallet
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ipFamilyPolicy: PreferDualStack
+  ports:
+  - name: http
+    port: 80
+    protocol: TCP
+    targetPort: 15080
+  selector:
+    byzantine.dev/replica: '0'
+    byzantine.dev/service: wallet
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
     byzantine.dev/applied: 75fa748e2d
   labels:
     app.kubernetes.io/instance: wallet
@@ -899,6 +936,35 @@ spec:
     protocol: TCP
     targetPort: 15082
   publishNotReadyAddresses: true
+  selector:
+    byzantine.dev/replica: '3'
+    byzantine.dev/service: wallet
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    byzantine.dev/applied: 50c62d7200
+  labels:
+    app.kubernetes.io/instance: wallet
+    app.kubernetes.io/managed-by: byzantine-operator
+    app.kubernetes.io/name: byzantine
+    byzantine.dev/replica: '3'
+    byzantine.dev/service: wallet
+  name: wallet-3-http
+  ownerReferences:
+  - apiVersion: byzantine.dev/v1alpha1
+    controller: true
+    kind: ByzantineService
+    name: wallet
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ipFamilyPolicy: PreferDualStack
+  ports:
+  - name: http
+    port: 80
+    protocol: TCP
+    targetPort: 15080
   selector:
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
@@ -1071,7 +1137,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 50e3989ebd
+    byzantine.dev/applied: ecd3343c9c
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1097,7 +1163,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: ed1c164b74
+        byzantine.dev/revision: c7d8946390
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1263,7 +1329,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-2cd6027319.yaml
+          - key: sidecar-c976d1f807.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt
@@ -1301,7 +1367,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: e86fa4244b
+    byzantine.dev/applied: ae4d2b2a32
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1327,7 +1393,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: a1bfa74a07
+        byzantine.dev/revision: d1466c9fa8
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1495,7 +1561,7 @@ spec:
       volumes:
       - configMap:
           items:
-          - key: sidecar-2cd6027319.yaml
+          - key: sidecar-c976d1f807.yaml
             path: sidecar.yaml
           - key: ca.crt
             path: ca.crt

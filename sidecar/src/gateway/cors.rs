@@ -47,6 +47,12 @@ impl Cors {
         self
     }
 
+    /// Also allows the pages of the service's own gateways with these origins.
+    pub(super) fn including(mut self, gateways: &[String]) -> Self {
+        self.own.extend_from_slice(gateways);
+        self
+    }
+
     /// The answer to a preflight, which never reaches the app; `None` for other requests.
     pub(super) fn preflight(&self, head: &Parts) -> Option<Reply> {
         let asked = head.headers.get(header::ACCESS_CONTROL_REQUEST_METHOD)?;

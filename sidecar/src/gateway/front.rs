@@ -57,6 +57,7 @@ impl Front {
                 replica: parts.replica,
                 max_body_bytes,
                 ports: loopback(),
+                gateways: Vec::new(),
                 telemetry: Arc::clone(&parts.telemetry),
                 chain,
             }),
@@ -86,6 +87,13 @@ impl Front {
     /// The same for a service that may publish its ledger.
     pub(crate) fn publishing(self, published: Option<ReplaySettings>) -> Self {
         Self { published, ..self }
+    }
+
+    /// The same for a service whose gateways have these origins.
+    pub(crate) fn among(mut self, gateways: &[String]) -> Self {
+        Arc::make_mut(&mut self.about).gateways = gateways.to_vec();
+        self.pages = self.pages.among(gateways);
+        self
     }
 
     pub(super) fn canonical(&self, head: &Parts, body: Body) -> Result<Request, Problem> {

@@ -17,6 +17,8 @@ pub struct Pages {
     allowed: Vec<String>,
     /// The ports of all gateways, where they listen on loopback alone.
     loopback: Vec<u16>,
+    /// The origins of all gateways. One may be faulty, so their pages must bring no cookie.
+    gateways: Vec<String>,
     /// The hosts that the service is known by, from behavior version 2 on.
     hosts: Option<Hosts>,
 }
@@ -27,8 +29,15 @@ impl Pages {
         Self {
             allowed,
             loopback,
+            gateways: Vec::new(),
             hosts: None,
         }
+    }
+
+    /// Also knows the pages of the gateways with these origins.
+    pub(super) fn among(self, gateways: &[String]) -> Self {
+        let gateways = gateways.to_vec();
+        Self { gateways, ..self }
     }
 
     /// Lets gateways on loopback serve these hosts too, as behind a proxy on the same machine.
@@ -84,7 +93,8 @@ impl Pages {
     fn allows(&self, origin: &str, headers: &HeaderMap) -> bool {
         let listed = self.allowed.iter().any(|allowed| allowed == origin);
         let all = self.allowed.iter().any(|allowed| allowed == "*");
-        listed || (all && !headers.contains_key(header::COOKIE))
+        let own = self.gateways.iter().any(|gateway| gateway == origin);
+        listed || ((all || own) && !headers.contains_key(header::COOKIE))
     }
 
     /// Whether a page came from a gateway of this service.
@@ -204,6 +214,19 @@ mod tests {
             refused(&pages, "POST", &[origin, ("cookie", "a=b")]),
             Some(403)
         );
+    }
+
+    #[test]
+    fn the_page_of_another_gateway_may_write_without_cookies() {
+        let pages = Pages::default().among(&["https://r0.example".to_owned()]);
+        let from = |origin| [("host", "r1.example"), ("origin", origin)];
+        assert_eq!(refused(&pages, "POST", &from("https://r0.example")), None);
+        assert_eq!(
+            refused(&pages, "POST", &from("http://r0.example")),
+            Some(403)
+        );
+        let with_cookie = [&from("https://r0.example")[..], &[("cookie", "a=b")]].concat();
+        assert_eq!(refused(&pages, "POST", &with_cookie), Some(403));
     }
 
     #[test]

@@ -31,12 +31,15 @@ const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'sel
     connect-src *; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// What the page is told about this replica and the others.
+#[derive(Clone)]
 pub(super) struct About {
     pub(super) replica: ReplicaId,
     /// Explains a broken upload to clients whose HTTP library lost the 413.
     pub(super) max_body_bytes: usize,
     /// Those of all gateways, where they listen on loopback alone.
     pub(super) ports: Vec<u16>,
+    /// The origins of all gateways, where they are configured.
+    pub(super) gateways: Vec<String>,
     pub(super) telemetry: Arc<Telemetry>,
     pub(super) chain: Option<Chain>,
 }
@@ -104,6 +107,9 @@ fn service(driver: &Driver, about: &About) -> Reply {
         "ports": about.ports,
         "noticed": noticed.collect::<Vec<_>>(),
     });
+    if !about.gateways.is_empty() {
+        document["gateways"] = json!(about.gateways);
+    }
     let evidence = about.telemetry.evidence();
     if !evidence.is_empty() {
         document["evidence"] = json!(evidence);

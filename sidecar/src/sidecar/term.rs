@@ -348,6 +348,7 @@ impl Seat<'_> {
     fn front(&self, parts: &GatewayParts, links: Option<Arc<BodyLinks>>) -> Arc<Front> {
         let front = Front::new(parts, Some(self.chain.clone()), self.member, links);
         let front = front.publishing(self.foundation.published.clone());
+        let front = front.among(&self.foundation.config.http.gateways);
         Arc::new(front.after(self.foundation.rules.earlier()))
     }
 

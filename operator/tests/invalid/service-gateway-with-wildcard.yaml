@@ -1,0 +1,8 @@
+# not a web origin
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1}
+  service: {gateways: ["*"]}
