@@ -16,15 +16,16 @@ spec:
       containers:
         - name: courier
           image: registry.invalid/byzantine/bank:dev
-          # Each replica has a Service of its own, so the courier can avoid a faulty gateway.
+          # Each pass opens new connections, which the banks' Services spread over the gateways.
           args:
             - courier
+            - --interval=5s
             - --bank
-            - http://bank-0.bank-a:15080,http://bank-1.bank-a:15080,http://bank-2.bank-a:15080,http://bank-3.bank-a:15080
+            - http://bank.bank-a
             - --bank
-            - http://bank-0.bank-v:15080,http://bank-1.bank-v:15080,http://bank-2.bank-v:15080,http://bank-3.bank-v:15080
+            - http://bank.bank-v
             - --bank
-            - http://bank-0.bank-b:15080,http://bank-1.bank-b:15080,http://bank-2.bank-b:15080,http://bank-3.bank-b:15080
+            - http://bank.bank-b
           resources:
             requests: {cpu: 10m, memory: 32Mi}
           securityContext:

@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 use crate::order::{Order, State};
 use crate::peers::SELF;
 use gateways::Peer;
-pub use gateways::{Delivery, Failure, Gateways, Pending, Receipt};
+pub use gateways::{Delivery, Failure, Gateways, Pending, Receipt, gateway_url};
 
 /// The orders that are carried at the same time.
 const MAX_CONCURRENT: usize = 32;
@@ -112,7 +112,7 @@ impl Courier {
 
 impl<'a> Survey<'a> {
     async fn take(gateways: &'a Gateways, turn: usize) -> Result<Self, String> {
-        gateways.prefer(turn);
+        gateways.start_turn(turn);
         let read = async { Ok::<_, Failure>((gateways.peers().await?, gateways.pending().await?)) };
         let read = timeout(MAX_PHASE, read).await;
         let read = read.map_err(|_| format!("its lists did not arrive within {MAX_PHASE:?}"))?;

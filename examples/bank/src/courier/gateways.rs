@@ -109,7 +109,7 @@ impl Gateways {
     /// # Errors
     /// If there is no URL or an invalid one, or if HTTPS lacks certificate authorities.
     pub fn new(urls: &[String], timeout: Duration) -> Result<Self, String> {
-        let urls = urls.iter().map(|url| base_url(url));
+        let urls = urls.iter().map(|url| gateway_url(url));
         let urls = urls.collect::<Result<Vec<_>, _>>()?;
         if urls.is_empty() {
             return Err("a bank needs the URL of at least one gateway".to_owned());
@@ -195,7 +195,9 @@ impl Gateways {
         &self.urls
     }
 
-    pub(super) fn prefer(&self, turn: usize) {
+    /// Moves on to another gateway, also if a URL is that of a load balancer.
+    pub(super) fn start_turn(&self, turn: usize) {
+        self.transport.reconnect();
         let index = turn % self.urls.len();
         self.preferred.store(index, Ordering::Relaxed);
     }
@@ -217,7 +219,7 @@ impl Gateways {
             });
             match result {
                 Ok(result) => {
-                    self.prefer(index);
+                    self.preferred.store(index, Ordering::Relaxed);
                     return result;
                 }
                 Err(cause) => causes.push(format!("{gateway}: {}", shortened(&cause))),
@@ -252,7 +254,11 @@ impl Gateways {
     }
 }
 
-fn base_url(text: &str) -> Result<String, String> {
+/// Checks a gateway's URL, and returns it without a final slash.
+///
+/// # Errors
+/// If it has a path or a query, or a scheme other than `http` and `https`.
+pub fn gateway_url(text: &str) -> Result<String, String> {
     let base = text.trim().parse::<Uri>().ok().and_then(|url| {
         let (scheme, authority) = (url.scheme_str()?, url.authority()?);
         let bare = url.path() == "/" && url.query().is_none();

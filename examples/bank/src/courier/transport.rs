@@ -1,7 +1,7 @@
 //! One HTTP exchange, limited in time and size.
 
 use std::error::Error;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,8 +16,12 @@ use rustls::{ClientConfig, RootCertStore};
 /// More than the list of a bank with the most peers and limits.
 const MAX_RESPONSE_BYTES: usize = 8 << 20;
 
+type Connector = HttpsConnector<HttpConnector>;
+type Pool = Client<Connector, Full<Bytes>>;
+
 pub(super) struct Transport {
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    connector: Connector,
+    pool: Mutex<Pool>,
     timeout: Duration,
 }
 
@@ -43,8 +47,16 @@ impl Transport {
             .https_or_http()
             .enable_http1()
             .wrap_connector(tcp);
-        let client = Client::builder(TokioExecutor::new()).build(connector);
-        Ok(Self { client, timeout })
+        Ok(Self {
+            pool: Mutex::new(new_pool(&connector)),
+            connector,
+            timeout,
+        })
+    }
+
+    /// Drops the idle connections.
+    pub(super) fn reconnect(&self) {
+        *self.pool() = new_pool(&self.connector);
     }
 
     pub(super) async fn get(&self, url: &str) -> Result<Response<Bytes>, String> {
@@ -59,7 +71,8 @@ impl Transport {
     ) -> Result<Response<Bytes>, String> {
         let exchange = async {
             let request = Request::builder().method(method).uri(url);
-            let response = self.client.request(request.body(Full::new(body))?).await?;
+            let response = self.pool().request(request.body(Full::new(body))?);
+            let response = response.await?;
             let (head, body) = response.into_parts();
             let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?;
             Ok::<_, Box<dyn Error + Send + Sync>>(Response::from_parts(head, body.to_bytes()))
@@ -69,6 +82,14 @@ impl Transport {
             Err(_) => Err(format!("no response within {:?}", self.timeout)),
         }
     }
+
+    fn pool(&self) -> MutexGuard<'_, Pool> {
+        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn new_pool(connector: &Connector) -> Pool {
+    Client::builder(TokioExecutor::new()).build(connector.clone())
 }
 
 fn innermost(error: &dyn Error) -> String {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::{Write, stderr, stdout};
 use std::time::Duration;
 
-use bank::courier::{Courier, Gateways};
+use bank::courier::{Courier, Gateways, gateway_url};
 use tokio::time::sleep;
 
 use crate::Failure;
@@ -29,8 +29,8 @@ Exit codes: 0 stopped by a signal, or done with --once; 1 a bank or an order sti
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Arguments {
     /// The gateways of one bank, separated by commas; repeat it for each bank
-    #[arg(long = "bank", value_name = "URL,...", required = true)]
-    banks: Vec<String>,
+    #[arg(long = "bank", value_name = "URL,...", required = true, value_parser = urls)]
+    banks: Vec<Urls>,
     /// Exit when nothing more can be carried
     #[arg(long)]
     once: bool,
@@ -42,6 +42,9 @@ pub(crate) struct Arguments {
     timeout: Duration,
 }
 
+#[derive(Clone)]
+struct Urls(Vec<String>);
+
 /// The cause of each failure in one pass, by subject.
 type Problems = BTreeMap<String, String>;
 
@@ -49,10 +52,8 @@ pub(crate) async fn run(
     arguments: &Arguments,
     stop: impl Future<Output = ()>,
 ) -> Result<(), Failure> {
-    let banks = arguments.banks.iter().map(|list| {
-        let urls: Vec<_> = list.split(',').map(str::to_owned).collect();
-        Gateways::new(&urls, arguments.timeout)
-    });
+    let banks = arguments.banks.iter();
+    let banks = banks.map(|Urls(urls)| Gateways::new(urls, arguments.timeout));
     let courier = Courier::new(banks.collect::<Result<_, _>>()?);
     tokio::select! {
         result = repeat(&courier, arguments) => result,
@@ -113,6 +114,11 @@ fn printable(text: &str) -> String {
         _ => character.escape_debug().to_string(),
     };
     text.chars().map(escape).collect()
+}
+
+fn urls(list: &str) -> Result<Urls, String> {
+    let urls: Result<_, _> = list.split(',').map(gateway_url).collect();
+    urls.map(Urls)
 }
 
 fn duration(text: &str) -> Result<Duration, &'static str> {

@@ -20,6 +20,7 @@ use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::GracefulShutdown;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
+use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
 use crate::Failure;
@@ -107,8 +108,11 @@ async fn respond(
     bank: Arc<Mutex<Bank>>,
 ) -> Result<Response<Full<Bytes>>, Failure> {
     let (head, mut incoming) = request.into_parts();
+    let from_sidecar = !head.headers.contains_key("byzantine-ordinal");
     let limit = match head.uri.path() {
-        SNAPSHOT_PATH if !head.headers.contains_key("byzantine-ordinal") => MAX_SNAPSHOT_BYTES,
+        // A health check must not wait for a long snapshot.
+        "/healthz" if from_sidecar => return Ok(Response::default()),
+        SNAPSHOT_PATH if from_sidecar => MAX_SNAPSHOT_BYTES,
         _ => MAX_BODY_BYTES,
     };
     // The excess of a long body is dropped. The bank still refuses it, and so uses up its ordinal.
@@ -119,7 +123,8 @@ async fn respond(
         }
     }
     let request = Request::from_parts(head, body.into());
-    let answer = bank.lock().await.answer(&request).unwrap_or_else(|error| {
+    let mut bank = bank.lock().await;
+    let answer = block_in_place(|| bank.answer(&request)).unwrap_or_else(|error| {
         // A response would differ from that of the other replicas.
         eprintln!("bank: the database failed: {error}; free space or repair the disk");
         exit(1)
