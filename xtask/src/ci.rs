@@ -38,6 +38,7 @@ const STEPS: &str = "
     workflows: actionlint
     runner of documented commands: python3 -B -m unittest discover testing/manual
     JavaScript client and page: sh clients/js/check
+    bank page: sh examples/bank/page/check
     Python client and others' software: bash clients/python/check
     tests after test programs: cargo test
     release fixtures: cargo test --locked --workspace --test fixtures

@@ -44,6 +44,7 @@ const SEARCHES: &str = "
     convictions on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s21_long
     upgrades and old clients: cargo xtask releases
     JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
+    bank page: env BYZANTINE_FULL=1 sh examples/bank/page/check
     Python client: env BYZANTINE_FULL=1 bash clients/python/check -s
     mutants: cargo mutants --shard 0/20
     fuzzing: cargo xtask fuzz 5

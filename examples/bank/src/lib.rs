@@ -15,6 +15,7 @@ mod names;
 mod notaries;
 mod order;
 mod orders;
+mod page;
 mod peers;
 mod positions;
 mod receipt;

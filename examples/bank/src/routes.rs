@@ -8,7 +8,7 @@ use crate::call::Call;
 use crate::limits::MAX_BODY_BYTES;
 use crate::names::key_in_url;
 use crate::settlement::{ACCEPTED, REJECTED};
-use crate::{currencies, listing, orders, peers, receipt, settlement, totals, wallets};
+use crate::{currencies, listing, orders, page, peers, receipt, settlement, totals, wallets};
 
 const METHODS: [&str; 3] = ["GET", "POST", "PUT"];
 
@@ -72,6 +72,10 @@ fn route<'a>(method: &str, segments: &'a [&'a str]) -> Option<Handler<'a>> {
         }
         ("POST", ["receipts"]) => Box::new(settlement::redeem),
         ("POST", ["expired"]) => Box::new(settlement::expire),
+        ("GET", _) => {
+            let file = page::asset(&format!("/{}", segments.join("/")))?;
+            Box::new(|_, _| Ok(file.into()))
+        }
         _ => return None,
     })
 }

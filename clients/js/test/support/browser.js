@@ -33,6 +33,12 @@ export async function checkLooks(page) {
   }
 }
 
+/** What axe finds in any page, as it looks now. */
+export async function axeFaults(page) {
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
+  return page.evaluate(accessibilityFaults)
+}
+
 async function shoot(page, name) {
   const input = await page.screenshot({ fullPage: true, caret: 'initial' })
   const small = execFileSync('pngquant', ['--nofs', '--strip', '48', '-'], { input })
