@@ -50,6 +50,7 @@ const STEPS: &str = "
     Go programs: cargo test --locked --workspace --test launcher -- --ignored go:: --skip dynamic
     Go servers: cargo xtask programs --go-requests 60 go go-headers
     demo: cargo xtask demo
+    demo of banks: cargo xtask demo banks
     third-party servers: cargo xtask programs fastapi-sql pypiserver mcp-python
     acceptance: cargo xtask acceptance
     abuse: cargo xtask abuse

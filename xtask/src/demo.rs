@@ -39,6 +39,13 @@ pub(crate) fn soak(arguments: &[String]) -> Done {
     run_command(Command::new(program).args(arguments))
 }
 
+/// Runs the banks' settlement test with programs as they are shipped.
+pub(crate) fn settlement(arguments: &[String]) -> Done {
+    run_command(command(BUILD).args(["--package", "bank", "--release"]))?;
+    let program = built("").join("../release/settlement");
+    run_command(Command::new(program).args(arguments))
+}
+
 /// Runs the benchmark of restarts with programs as they are shipped.
 pub(crate) fn restarts(arguments: &[String]) -> Done {
     run_command(command(BUILD).arg("--release"))?;

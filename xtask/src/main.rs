@@ -34,6 +34,7 @@ const USAGE: &str = "\
 Usage: cargo xtask TASK
 
   demo [--keep]                  the wallet on four replicas: one is killed, every proof checked
+  demo banks [--keep]            three banks settle payments; --keep serves their web pages
   acceptance [WORD]              the long tests, with real processes
   programs [NAME...]             unmodified third-party programs on four replicas
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
@@ -57,6 +58,7 @@ Usage: cargo xtask TASK
   ci                             everything that must pass before a change lands
   nightly                        everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
+  settlement [OPTIONS]           5,000 random orders among three banks, under faults and kills
   soak [OPTIONS]                 a long run of the wallet under load and kills";
 
 const MODELS: &str = "cargo run --locked --release --package byzantine-models";
@@ -87,6 +89,7 @@ fn main() -> ExitCode {
         Some("ci") => ci::run(),
         Some("nightly") => nightly::run(),
         Some("fuzz") => fuzz::run(&rest),
+        Some("settlement") => demo::settlement(&rest),
         Some("soak") => demo::soak(&rest),
         other => {
             println!("{USAGE}");

@@ -48,6 +48,7 @@ const SEARCHES: &str = "
     Python client: env BYZANTINE_FULL=1 bash clients/python/check -s
     mutants: cargo mutants --shard 0/20
     fuzzing: cargo xtask fuzz 5
+    orders among banks: cargo xtask settlement --seed {seed}
     soak: cargo xtask soak";
 
 /// Runs all searches, and goes on where one found something.

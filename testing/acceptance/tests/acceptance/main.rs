@@ -3,6 +3,7 @@
 
 mod audit;
 mod bad_input;
+mod banks;
 mod clock;
 mod commands;
 mod crashes;
