@@ -5,6 +5,7 @@
 //! same pod of a Service and ends with that pod.
 
 use std::net::{SocketAddr, TcpStream};
+use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ enum Way {
 struct Forwarding {
     namespace: String,
     service: String,
-    replicas: usize,
+    replicas: Range<usize>,
     next: usize,
     running: Option<Forward>,
 }
@@ -39,7 +40,23 @@ struct Forwarding {
 impl Door {
     /// A way to Service `service`, whose replicas listen on port 15080 behind it.
     pub fn to(cluster: Cluster, namespace: &str, service: &str, replicas: usize) -> Self {
-        let object = cluster.json(&["service", service, "--namespace", namespace]);
+        Self::through(cluster, namespace, service, service, 0..replicas)
+    }
+
+    /// A way to the gateway of one replica, for a service with `spec.service.gateways`.
+    pub fn to_replica(cluster: Cluster, namespace: &str, service: &str, replica: usize) -> Self {
+        let name = format!("{service}-{replica}-http");
+        Self::through(cluster, namespace, &name, service, replica..replica + 1)
+    }
+
+    fn through(
+        cluster: Cluster,
+        namespace: &str,
+        name: &str,
+        service: &str,
+        replicas: Range<usize>,
+    ) -> Self {
+        let object = cluster.json(&["service", name, "--namespace", namespace]);
         let address = object["spec"]["clusterIP"].as_str().unwrap_or_default();
         let port = object["spec"]["ports"][0]["port"].as_u64().unwrap_or(80);
         let address = format!("{address}:{port}");
@@ -82,14 +99,14 @@ fn reachable(address: &str) -> bool {
 
 impl Forwarding {
     fn url(&mut self) -> String {
-        for _ in 0..self.replicas {
+        for _ in self.replicas.clone() {
             if let Some(forward) = &mut self.running
                 && forward.is_open()
             {
                 return format!("http://127.0.0.1:{}", forward.port());
             }
-            let pod = format!("pod/{}-{}-0", self.service, self.next);
-            self.next = (self.next + 1) % self.replicas;
+            let pod = format!("pod/{}-{}-0", self.service, self.replicas.start + self.next);
+            self.next = (self.next + 1) % self.replicas.len();
             self.running = Forward::to(&self.namespace, &pod, HTTP_PORT);
         }
         // Nobody listens there: the caller's request fails, and it tries again.

@@ -25,6 +25,11 @@ spec:
   http:
     clientSignatures: true
     maxBodyBytes: 8388608
-    # The page calls every gateway. Signatures authorize requests, so any origin may send them.
-    cors:
-      allowOrigins: ["*"]
+  service:
+    # The page rotates through these. They suit `kubectl port-forward`; in production, list the
+    # HTTPS origins that lead to the Services bank-0-http to bank-3-http.
+    gateways:
+      - http://localhost:8100
+      - http://localhost:8101
+      - http://localhost:8102
+      - http://localhost:8103

@@ -16,16 +16,15 @@ spec:
       containers:
         - name: courier
           image: registry.invalid/byzantine/bank:dev
-          # Each pass opens new connections, which the banks' Services spread over the gateways.
+          # Each replica has a Service of its own, so the courier can avoid a faulty gateway.
           args:
             - courier
-            - --interval=5s
             - --bank
-            - http://bank.bank-a
+            - http://bank-0-http.bank-a,http://bank-1-http.bank-a,http://bank-2-http.bank-a,http://bank-3-http.bank-a
             - --bank
-            - http://bank.bank-v
+            - http://bank-0-http.bank-v,http://bank-1-http.bank-v,http://bank-2-http.bank-v,http://bank-3-http.bank-v
             - --bank
-            - http://bank.bank-b
+            - http://bank-0-http.bank-b,http://bank-1-http.bank-b,http://bank-2-http.bank-b,http://bank-3-http.bank-b
           resources:
             requests: {cpu: 10m, memory: 32Mi}
           securityContext:

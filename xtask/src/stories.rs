@@ -34,6 +34,7 @@ const SHARING: &[&str] = &[
     "s10_a_refused_write_stops_nothing_else",
     "s2_conditions_name_cause_and_next_step",
     "s9_helm_test_asks_a_quorum_and_checks_the_proof",
+    "s22_three_banks_settle_an_order",
     "s21_a_single_provider_serves",
 ];
 

@@ -14,6 +14,7 @@ mod s19_operations;
 mod s1_from_nothing;
 mod s20_release;
 mod s21_accountability;
+mod s22_banks;
 mod s2_conditions;
 mod s2_deployment_tools;
 mod s3_faults;
