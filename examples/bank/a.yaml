@@ -29,7 +29,7 @@ spec:
     # The page rotates through these. They suit `kubectl port-forward`; in production, list the
     # HTTPS origins that lead to the Services bank-0-http to bank-3-http.
     gateways:
-      - http://localhost:8100
-      - http://localhost:8101
-      - http://localhost:8102
-      - http://localhost:8103
+      - http://localhost:15080
+      - http://localhost:15090
+      - http://localhost:15100
+      - http://localhost:15110

@@ -29,7 +29,7 @@ spec:
     # The page rotates through these. They suit `kubectl port-forward`; in production, list the
     # HTTPS origins that lead to the Services bank-0-http to bank-3-http.
     gateways:
-      - http://localhost:8300
-      - http://localhost:8301
-      - http://localhost:8302
-      - http://localhost:8303
+      - http://localhost:15280
+      - http://localhost:15290
+      - http://localhost:15300
+      - http://localhost:15310

@@ -20,11 +20,11 @@ spec:
           args:
             - courier
             - --bank
-            - http://bank-0-http.bank-a,http://bank-1-http.bank-a,http://bank-2-http.bank-a,http://bank-3-http.bank-a
+            - http://bank-0-http.bank-a.svc,http://bank-1-http.bank-a.svc,http://bank-2-http.bank-a.svc,http://bank-3-http.bank-a.svc
             - --bank
-            - http://bank-0-http.bank-v,http://bank-1-http.bank-v,http://bank-2-http.bank-v,http://bank-3-http.bank-v
+            - http://bank-0-http.bank-v.svc,http://bank-1-http.bank-v.svc,http://bank-2-http.bank-v.svc,http://bank-3-http.bank-v.svc
             - --bank
-            - http://bank-0-http.bank-b,http://bank-1-http.bank-b,http://bank-2-http.bank-b,http://bank-3-http.bank-b
+            - http://bank-0-http.bank-b.svc,http://bank-1-http.bank-b.svc,http://bank-2-http.bank-b.svc,http://bank-3-http.bank-b.svc
           resources:
             requests: {cpu: 10m, memory: 32Mi}
           securityContext:

@@ -29,7 +29,7 @@ spec:
     # The page rotates through these. They suit `kubectl port-forward`; in production, list the
     # HTTPS origins that lead to the Services bank-0-http to bank-3-http.
     gateways:
-      - http://localhost:8200
-      - http://localhost:8201
-      - http://localhost:8202
-      - http://localhost:8203
+      - http://localhost:15180
+      - http://localhost:15190
+      - http://localhost:15200
+      - http://localhost:15210

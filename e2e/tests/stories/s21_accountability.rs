@@ -28,19 +28,11 @@ async fn s21_long_a_single_provider_grows_and_an_event_names_a_convicted_replica
     let mut bank = single_provider("e2e-conviction").await;
     bank.edit(json!({"faultTolerance": 1}), "Epoch 1").await;
 
-    // A restarted replica sits out its view, so the liar is the primary of the next one.
     let (service, node) = (&bank.service, Node::enter());
-    let primary = service.primary();
-    let liar = (primary + 1) % 4;
-    let (pod, before) = (service.pod_uid(liar), service.restarts(liar, "sidecar"));
+    let liar = (service.primary() + 1) % 4;
+    let pod = service.pod_uid(liar);
     node.write(&pod, "/var/lib/byzantine/fault", "equivocate");
     node.kill_sidecar(&pod);
-    eventually("the liar has restarted", LIMIT, || {
-        let restarts = service.restarts(liar, "sidecar");
-        (restarts > before).then_some(()).ok_or_else(String::new)
-    });
-    service.full_strength();
-    service.delete_pod(primary);
 
     let told = service.comes_to("Degraded", "ReplicaConvicted");
     println!("    {}", told.message);

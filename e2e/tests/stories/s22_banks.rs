@@ -81,7 +81,8 @@ impl Banks {
         let home = &all[1].namespace;
         let courier = example("courier.yaml");
         let courier = courier.replace("namespace: default", &format!("namespace: {}", home.name()));
-        home.cluster().apply(&courier);
+        home.cluster()
+            .apply(&with_replicas(courier, 3 * faults + 1));
         for bank in &all {
             bank.service.full_strength();
         }
@@ -168,6 +169,16 @@ impl Banks {
         assert!(response["detail"].is_null(), "{line}: {response}");
         response
     }
+}
+
+/// Removes the gateways of replicas that do not exist, whose names would take long to fail.
+fn with_replicas(mut courier: String, replicas: u32) -> String {
+    for replica in replicas..4 {
+        for bank in ["a", "v", "b"] {
+            courier = courier.replace(&format!(",http://bank-{replica}-http.bank-{bank}.svc"), "");
+        }
+    }
+    courier
 }
 
 fn example(name: &str) -> String {
