@@ -190,5 +190,5 @@ fn launch(name: &str, administrator: &Identity, directory: &Path) -> Launch {
     let text = text.replace("ADMINISTRATOR_KEY", &administrator.key());
     std::fs::write(&path, text).expect("a temporary file can be written");
     let launch = Launch::command(&[]).beside_others();
-    launch.with_options(&["-f", &path.to_string_lossy()])
+    launch.with_options(&["--no-project", "-f", &path.to_string_lossy()])
 }

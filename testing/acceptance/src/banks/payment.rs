@@ -1,6 +1,7 @@
 //! One order from its payer to its outcome and back, carried by couriers that misbehave.
 
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 
 use fastrand::Rng;
 use tokio::sync::Mutex;
@@ -9,11 +10,12 @@ use super::ledgers::Ledgers;
 use super::order::{Draft, Order, Owner, Receipt, Request, State};
 use crate::signing::now;
 
-/// The lifetime of an order that is meant to expire, in milliseconds.
-const SHORT_MS: u64 = 2_000;
+/// The bounds on the lifetime of an order that is meant to expire, in milliseconds. Between them it
+/// follows the speed of the banks, so that most such orders reach their last bank in time.
+const SHORT_MS: (u64, u64) = (1_000, 30_000);
 
 /// The lifetime of every other order.
-const LONG_MS: u64 = 86_400_000;
+pub const LONG_MS: u64 = 86_400_000;
 
 /// Between two attempts to expire an order, while the agreed time lags behind the clock.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -57,6 +59,8 @@ pub struct Couriers<'a> {
     ledgers: &'a Ledgers,
     /// Earlier receipts, each with the bank that it was for.
     kept: Mutex<Vec<(usize, Receipt)>>,
+    /// How long the latest order through three banks took to reach the last, in milliseconds.
+    trip_ms: AtomicU64,
 }
 
 impl Plan {
@@ -80,22 +84,17 @@ impl Plan {
         Self::Leave,
     ];
 
-    const fn lifetime_ms(self) -> u64 {
-        match self {
-            Self::Expire
-            | Self::AcceptAtDeadline
-            | Self::AcceptAndDelay
-            | Self::Lose
-            | Self::Leave => SHORT_MS,
-            _ => LONG_MS,
-        }
+    const fn reaches_deadline(self) -> bool {
+        matches!(
+            self,
+            Self::Expire | Self::AcceptAtDeadline | Self::AcceptAndDelay | Self::Lose | Self::Leave
+        )
     }
 }
 
 impl Payment {
-    /// Places the order; `None` if the payer cannot afford it.
-    pub async fn place(&self, ledgers: &Ledgers) -> Option<Order> {
-        let mut lifetime = self.plan.lifetime_ms();
+    /// Places the order with a lifetime in milliseconds; `None` if the payer cannot afford it.
+    pub async fn place(&self, ledgers: &Ledgers, mut lifetime: u64) -> Option<Order> {
         loop {
             let route = self.route.iter();
             let draft = Draft {
@@ -119,13 +118,23 @@ impl Payment {
 
 impl<'a> Couriers<'a> {
     pub fn new(ledgers: &'a Ledgers) -> Self {
-        let kept = Mutex::default();
-        Self { ledgers, kept }
+        Self {
+            ledgers,
+            kept: Mutex::default(),
+            trip_ms: AtomicU64::default(),
+        }
     }
 
     /// Places an order and follows its plan. Returns whether the payer could afford it.
     pub async fn pay(&self, payment: &Payment, random: &mut Rng) -> bool {
-        let Some(order) = payment.place(self.ledgers).await else {
+        let short = (self.trip_ms.load(Relaxed) * 3 / 2).clamp(SHORT_MS.0, SHORT_MS.1);
+        let lifetime = if payment.plan.reaches_deadline() {
+            short
+        } else {
+            LONG_MS
+        };
+        let started = Instant::now();
+        let Some(order) = payment.place(self.ledgers, lifetime).await else {
             return false;
         };
         let route = &payment.route[..];
@@ -141,6 +150,10 @@ impl<'a> Couriers<'a> {
             };
         }
         if state == State::Pending {
+            if route.len() == 3 {
+                let trip = u64::try_from(started.elapsed().as_millis());
+                self.trip_ms.store(trip.unwrap_or(SHORT_MS.1), Relaxed);
+            }
             self.decide(payment, &order, random).await;
         }
         if !matches!(payment.plan, Plan::AcceptAndLeave | Plan::Leave) {

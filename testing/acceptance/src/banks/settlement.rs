@@ -60,10 +60,16 @@ pub async fn run(options: Options) -> BTreeMap<String, usize> {
     let owner = |number| Owner::new(&SecretKey::from_seed(&[number; 32]));
     let owners: Vec<Owner> = (1..=OWNERS).map(owner).collect();
     let ledgers = Arc::new(Ledgers::new(&banks, &owners));
-    fund(&banks, &ledgers, &owners, options.seed).await;
+    let funding = funding(&banks, &owners);
     let (finished, progress) = watch::channel(0);
     // A task of its own, so that requests stay in flight while a kill blocks this thread.
-    let load = tokio::spawn(load(Arc::clone(&ledgers), owners, options, finished));
+    let load = tokio::spawn(load(
+        Arc::clone(&ledgers),
+        owners,
+        funding,
+        options,
+        finished,
+    ));
     let kills = async {
         let mut progress = progress.clone();
         for due in (0..options.orders).step_by(options.kill_every).skip(1) {
@@ -89,8 +95,8 @@ pub async fn run(options: Options) -> BTreeMap<String, usize> {
     ledgers.counts()
 }
 
-/// Each issuer pays every wallet at every bank.
-async fn fund(banks: &Banks, ledgers: &Ledgers, owners: &[Owner], seed: u64) {
+/// The orders by which each issuer pays every wallet at every bank.
+fn funding(banks: &Banks, owners: &[Owner]) -> Vec<Payment> {
     let mut payments = Vec::new();
     for ((_, issuer), currency) in CURRENCIES.into_iter().zip(&banks.currencies) {
         let route = [issuer, V, if issuer == A { B } else { A }];
@@ -105,7 +111,10 @@ async fn fund(banks: &Banks, ledgers: &Ledgers, owners: &[Owner], seed: u64) {
             }));
         }
     }
-    let (couriers, mut random) = (&Couriers::new(ledgers), Rng::with_seed(!seed));
+    payments
+}
+
+async fn fund(couriers: &Couriers<'_>, payments: &[Payment], random: &mut Rng) {
     let paid = join_all(payments.iter().map(|payment| {
         let mut random = random.fork();
         async move { couriers.pay(payment, &mut random).await }
@@ -117,6 +126,7 @@ async fn fund(banks: &Banks, ledgers: &Ledgers, owners: &[Owner], seed: u64) {
 async fn load(
     ledgers: Arc<Ledgers>,
     owners: Vec<Owner>,
+    funding: Vec<Payment>,
     options: Options,
     finished: watch::Sender<usize>,
 ) {
@@ -124,6 +134,7 @@ async fn load(
     let couriers = &Couriers::new(ledgers);
     let slots = &Semaphore::new(IN_FLIGHT.min(options.orders.div_ceil(2)));
     let mut random = Rng::with_seed(options.seed);
+    fund(couriers, &funding, &mut random).await;
     let orders = join_all((0..options.orders).map(|number| {
         let mut random = random.fork();
         async move {

@@ -4,7 +4,7 @@
 
 use byzantine_acceptance::banks::ledgers::Ledgers;
 use byzantine_acceptance::banks::order::{Owner, Receipt, Request, State};
-use byzantine_acceptance::banks::payment::{Payment, Plan};
+use byzantine_acceptance::banks::payment::{LONG_MS, Payment, Plan};
 use byzantine_acceptance::banks::settlement::{self, FAULTS, Options};
 use byzantine_acceptance::banks::{A, B, Banks, SUPPLY, Setup, V};
 use byzantine_acceptance::service::stage;
@@ -48,7 +48,11 @@ async fn an_order_pays_once_although_v_is_killed_after_each_step() {
         route: vec![A, V, B],
         plan: Plan::Accept,
     };
-    let id = payment.place(&ledgers).await.expect("it is covered").id;
+    let id = payment
+        .place(&ledgers, LONG_MS)
+        .await
+        .expect("it is covered")
+        .id;
     let mut delivered: Vec<(usize, Receipt)> = Vec::new();
     // The step from B to B is the receiver's, and the last one only repeats.
     for (from, to) in [(A, V), (V, B), (B, B), (B, V), (V, A), (V, A)] {
