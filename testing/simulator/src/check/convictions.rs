@@ -7,8 +7,8 @@
 use std::collections::hash_map::Entry;
 
 use byzantine_consensus::{
-    Batch, Certificate, Content, Digest, Evidence, Frame, Give, ReplicaId, Sequence, Signed,
-    ViewChange,
+    Batch, Certificate, Content, Digest, Evidence, Frame, Give, ReplicaId, ResultVote, Sequence,
+    Signed, ViewChange,
 };
 use byzantine_evidence::{Slot, Statement};
 
@@ -25,13 +25,22 @@ pub(super) struct Signatures {
 }
 
 impl Checks {
-    /// A correct replica sends a frame in an epoch.
-    pub fn signed(&mut self, by: Speaker, epoch: u64, frame: &Frame) -> Result<(), Violation> {
+    /// A correct replica sends a frame in an epoch. It may relay a proposal whose RESULTs it has not
+    /// checked, so those count only if `is_genuine`.
+    pub fn signed(
+        &mut self,
+        (by, epoch): (Speaker, u64),
+        frame: &Frame,
+        is_genuine: impl Fn(&Signed<ResultVote>) -> bool,
+    ) -> Result<(), Violation> {
         let convicted = |what: String| {
             let detail = format!("replica {}, which is correct, signed {what}", by.id);
             Err(Violation::new("conviction", detail))
         };
-        let all = Statement::all_in(frame).into_iter().chain(in_batch(frame));
+        let relayed = in_batch(frame).into_iter().filter(is_genuine);
+        let all = Statement::all_in(frame)
+            .into_iter()
+            .chain(relayed.map(Statement::Result));
         for statement in all.filter(|it| it.slot().signer == by.id) {
             let slot = (by.configuration, statement.slot());
             match self.signatures.statements.entry(slot) {
@@ -55,7 +64,7 @@ impl Checks {
 }
 
 /// The RESULTs in a RESOLVE.
-fn in_batch(frame: &Frame) -> Vec<Statement> {
+fn in_batch(frame: &Frame) -> Vec<Signed<ResultVote>> {
     let (Frame::PrePrepare(_, batch) | Frame::Give(Give::Batch(batch))) = frame else {
         return Vec::new();
     };
@@ -66,7 +75,7 @@ fn in_batch(frame: &Frame) -> Vec<Statement> {
         Evidence::Results(results) => results.0,
         Evidence::Promises(_) => Vec::new(),
     });
-    results.map(Statement::Result).collect()
+    results.collect()
 }
 
 /// The trees in a frame that carry a cosignature of this replica.
@@ -91,7 +100,7 @@ fn cosigned(frame: &Frame, by: ReplicaId) -> impl Iterator<Item = (Sequence, Dig
 
 #[cfg(test)]
 mod tests {
-    use byzantine_consensus::{Attestation, Resolution, ResultVote, Results, View, Vote};
+    use byzantine_consensus::{Attestation, Resolution, Results, View, Vote};
     use byzantine_proof::{Cosignature, Signature};
 
     use super::*;
@@ -141,8 +150,10 @@ mod tests {
             id: ReplicaId(1),
             instance,
         };
-        checks.signed(by(0, 0), 0, first).unwrap();
-        checks.signed(by(configuration, 1), 0, second).is_err()
+        checks.signed((by(0, 0), 0), first, |_| true).unwrap();
+        checks
+            .signed((by(configuration, 1), 0), second, |_| true)
+            .is_err()
     }
 
     #[test]

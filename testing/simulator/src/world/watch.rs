@@ -79,7 +79,8 @@ impl World {
         })?;
         let (by, epoch) = (node.speaker(), node.role.config.membership.epoch());
         self.checks.sent(by, frame)?;
-        self.checks.signed(by, epoch, frame)?;
+        let is_genuine = |result: &_| node.role.members.check(result).is_ok();
+        self.checks.signed((by, epoch), frame, is_genuine)?;
         self.witness(slot, frame);
         Ok(())
     }
