@@ -164,6 +164,10 @@ fn report(
                 "verified proofs lead to configuration {number}, in epoch {epoch}"
             ));
         }
+        if audited.len() == 1 {
+            output::print("the only ledger is intact; to check its responses, add --replay");
+            return Ok(ExitCode::SUCCESS);
+        }
         output::print(format_args!(
             "the ledgers agree: {compared} sequences are identical, and {checkpoints} checkpoints \
              are signed by a quorum"

@@ -1,19 +1,15 @@
 //! `byz evidence`: verifies an evidence file offline.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_evidence::{Evidence, MAX_EVIDENCE_BYTES, Trust, Verdict, VerifyError};
-use byzantine_proof::{Membership, decode_text};
 use clap::Args;
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::files;
 use crate::output::{self, OutputFormat};
-
-/// Far more than a membership of 32 replicas takes, even in UTF-16.
-const MAX_MEMBERSHIP_BYTES: u64 = 64 * 1024;
+use crate::{files, membership};
 
 /// Arguments of `byz evidence`.
 #[derive(Debug, Args)]
@@ -49,7 +45,7 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
         next: "get the file again, unchanged; a gateway lists its files at \
                /.well-known/byzantine/evidence",
     })?;
-    let mut trust = Trust::new(read_membership(&arguments.membership)?);
+    let mut trust = Trust::new(membership::read_copy(&arguments.membership)?);
     if let Some(path) = arguments.epochs.clone() {
         let followed = trust.follow(&files::read_text(&path)?);
         followed.map_err(|source| CliError::Epochs { path, source })?;
@@ -73,19 +69,6 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
             Ok(ExitCode::FAILURE)
         }
     }
-}
-
-fn read_membership(path: &Path) -> Result<Membership, CliError> {
-    let bytes = files::read_start(path, MAX_MEMBERSHIP_BYTES)?;
-    let parsed = decode_text("membership", &bytes).and_then(|text| {
-        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-        Membership::parse(&format!("{}\n", text.trim_end()))
-    });
-    parsed.map_err(|error| CliError::Evidence {
-        why: format!("{} is not a membership: {error}", path.display()),
-        next: "use the file `membership` beside the policy of `byz run`, or that key of the \
-               ConfigMap NAME-epoch-E; a policy lacks the keys that sign votes",
-    })
 }
 
 fn print_verdict(evidence: &Evidence, verdict: &Verdict, format: OutputFormat) {

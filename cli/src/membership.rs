@@ -1,11 +1,14 @@
-//! The membership file in a data directory of `byz run`.
+//! Membership files: that in a data directory of `byz run`, and copies that users bring.
 
 use std::path::Path;
 
-use byzantine_proof::Membership;
+use byzantine_proof::{Membership, decode_text};
 
 use crate::error::CliError;
 use crate::files;
+
+/// Far more than a membership of 32 replicas takes, even in UTF-16.
+const MAX_MEMBERSHIP_BYTES: u64 = 64 * 1024;
 
 /// Reads the membership in `directory`. Its digest identifies the service, so no edit is accepted.
 pub(crate) fn read(directory: &Path) -> Result<Membership, CliError> {
@@ -16,4 +19,18 @@ pub(crate) fn read(directory: &Path) -> Result<Membership, CliError> {
         bytes => Membership::parse(&String::from_utf8_lossy(bytes)).map_err(|it| it.to_string()),
     };
     parsed.map_err(|why| CliError::MembershipFile { path, why })
+}
+
+/// Reads a copy, whose encoding and line ends may have changed on its way.
+pub(crate) fn read_copy(path: &Path) -> Result<Membership, CliError> {
+    let bytes = files::read_start(path, MAX_MEMBERSHIP_BYTES)?;
+    let parsed = decode_text("membership", &bytes).and_then(|text| {
+        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        Membership::parse(&format!("{}\n", text.trim_end()))
+    });
+    parsed.map_err(|error| CliError::Evidence {
+        why: format!("{} is not a membership: {error}", path.display()),
+        next: "use the file `membership` beside the policy of `byz run`, or that key of the \
+               ConfigMap NAME-epoch-E; a policy lacks the keys that sign votes",
+    })
 }

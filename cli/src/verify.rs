@@ -146,6 +146,7 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
         Err(error) => {
             let advice = file.diagnose(&saved, &error).map(rejection::advice);
             let advice = advice.or_else(|| inputs.missing_type(&saved, &error));
+            let advice = advice.or_else(|| inputs.missing_client(&error));
             let advice = advice.or_else(|| epoch::advice(&epochs.get(), &error));
             Ok(rejection::refused(format, &error, advice))
         }
@@ -287,6 +288,22 @@ impl<'a> Inputs<'a> {
             (
                 format!("the certified request has the content type {kind}, but yours does not"),
                 format!("if that is what you sent, add -H 'Content-Type: {kind}'"),
+            )
+        })
+    }
+
+    /// Advice for what may be the response to a signed request, whose key has an expiry.
+    fn missing_client(&self, error: &VerifyError) -> Option<Advice> {
+        let key = self.arguments.options.key.as_deref();
+        let may_be_signed = key.is_none_or(|key| key.starts_with("until-"));
+        let is_missing =
+            matches!(error, VerifyError::Key { .. }) && self.arguments.client.is_none();
+        (is_missing && may_be_signed).then(|| {
+            (
+                "the proof is for a request with a different idempotency key or client".to_owned(),
+                "if the request was signed, add --client with the signer's public key; otherwise \
+                 verify with the key that was sent"
+                    .to_owned(),
             )
         })
     }

@@ -11,6 +11,8 @@ mod rerun;
 mod source;
 mod witness;
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -18,6 +20,7 @@ use byzantine_consensus::Sequence;
 use byzantine_sidecar::config::StateKind;
 use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
 use clap::Args;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
@@ -28,9 +31,6 @@ use progress::Progress;
 use report::Report;
 use rerun::Replays;
 use source::Source;
-
-/// The exit code of a process that was interrupted, as a shell reports it.
-const INTERRUPTED: i32 = 130;
 
 /// Arguments of `byz audit --replay`.
 #[derive(Debug, Args)]
@@ -54,6 +54,9 @@ pub(super) struct ReplayArguments {
     /// A manifest that supplies the app's command and variables
     #[arg(short, long, value_name = "FILE", requires = "replay")]
     file: Option<PathBuf>,
+    /// The service to take from a manifest that has several
+    #[arg(long, requires = "file")]
+    name: Option<String>,
     /// The command of a later version of the app, such as 'v2-1a2b3c4d=./app-2'; may be repeated
     #[arg(long, value_name = "LABEL=COMMAND", requires = "replay")]
     app_version: Vec<String>,
@@ -118,7 +121,10 @@ pub(super) async fn execute(
 ) -> Result<ExitCode, CliError> {
     arguments.check(data)?;
     let (commands, mut report) = (Commands::new(arguments)?, Report::default());
-    let scratch = tempfile::tempdir().and_then(|it| Ok((it.path().canonicalize()?, it)));
+    // It gets the service's secret and requests.
+    let private = Permissions::from_mode(0o700);
+    let scratch = tempfile::Builder::new().permissions(private).tempdir();
+    let scratch = scratch.and_then(|it| Ok((it.path().canonicalize()?, it)));
     let ended = match &scratch {
         Ok((place, _)) => {
             let inputs = (data, checkpoints, commands);
@@ -137,22 +143,30 @@ pub(super) async fn execute(
     }
 }
 
-/// Removes `place` at the end, also after Ctrl-C.
+/// Removes `place` at the end, also after a signal.
 async fn interruptible(
     mut auditing: impl Future<Output = Result<(), Stop>> + Unpin,
     place: &Path,
 ) -> Result<(), Stop> {
     let ended = tokio::select! {
         biased;
-        Ok(()) = tokio::signal::ctrl_c() => None,
-        ended = &mut auditing => Some(ended),
+        Some(code) = caught(SignalKind::interrupt()) => Err(code),
+        Some(code) = caught(SignalKind::terminate()) => Err(code),
+        Some(code) = caught(SignalKind::hangup()) => Err(code),
+        ended = &mut auditing => Ok(ended),
     };
     // A view can contain read-only directories, which `TempDir` would leave behind.
     if let Err(error) = remove(place) {
         output::warn(error);
     }
     // Dropping the audit would kill the guard and orphan the app. On exit the guard stops it.
-    ended.unwrap_or_else(|| std::process::exit(INTERRUPTED))
+    ended.unwrap_or_else(|code| std::process::exit(code))
+}
+
+/// Waits for a signal, and returns the exit code that a shell reports for it.
+async fn caught(kind: SignalKind) -> Option<i32> {
+    signal(kind).ok()?.recv().await?;
+    Some(128 + kind.as_raw_value())
 }
 
 async fn audit(
@@ -162,6 +176,7 @@ async fn audit(
     report: &mut Report,
 ) -> Result<(), Stop> {
     let (source, description, membership) = Source::open(arguments, data).await?;
+    commands.check_service(&membership)?;
     let settings = &description.settings;
     report.describe(&membership, &description);
     let config = settings.config(place, 0, arguments.timeout());

@@ -36,19 +36,23 @@ pub(crate) struct AuditedApp {
     instance: Option<Instance>,
 }
 
-/// The command and the variables of a manifest; a `given` command takes precedence.
+/// The command, the variables and the service name of a manifest; a `given` command takes precedence.
 pub(crate) fn command_of_manifest(
-    file: &Path,
+    (file, name): (&Path, Option<&str>),
     given: &[String],
-) -> Result<(Vec<String>, Variables), CliError> {
-    let service = plan::read_manifest(file, None)?;
+) -> Result<(Vec<String>, Variables, Option<String>), CliError> {
+    let service = plan::read_manifest(file, name)?;
     let all = service.spec.app.env.iter();
     let variables = all.filter_map(|it| Some((it.name.clone(), it.value.clone()?)));
     let words = match given {
         [] => plan::local_command(&service, file)?,
         given => given.to_vec(),
     };
-    Ok((words, variables.collect()))
+    Ok((
+        words,
+        variables.collect(),
+        Some(service.metadata.name.clone()),
+    ))
 }
 
 impl AuditedVersion {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_determinism::Secret;
-use byzantine_proof::{Chain, INITIAL_VERSION, is_version_label};
+use byzantine_proof::{Chain, INITIAL_VERSION, Membership, is_version_label};
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
 
@@ -23,7 +23,12 @@ use crate::{files, output};
 const FILE_TIME_HEADERS: [&str; 2] = ["etag", "last-modified"];
 
 /// The commands by version, and their variables. They never come from the audited service.
-pub(super) struct Commands(BTreeMap<String, Template>, Vec<(String, String)>);
+pub(super) struct Commands {
+    by_version: BTreeMap<String, Template>,
+    variables: Vec<(String, String)>,
+    /// The service whose manifest they are from.
+    service: Option<String>,
+}
 
 pub(super) struct Apps {
     versions: BTreeMap<String, AuditedVersion>,
@@ -37,9 +42,11 @@ pub(super) struct Apps {
 
 impl Commands {
     pub(super) fn new(arguments: &ReplayArguments) -> Result<Self, CliError> {
-        let (first, variables) = match &arguments.file {
-            Some(file) => command_of_manifest(file, &arguments.command)?,
-            None => (arguments.command.clone(), Vec::new()),
+        let (first, variables, service) = match &arguments.file {
+            Some(file) => {
+                command_of_manifest((file, arguments.name.as_deref()), &arguments.command)?
+            }
+            None => (arguments.command.clone(), Vec::new(), None),
         };
         if first.is_empty() {
             return Err(CliError::Usage {
@@ -63,14 +70,33 @@ impl Commands {
             })?;
             all.insert(label.to_owned(), template(&words)?);
         }
-        Ok(Self(all, variables))
+        Ok(Self {
+            by_version: all,
+            variables,
+            service,
+        })
+    }
+
+    /// Another service's app would make an honest log look wrong.
+    pub(super) fn check_service(&self, membership: &Membership) -> Result<(), Stop> {
+        let audited = membership.service().to_string();
+        let name = audited.split('.').next();
+        match self.service.as_deref().filter(|own| Some(*own) != name) {
+            None => Ok(()),
+            Some(own) => Err(Stop::Usage(Box::new(CliError::Usage {
+                problem: format!(
+                    "the manifest is that of {own}, but the ledger is that of {audited}"
+                ),
+                next: "give the audited service's manifest, or its command after --",
+            }))),
+        }
     }
 }
 
 impl Apps {
     pub(super) fn new(
         arguments: &ReplayArguments,
-        Commands(commands, variables): Commands,
+        commands: Commands,
         (source, settings, chain): (&Source, &ReplaySettings, &Chain),
         place: &Path,
     ) -> Result<Self, Stop> {
@@ -83,8 +109,8 @@ impl Apps {
             output::note(format_args!("note: {why}"));
         }
         let mut versions = BTreeMap::new();
-        for (label, command) in commands {
-            let version = AuditedVersion::new(command, &base, variables.clone())?;
+        for (label, command) in commands.by_version {
+            let version = AuditedVersion::new(command, &base, commands.variables.clone())?;
             versions.insert(label, version);
         }
         Ok(Self {

@@ -18,7 +18,7 @@ use sha2::{Digest as _, Sha256};
 use super::ReplayArguments;
 use super::outcome::{Cause, Stop, invalid};
 use crate::error::CliError;
-use crate::files;
+use crate::membership;
 use crate::run::RecordedBase;
 use gateway::Gateway;
 use stopped::Stopped;
@@ -41,7 +41,7 @@ impl Source {
         let trusted = arguments
             .membership
             .as_deref()
-            .map(membership)
+            .map(membership::read_copy)
             .transpose()?;
         if let Some((url, trusted)) = arguments.url().zip(trusted.clone()) {
             let gateway = Gateway::new(url, arguments.timeout())?;
@@ -133,14 +133,6 @@ impl Write for Hashed {
     fn flush(&mut self) -> io::Result<()> {
         self.0.flush()
     }
-}
-
-fn membership(path: &Path) -> Result<Membership, Stop> {
-    Membership::parse(&files::read_text(path)?).map_err(|error| {
-        let why = format!("{} is not a membership: {error}", path.display());
-        let next = "give the file `membership` that lies beside the service's policy";
-        Stop::undecided(Cause::Error, why, next)
-    })
 }
 
 fn unavailable(why: impl Into<String>) -> Stop {

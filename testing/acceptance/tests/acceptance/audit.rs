@@ -121,6 +121,56 @@ async fn four_replicas_that_lie_alike_from_call_412_are_found_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_auditors_files_are_checked_and_its_copy_is_private_and_removed() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let service = single(till(&[], &["--public-ledger"])).await;
+    add(&service, 0..2).await;
+    let files = tempfile::tempdir().unwrap();
+    let copy = files.path().join("membership");
+    let original = std::fs::read_to_string(service.data().join("membership")).unwrap();
+    let windows = format!("\u{feff}{}", original.trim_end().replace('\n', "\r\n"));
+    std::fs::write(&copy, windows).unwrap();
+    let source = [service.gateway(0), "--membership".to_owned(), text(&copy)];
+    assert_eq!(report(&source, &[], 0)["calls"], 2);
+
+    let other = text(&repository().join("examples/wallet/byzantineservice.yaml"));
+    let ran = audit_in(
+        &project("till"),
+        &source,
+        &["-f", &other, "--name", "wallet"],
+    );
+    assert_eq!(ran.code, Some(2), "{ran:#?}");
+    assert!(
+        ran.errors.contains("the manifest is that of wallet"),
+        "{ran:#?}"
+    );
+
+    let temporary = tempfile::tempdir().unwrap();
+    let mut command = Command::new(program("byz"));
+    command.args(["audit", "--replay"]).args(&source);
+    command.args(["--no-project", "--", "sleep", "600"]);
+    let mut audit = command.env("TMPDIR", temporary.path()).spawn().unwrap();
+    let copies = async || {
+        let entries = std::fs::read_dir(temporary.path()).unwrap();
+        let paths = entries.map(|it| it.unwrap().path());
+        paths
+            .filter(|it| it.join("replica/secret").exists())
+            .collect::<Vec<_>>()
+    };
+    let found =
+        byzantine_acceptance::eventually::until("the copy", copies, |it| it.len() == 1).await;
+    assert_eq!(
+        found[0].metadata().unwrap().permissions().mode() & 0o777,
+        0o700
+    );
+    let process = nix::unistd::Pid::from_raw(audit.id().try_into().unwrap());
+    nix::sys::signal::kill(process, nix::sys::signal::Signal::SIGTERM).unwrap();
+    assert_eq!(audit.wait().unwrap().code(), Some(143));
+    assert!(!found[0].exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_honest_log_passes_across_epochs_and_changes_of_the_http_settings() {
     let mut service = thousand_calls(&[]).await;
     let echo = |key, bytes| Call::post("/echo", &json!("x".repeat(bytes)), format!("echo-{key}"));

@@ -14,8 +14,9 @@ use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySetti
 use byzantine_sidecar::{Config, SidecarError};
 
 use super::super::outcome::{Cause, Stop, invalid};
-use super::{membership, unavailable};
+use super::unavailable;
 use crate::data::ReplicaDirectory;
+use crate::membership;
 use crate::output;
 
 const LEDGER_FILE: &str = "ledger.redb";
@@ -35,7 +36,8 @@ impl Stopped {
     /// Of the replicas in a data directory of `byz run`, the one that has most to replay.
     pub(super) fn of_service(directory: &Path, trusted: Option<Membership>) -> Result<Self, Stop> {
         check_files(directory)?;
-        let first = trusted.map_or_else(|| membership(&directory.join("membership")), Ok)?;
+        let first =
+            trusted.map_or_else(|| membership::read_copy(&directory.join("membership")), Ok)?;
         let (first, mut best, mut failure) = (Arc::new(first), None::<Self>, None);
         let rank = |it: &Self| (it.ledger.first_bodies().0 <= 1, it.ledger.sequence());
         for replica in (0..MAX_MEMBERS).map(|it| ReplicaDirectory::of(directory, it)) {
@@ -63,7 +65,7 @@ impl Stopped {
     /// The replica with the configuration in `file`.
     pub(super) fn of_sidecar(file: &Path, trusted: Option<Membership>) -> Result<Self, Stop> {
         let config = load(file)?;
-        let first = trusted.map_or_else(|| membership(&config.membership), Ok)?;
+        let first = trusted.map_or_else(|| membership::read_copy(&config.membership), Ok)?;
         Self::open(config, Arc::new(first), None)
     }
 
