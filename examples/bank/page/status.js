@@ -21,6 +21,7 @@ const CHANGED =
 const ROLLED_BACK =
   'The bank’s history contradicts what this browser verified earlier. ' +
   'Send the details to its administrator before you trust it again.'
+const UNREADABLE = 'The bank’s policy cannot be read. Send the details to its administrator.'
 const CLOCK = 'The request expired before it ran. Check this device’s clock.'
 
 /**
@@ -115,7 +116,8 @@ export function showProblem(error, connection) {
   const distrusted = changed || failure?.code === 'E_ROLLBACK'
   const retrying = connection && !distrusted ? ' The page keeps trying.' : ''
   const stale = byId('wallet').hidden ? '' : ' What you see may be out of date.'
-  const text = (changed ? CHANGED : explain(error)) + stale + retrying
+  const cause = failure && !connection ? UNREADABLE : explain(error)
+  const text = (changed ? CHANGED : cause) + stale + retrying
   byId('problem').hidden = false
   redraw('problem-text', text, () => [text])
   write('problem-cause', [failure?.message, ...(failure?.checkpoints ?? [])].join('\n\n'))
@@ -137,14 +139,15 @@ export function showTrust({ health, policy, pin, fingerprint }) {
       return element('li', '', element('code', '', new URL(gateway).host), badge)
     }),
   )
-  const [, epoch] = /\/(\d+)-/.exec(policy.origin) ?? []
+  const [epoch, pinnedEpoch] = [policy.origin, pin.policy].map((it) => /\/(\d+)-/.exec(it)?.[1])
   const checked =
     policy.replicas.length === 1
       ? 'This bank is a single provider. Its signature binds it to a response, but does not show that the response is right.'
       : `Your browser shows a response only if ${policy.quorum} of the bank’s ${policy.replicas.length} replicas signed it.`
-  const followed = pin.policy.includes(policy.origin)
-    ? ''
-    : ` Verified proofs lead from the pinned policy to the keys of epoch ${epoch}.`
+  const followed =
+    epoch === pinnedEpoch
+      ? ''
+      : ` Verified proofs lead from the pinned policy to the keys of epoch ${epoch}.`
   redraw('quorum', policy.origin, () => [checked + followed])
   const since = new Date(pin.sinceMs).toLocaleDateString('en-GB', { dateStyle: 'long' })
   redraw('pinned', since, () => [
@@ -152,5 +155,6 @@ export function showTrust({ health, policy, pin, fingerprint }) {
     'Compare its hash with the one that the bank’s administrator gives you. ',
     'You also trust this gateway for the page’s code on every visit.',
   ])
+  write('pinned-epoch', `${pinnedEpoch}`)
   redraw('fingerprint', fingerprint, () => [fingerprint])
 }

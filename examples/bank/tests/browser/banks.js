@@ -13,16 +13,21 @@ import { startService } from '../../../../clients/js/test/support/wallet.js'
 const SUPPLY = 1_000_000
 
 /** Each bank's `call` signs as the administrator, who owns all EUR at A. */
-export async function startBanks(t) {
+export async function startA(t) {
   const identity = await crypto.subtle.generateKey('Ed25519', false, ['sign', 'verify'])
   const key = Buffer.from(await crypto.subtle.exportKey('raw', identity.publicKey))
   const administrator = { identity, key: key.toString('base64') }
-  const [a, v, b] = await Promise.all([
-    startBank(t, 'a', administrator, '--host', 'localhost', '--host', INSECURE_HOST),
+  const a = await startBank(t, 'a', administrator, '--host', 'localhost', '--host', INSECURE_HOST)
+  const { currency } = await a.call('POST', '/currencies', { code: 'EUR', supply: SUPPLY })
+  return { a, currency, administrator }
+}
+
+/** Connects A through V to B, where gateway 2 lies. */
+export async function startPeers(t, { a, currency, administrator }) {
+  const [v, b] = await Promise.all([
     startBank(t, 'v', administrator),
     startBank(t, 'b', administrator, '--fault', '2=lying-gateway'),
   ])
-  const { currency } = await a.call('POST', '/currencies', { code: 'EUR', supply: SUPPLY })
   const peer = ({ policy }) => ({ policy, limits: { [currency]: SUPPLY }, trust: 'contract' })
   await Promise.all([
     a.call('PUT', '/banks/v', peer(v)),
@@ -30,7 +35,7 @@ export async function startBanks(t) {
     v.call('PUT', '/banks/b', peer(b)),
     b.call('PUT', '/banks/v', peer(v)),
   ])
-  return { a, v, b, currency }
+  return { v, b }
 }
 
 async function startBank(t, name, { identity, key }, ...options) {

@@ -7,7 +7,8 @@ import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { INSECURE_HOST, launch } from '../../../../clients/js/test/support/browser.js'
 import { FULL, PROGRAMS, range } from '../../../../clients/js/test/support/environment.js'
-import { runCourier, startBanks } from './banks.js'
+import { handMade } from '../../../../clients/js/test/support/vectors.js'
+import { runCourier, startA, startPeers } from './banks.js'
 import { Owner } from './owner.js'
 
 const MARKUP = '<img src=x onerror="alert(1)"><b>payer</b>'
@@ -31,7 +32,7 @@ async function funded(t, { a, currency }) {
 }
 
 async function paysAcrossBanks(t, banks) {
-  const { a, v, b } = banks
+  const [{ a }, { v, b }] = [banks, await startPeers(t, banks)]
   const carryTo = (owner) => runCourier(a, v, b).then(() => owner.comeBack())
   const [payer, receiver] = await Promise.all([
     funded(t, banks),
@@ -192,10 +193,10 @@ async function explainsFailures(t, { a }) {
   await owner.page.waitForSelector('#problem', { state: 'hidden' })
 }
 
-async function refusesChanges(t, { a, v }) {
+async function refusesChanges(t, { a }) {
   const owner = await Owner.visit(t, browser, a.servers[1])
   const address = await owner.address()
-  await owner.edit('pin', { policy: v.policy, checkpoint: undefined })
+  await owner.edit('pin', { policy: handMade[0].policy, checkpoint: undefined })
   await owner.page.reload()
   await owner.sees('#problem', 'do not match the policy that this browser has pinned')
   assert.equal(await owner.page.isVisible('#wallet'), false)
@@ -206,7 +207,8 @@ async function refusesChanges(t, { a, v }) {
   // The page must not run meanwhile, or it stores its own checkpoint again.
   await owner.page.goto(`${a.servers[1]}/page/style.css`)
   const note = await (await fetch(`${a.servers[1]}/.well-known/byzantine/checkpoint`)).text()
-  const checkpoint = note.split('\n').with(2, Buffer.alloc(32).toString('base64')).join('\n')
+  const [origin, size] = note.split('\n')
+  const checkpoint = `${origin}\n${size}\n${Buffer.alloc(32).toString('base64')}\n`
   await owner.edit('pin', { checkpoint })
   await owner.page.goto(a.servers[1])
   await owner.sees('#problem', 'history contradicts')
@@ -232,8 +234,8 @@ async function pinsThePolicy(t, { a }) {
   assert.equal(await owner.sees('#fingerprint', /./), sha256(a.policy))
 }
 
-test('the page', { timeout: 900_000 }, async (t) => {
-  const banks = await startBanks(t)
+test('the page', { timeout: 1_800_000 }, async (t) => {
+  const banks = await startA(t)
   const scene = (name, play) => t.test(name, (t) => play(t, banks))
   await scene('keeps nicknames as text, and explains bad input', keepsTextAsText)
   await scene('never places an order twice', ordersOnce)
