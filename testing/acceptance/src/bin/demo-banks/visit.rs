@@ -26,9 +26,10 @@ pub(crate) fn invite(banks: &Banks) {
         )
     };
     let command: Vec<String> = fund(banks).iter().map(quoted).collect();
-    println!("\nOpen A's page and copy your wallet's key. To get 100 EUR, run this in another");
+    println!("\nOpen A's page and copy your address. To get 100 EUR, run this in another");
     println!("terminal, and accept the order on the page:\n");
-    println!("  KEY=your-key\n  {}", command.join(" "));
+    println!("  ADDRESS=your-address; KEY=${{ADDRESS%@*}}");
+    println!("  {}", command.join(" "));
     println!("\nThen open B's page, and pay its wallet from A through V.");
 }
 
