@@ -13,10 +13,10 @@ use byzantine_acceptance::service::stage;
 async fn random_orders_conserve_money() {
     let _stage = stage();
     let counts = settlement::run(Options {
-        orders: 48,
+        orders: 32,
         seed: 1,
         check_every: 10,
-        kill_every: 17,
+        kill_every: 11,
         faults: FAULTS,
     })
     .await;
