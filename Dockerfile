@@ -68,6 +68,12 @@ COPY --from=programs /bank /bank
 ENTRYPOINT ["/bank"]
 CMD ["--data", "/data"]
 
+FROM base AS index
+LABEL org.opencontainers.image.title="Index" \
+      org.opencontainers.image.description="Example app that ranks providers by audits and evidence"
+COPY --from=programs /index /index
+ENTRYPOINT ["/index"]
+
 FROM base AS wallet
 LABEL org.opencontainers.image.title="Wallet" \
       org.opencontainers.image.description="Example app that keeps account balances in SQLite"

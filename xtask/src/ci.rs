@@ -51,6 +51,7 @@ const STEPS: &str = "
     Go servers: cargo xtask programs --go-requests 60 go go-headers
     demo: cargo xtask demo
     demo of banks: cargo xtask demo banks
+    demo of the index: cargo xtask demo index
     third-party servers: cargo xtask programs fastapi-sql pypiserver mcp-python
     acceptance: cargo xtask acceptance
     abuse: cargo xtask abuse
@@ -67,7 +68,7 @@ const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
 /// Leaves the crates of the workspace that are shipped.
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
      --exclude byzantine-e2e* --exclude byzantine-fuzzing --exclude byzantine-models \
-     --exclude byzantine-simulator --exclude bank --exclude wallet --exclude xtask";
+     --exclude byzantine-simulator --exclude index --exclude bank --exclude wallet --exclude xtask";
 
 /// Names steps that this machine cannot do, separated by commas; `.ci/run` finds them out.
 const SKIP: &str = "BYZANTINE_SKIP";

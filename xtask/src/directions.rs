@@ -25,8 +25,9 @@ const MAY_LINK: &str = "
     byzantine-simulator: consensus evidence journal proof
     byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof
     byzantine-e2e-tool:
-    byzantine-fuzzing: migration resource sidecar simulator consensus determinism evidence journal proof
+    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof
     bank: proof
+    index: consensus evidence proof
     wallet:
     xtask:";
 

@@ -17,13 +17,14 @@ use builder::Build;
 pub(crate) use builder::LOCAL;
 
 /// Each image, and the program in it.
-const IMAGES: [(&str, &str); 8] = [
+const IMAGES: [(&str, &str); 9] = [
     ("sidecar", "byzantine-sidecar"),
     ("operator", "byzantine-operator"),
     ("sidecar-test", "byzantine-sidecar-test"),
     ("wallet", "wallet"),
     ("wallet-v2", "wallet"),
     ("bank", "bank"),
+    ("index", "index"),
     ("byz", "byz"),
     ("e2e", "byzantine-e2e-tool"),
 ];

@@ -35,6 +35,7 @@ Usage: cargo xtask TASK
 
   demo [--keep]                  the wallet on four replicas: one is killed, every proof checked
   demo banks [--keep]            three banks settle payments; --keep serves their web pages
+  demo index [--keep]            a lying provider and a lying index are caught
   acceptance [WORD]              the long tests, with real processes
   programs [NAME...]             unmodified third-party programs on four replicas
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica

@@ -25,6 +25,8 @@ const SEARCHES: &str = "
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
     refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
     audit of a long log: cargo xtask audit
+    regret of the agent: python3 -B examples/index/python/regret.py
+    a thousand keys against an index: cargo xtask demo index --keys 1000
     restarts of Directory apps: cargo xtask restarts
     a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
     unmodified programs: cargo xtask programs

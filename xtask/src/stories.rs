@@ -44,6 +44,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
     ("bank", &["bank"]),
     ("byz", &["helm_test"]),
     ("wallet-v2", &["s14_long_"]),
+    ("index", &[]),
     ("json-server", &["json_server", "s15_long_re"]),
     ("httpbin", &["httpbin"]),
     ("pypiserver", &["pypiserver"]),

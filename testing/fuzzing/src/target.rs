@@ -5,6 +5,7 @@ mod copied;
 mod description;
 mod evidence;
 mod http;
+mod index;
 mod journal;
 mod leaf;
 mod listing;
@@ -24,12 +25,13 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 18] = [
+pub const DECODERS: [(&str, Check); 19] = [
     ("configuration", configuration::check),
     ("copied", copied::check),
     ("evidence", evidence::check),
     ("description", description::check),
     ("http", http::check),
+    ("index", index::check),
     ("journal", journal::check),
     ("leaf", leaf::check),
     ("listing", listing::check),

@@ -1,0 +1,26 @@
+# An index of providers on four replicas. Anybody can replay its ledger.
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: index
+  namespace: default
+  annotations:
+    byzantine.dev/local-command: "index"
+spec:
+  app:
+    image: registry.invalid/byzantine/index:dev
+    port: 8080
+    healthPath: /healthz
+    env:
+      # The public keys from `byz keygen --client`, separated by commas. Publish them with the policy:
+      # a replay needs the same list, so it must never change. The index does not start without one.
+      - {name: INDEX_AUDITORS, value: replace-this-with-public-keys}
+    # The index takes the time from Byzantine-Time, and draws no random numbers.
+    determinism: Own
+    state:
+      type: Memory
+      snapshotPath: /byzantine/snapshot
+  http:
+    clientSignatures: true
+    publicLedger: true
+    maxBodyBytes: 1048576
