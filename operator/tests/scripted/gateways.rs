@@ -1,13 +1,13 @@
 //! `spec.service.gateways`: a Service for each gateway, and the list that pages read.
 
-use byzantine_operator::object::Kind;
+use byzantine_operator::object::{Existing, Kind};
 use serde_json::{Value, json};
 
 use crate::kubelet::NAME;
 use crate::members::World;
 
 fn gateway_services(world: &World) -> Vec<&str> {
-    let names = world.observed.all(Kind::Service).map(|it| it.name());
+    let names = world.observed.all(Kind::Service).map(Existing::name);
     names.filter(|name| name.ends_with("-http")).collect()
 }
 
