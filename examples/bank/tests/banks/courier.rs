@@ -7,7 +7,8 @@ use serde_json::json;
 use tokio::process::Command;
 
 use crate::gateway::Behavior::{
-    self, Correct, Corrupting, Dead, Hiding, HidingAtFirst, Linking, Refusing, Silent,
+    self, Correct, Corrupting, Dead, Hiding, HidingAtFirst, Impostor, Linking, Refusing,
+    ShortPages, Silent,
 };
 use crate::gateway::{Network, tls};
 use crate::node::Outcome;
@@ -125,15 +126,40 @@ async fn reconfiguration_proofs_are_carried_too() {
 }
 
 #[tokio::test]
-async fn orders_beyond_the_first_page_are_found() {
+async fn local_orders_do_not_hide_later_ones_on_any_page() {
     let mut world = World::new();
-    for _ in 0..500 {
+    // As many as a courier reads pages.
+    for _ in 0..200 {
         world.order(&[A], 1);
     }
-    let id = world.order(&[A, V], 25);
-    let setup = Setup::new(world, [&[Correct]; 3]).await;
+    let later = [25, 40].map(|amount| world.order(&[A, V], amount));
+    let setup = Setup::new(world, [&[ShortPages], &[Correct], &[Correct]]).await;
     assert!(setup.once().await.status.success());
-    assert_eq!(setup.world()[V].state(&id), "pending");
+    assert_eq!(later.map(|id| setup.world()[V].state(&id)), ["pending"; 2]);
+}
+
+#[tokio::test]
+async fn a_duplicate_origin_is_reported_and_stops_no_delivery() {
+    for place in [0, 3] {
+        let mut setup = Setup::new(World::new(), [&[Correct]; 3]).await;
+        let id = setup.world().order(&[A, V, B], 25);
+        setup.world()[V].service.reconfigure();
+        let impostor = setup.network.gateway(V, Impostor, None).await;
+        let named = [impostor.clone(), setup.banks[V].clone()];
+        setup.banks.insert(place, impostor);
+        let output = setup.once().await;
+        assert_eq!(setup.world().states(&id), ["pending"; 3]);
+
+        assert_eq!(output.status.code(), Some(1));
+        let said = String::from_utf8(output.stderr).unwrap();
+        let subject = format!("duplicate origin {}", setup.world()[V].origin);
+        let line = said.lines().find(|it| it.contains(&subject)).expect(&said);
+        assert!(named.iter().all(|url| line.contains(url)), "{line}");
+
+        setup.world()[B].decide("receiver", &id, "accept").ok();
+        setup.once().await;
+        assert_eq!(setup.world().money(A, "payer"), (SUPPLY - 25, 0));
+    }
 }
 
 #[tokio::test]

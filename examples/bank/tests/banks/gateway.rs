@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
-use crate::world::World;
+use crate::world::{A, World};
 
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Behavior {
@@ -38,6 +38,10 @@ pub(crate) enum Behavior {
     Refusing,
     /// A load balancer whose first connection reaches a hiding gateway.
     HidingAtFirst,
+    /// Claims its bank's origin and that it holds all of A's orders, and serves nothing else.
+    Impostor,
+    /// Correct, but a page has one order, so that few orders fill a courier's pages.
+    ShortPages,
 }
 
 #[derive(Clone)]
@@ -111,7 +115,17 @@ impl Network {
             self.world.lock().unwrap(),
             self.linked_proofs.lock().unwrap(),
         );
+        if behavior == Behavior::Impostor && line != "GET /banks" {
+            return match line.strip_prefix("GET /orders?") {
+                Some(_) => plain(StatusCode::OK, &world[A].unordered(line, b"").body),
+                None => plain(StatusCode::NOT_FOUND, r#"{"code":"x","detail":""}"#),
+            };
+        }
         let node = &mut world[bank];
+        if behavior == Behavior::ShortPages && line.starts_with("GET /orders?") {
+            let page = node.unordered(&line.replace("limit=500", "limit=1"), b"");
+            return page.into_response().unwrap();
+        }
         if behavior == Behavior::Refusing {
             return plain(StatusCode::CONFLICT, r#"{"code":"x","detail":"\u001b[2J"}"#);
         }

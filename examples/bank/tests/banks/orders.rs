@@ -314,6 +314,7 @@ fn pages_list_each_matching_order_once() {
         "state=x",
         "cursor=x",
         "sort=x",
+        "for=x",
         "x=1",
         "limit=1&limit=2",
     ] {
@@ -383,4 +384,46 @@ fn the_limits_on_peers_and_orders_refuse_new_ones_only() {
     world[B].decide("receiver", &id, "reject").ok();
     world.carry(&id, &[B, V, A]);
     assert_eq!(world.money(A, "payer"), (SUPPLY, 0));
+}
+
+#[test]
+fn the_administrator_raises_the_capacity_of_a_full_bank() {
+    let mut world = World::new();
+    world.order(&[A], 1);
+    let full = world[A].snapshot();
+    let full = full.replace(r#"["orders",1,"#, r#"["orders",500000,"#);
+    let restored = world[A].unordered("PUT /byzantine/snapshot", full.as_bytes());
+    restored.ok();
+    let refused = world.try_order(&[A], 1);
+    assert!(refused.body.contains("PUT /capacity"), "{}", refused.body);
+    let capacity = |used: i64, limit: i64| json!({ "used": used, "limit": limit });
+    let shown = |world: &mut World| world[A].get("/totals").ok()["capacity"].take();
+    assert_eq!(shown(&mut world), capacity(500_000, 500_000));
+
+    let set = |world: &mut World, role: &str, limit: i64| {
+        world[A].signed(role, "PUT /capacity", &json!({ "limit": limit }))
+    };
+    assert_eq!(set(&mut world, "payer", 500_001).refusal(), "403 forbidden");
+    for limit in [-1, 499_999, 10_000_001] {
+        let answer = set(&mut world, "administrator", limit);
+        assert_eq!(answer.refusal(), "400 invalid");
+    }
+    let raised = set(&mut world, "administrator", 500_001).ok();
+    assert_eq!(raised, capacity(500_000, 500_001));
+    world[A].restart();
+    world[A].rebuild();
+    world.order(&[A], 1);
+    assert_eq!(shown(&mut world), capacity(500_001, 500_001));
+    assert_eq!(world.try_order(&[A], 1).refusal(), "507 full");
+
+    set(&mut world, "administrator", 10_000_000).ok();
+    world.order(&[A], 1);
+    let last = world[A].snapshot();
+    let last = last.replace(r#"["orders",500002,"#, r#"["orders",10000000,"#);
+    for (snapshot, step) in [(last, "another bank"), (full, "PUT /capacity")] {
+        let restored = world[A].unordered("PUT /byzantine/snapshot", snapshot.as_bytes());
+        restored.ok();
+        let refused = world.try_order(&[A], 1);
+        assert!(refused.body.contains(step), "{}", refused.body);
+    }
 }
