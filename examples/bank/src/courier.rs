@@ -2,7 +2,8 @@
 //!
 //! Nobody trusts it, and it stores nothing: each pass starts from the banks' lists of pending
 //! orders. Any number of couriers can run. A faulty gateway can mislead one pass, so each pass
-//! starts at the next gateway of every bank.
+//! starts at the next gateway of every bank. It cannot tell which of several banks that claim one
+//! origin is the real one, so it serves them all.
 
 mod gateways;
 mod transport;
@@ -45,6 +46,8 @@ pub struct Pass {
 struct Survey<'a> {
     gateways: &'a Gateways,
     origin: String,
+    /// The gateway that stated the origin.
+    claimed_by: &'a str,
     peers: Vec<Peer>,
     pending: Pending,
     pending_ids: BTreeSet<String>,
@@ -87,25 +90,38 @@ impl Courier {
             }
         }
 
+        let mut claimants = BTreeMap::<&str, Vec<&Survey<'_>>>::new();
+        for bank in &banks {
+            claimants.entry(&bank.origin).or_default().push(bank);
+        }
+        for (origin, banks) in claimants.iter().filter(|(_, banks)| banks.len() > 1) {
+            record(format!("duplicate origin {origin}"), duplicate(banks));
+        }
+
         let mut peers = Vec::new();
         let mut orders = Vec::new();
         for bank in &banks {
             for peer in &bank.peers {
                 let subject = format!("peer {} of {}", peer.name, bank.name());
-                peers.push((subject, follow(&banks, bank, peer)));
+                for source in claimants.get(peer.origin.as_str()).into_iter().flatten() {
+                    peers.push((subject.clone(), follow(source, bank, peer)));
+                }
             }
             for order in &bank.pending.orders {
                 let subject = format!("order {} at {}", order.id, bank.name());
-                orders.push((subject, (bank, order)));
+                let next = order.terms.neighbors(&bank.origin).ok();
+                match next.and_then(|it| claimants.get(it.next?)) {
+                    None => orders.push((subject, (bank, order, None))),
+                    Some(all) => {
+                        let hops = all.iter().map(|next| (bank, order, Some(*next)));
+                        orders.extend(hops.map(|hop| (subject.clone(), hop)));
+                    }
+                }
             }
         }
         run_all(peers, |step| step, &mut record).await;
-        run_all(
-            orders,
-            |(bank, order)| carry(&banks, bank, order),
-            &mut record,
-        )
-        .await;
+        let start = |(bank, order, next)| carry(bank, order, next);
+        run_all(orders, start, &mut record).await;
         pass
     }
 }
@@ -113,15 +129,19 @@ impl Courier {
 impl<'a> Survey<'a> {
     async fn take(gateways: &'a Gateways, turn: usize) -> Result<Self, String> {
         gateways.start_turn(turn);
-        let read = async { Ok::<_, Failure>((gateways.peers().await?, gateways.pending().await?)) };
+        let read = async {
+            let peers = gateways.peers().await?;
+            Ok::<_, Failure>((peers, gateways.preferred(), gateways.pending().await?))
+        };
         let read = timeout(MAX_PHASE, read).await;
         let read = read.map_err(|_| format!("its lists did not arrive within {MAX_PHASE:?}"))?;
-        let (peers, pending) = read.map_err(|failure| failure.to_string())?;
+        let (peers, claimed_by, pending) = read.map_err(|failure| failure.to_string())?;
         let own = peers.iter().find(|peer| peer.name == SELF);
         let own = own.ok_or("it is not set up; its administrator must PUT /banks/self")?;
         Ok(Self {
             gateways,
             origin: own.origin.clone(),
+            claimed_by,
             pending_ids: pending.orders.iter().map(|it| it.id.clone()).collect(),
             peers,
             pending,
@@ -131,6 +151,13 @@ impl<'a> Survey<'a> {
     fn name(&self) -> &str {
         self.origin.split('/').next().unwrap_or_default()
     }
+}
+
+/// The problem that several banks claim one origin.
+fn duplicate(banks: &[&Survey<'_>]) -> Step {
+    let urls: Vec<_> = banks.iter().map(|bank| bank.claimed_by).collect();
+    let urls = urls.join(" and ");
+    Err(format!("{urls} claim it, and all are served; remove the wrong one from --bank").into())
 }
 
 /// Runs steps in random order, so that neither a backlog nor a second courier starves any of them.
@@ -159,10 +186,7 @@ async fn run_all<T, F: Future<Output = Step>>(
 }
 
 /// Tells a bank that a peer, or the bank itself, has entered its next epoch.
-async fn follow(banks: &[Survey<'_>], bank: &Survey<'_>, peer: &Peer) -> Step {
-    let Some(source) = banks.iter().find(|it| it.origin == peer.origin) else {
-        return Ok(None);
-    };
+async fn follow(source: &Survey<'_>, bank: &Survey<'_>, peer: &Peer) -> Step {
     let Some(proof) = source.gateways.end_of_epoch(peer.epoch).await else {
         return Ok(None);
     };
@@ -171,17 +195,19 @@ async fn follow(banks: &[Survey<'_>], bank: &Survey<'_>, peer: &Peer) -> Step {
 }
 
 /// Takes a pending order to the next bank, or brings back its outcome.
-async fn carry(banks: &[Survey<'_>], bank: &Survey<'_>, order: &Order) -> Step {
+///
+/// `next` is a bank that claims the next origin on the route, if any does.
+async fn carry(bank: &Survey<'_>, order: &Order, next: Option<&Survey<'_>>) -> Step {
     let Order { id, terms, .. } = order;
-    let Some(next) = terms.neighbors(&bank.origin)?.next else {
+    let Some(origin) = terms.neighbors(&bank.origin)?.next else {
         if bank.pending.time <= terms.deadline {
             return Ok(None);
         }
         let state = bank.gateways.expire(terms).await?.order.state;
         return Ok(Some(format!("{state}, after its deadline")));
     };
-    let Some(next) = banks.iter().find(|it| it.origin == next) else {
-        return Err(format!("its next bank, {next}, is down or lacks a --bank option").into());
+    let Some(next) = next else {
+        return Err(format!("its next bank, {origin}, is down or lacks a --bank option").into());
     };
     if next.pending_ids.contains(id) {
         return Ok(None);

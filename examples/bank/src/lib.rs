@@ -6,6 +6,7 @@
 
 mod answer;
 mod call;
+mod capacity;
 mod column;
 pub mod courier;
 mod currencies;
@@ -38,7 +39,7 @@ pub use answer::Answer;
 use answer::{Code, Result, atomically};
 use call::Call;
 use column::Json;
-pub use limits::{MAX_AMOUNT, MAX_BODY_BYTES};
+pub use limits::{MAX_AMOUNT, MAX_BODY_BYTES, MAX_SNAPSHOT_BYTES};
 pub use order::{Order, Reason, State, Terms};
 pub use receipt::{RECEIPT_TYPE, save_response};
 pub use snapshot::SNAPSHOT_PATH;

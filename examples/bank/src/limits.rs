@@ -11,8 +11,14 @@ const _: () = assert!((MAX_PEERS + 1) * MAX_AMOUNT < 1 << 53);
 /// The longest request body, except for a snapshot.
 pub const MAX_BODY_BYTES: usize = 1 << 20;
 
-/// With this many orders of the largest size, a snapshot is still below the sidecar's 1 GiB.
-pub(crate) const MAX_ORDERS: i64 = 500_000;
+/// The longest snapshot that the sidecar takes.
+pub const MAX_SNAPSHOT_BYTES: usize = 1 << 30;
+
+/// With this many orders of the largest size, a snapshot still fits.
+pub(crate) const DEFAULT_CAPACITY: i64 = 500_000;
+/// The most orders that the administrator can allow.
+pub(crate) const MAX_CAPACITY: i64 = 10_000_000;
+
 pub(crate) const MAX_NICKNAMES: i64 = 100_000;
 pub(crate) const MAX_NICKNAME_CHARACTERS: usize = 64;
 pub(crate) const MAX_ORIGIN_BYTES: usize = 160;

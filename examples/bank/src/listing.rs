@@ -19,12 +19,17 @@ const SELECT: &str = "SELECT orders.*,
     FROM orders";
 
 pub(crate) fn list(database: &Connection, call: &Call<'_>) -> Result<Answer> {
-    let query = call.query(&["state", "wallet", "sort", "limit", "cursor"])?;
+    let query = call.query(&["state", "wallet", "for", "sort", "limit", "cursor"])?;
     let state = query.get("state");
     if state.is_some_and(|state| State::parse(state).is_none()) {
         return Err(invalid("state", "pending, accepted or rejected"));
     }
     let wallet = query.get("wallet").map(|key| key_in_url(key)).transpose()?;
+    let by_reader = match query.get("for").map(String::as_str) {
+        None => "1",
+        Some("courier") => "number IN (SELECT number FROM courier_orders WHERE due < ?3)",
+        Some(_) => return Err(invalid("for", "courier")),
+    };
     let (beyond, direction, start) = match query.get("sort").map(String::as_str) {
         None | Some("oldest") => (">", "ASC", 0),
         Some("newest") => ("<", "DESC", i64::MAX),
@@ -41,10 +46,11 @@ pub(crate) fn list(database: &Connection, call: &Call<'_>) -> Result<Answer> {
         .as_ref()
         .map_or("1", |_| "(payer = ?2 OR receiver = ?2)");
     let mut select = database.prepare_cached(&format!(
-        "{SELECT} WHERE {by_state} AND {by_wallet} AND number {beyond} ?3
-         ORDER BY number {direction} LIMIT ?4"
+        "{SELECT} WHERE {by_state} AND {by_wallet} AND {by_reader} AND number {beyond} ?4
+         ORDER BY number {direction} LIMIT ?5"
     ))?;
-    let rows = select.query_map(params![state, wallet, cursor, limit + 1], entry)?;
+    let values = params![state, wallet, call.time, cursor, limit + 1];
+    let rows = select.query_map(values, entry)?;
     let mut orders = rows.collect::<rusqlite::Result<Vec<_>>>()?;
     let more = orders.len() > limit.into();
     orders.truncate(limit.into());

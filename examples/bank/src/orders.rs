@@ -4,8 +4,8 @@ use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use crate::answer::{Code, Result};
+use crate::capacity;
 use crate::column::Json;
-use crate::limits::MAX_ORDERS;
 use crate::order::{Order, State};
 
 pub(crate) fn find(database: &Connection, id: &str) -> Result<Option<Order>> {
@@ -18,22 +18,10 @@ pub(crate) fn get(database: &Connection, id: &str) -> Result<Order> {
     find(database, id)?.ok_or_else(|| Code::NotFound.error(detail))
 }
 
-/// The number that the next order gets.
-pub(crate) fn next_number(database: &Connection) -> Result<i64> {
-    let mut select = database.prepare_cached("SELECT coalesce(max(number), 0) + 1 FROM orders")?;
-    let number = select.query_row([], |row| row.get(0))?;
-    if number > MAX_ORDERS {
-        return Code::Full.refuse(format!(
-            "this bank has reached its limit of {MAX_ORDERS} orders; use another bank"
-        ));
-    }
-    Ok(number)
-}
-
 pub(crate) fn insert(database: &Connection, order: &Order) -> Result<()> {
     let insert = "INSERT INTO orders VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)";
     database.prepare_cached(insert)?.execute(params![
-        next_number(database)?,
+        capacity::next_number(database)?,
         order.id,
         order.terms.payer,
         order.terms.receiver,

@@ -8,7 +8,9 @@ use crate::call::Call;
 use crate::limits::MAX_BODY_BYTES;
 use crate::names::key_in_url;
 use crate::settlement::{ACCEPTED, REJECTED};
-use crate::{currencies, listing, orders, page, peers, receipt, settlement, totals, wallets};
+use crate::{
+    capacity, currencies, listing, orders, page, peers, receipt, settlement, totals, wallets,
+};
 
 const METHODS: [&str; 3] = ["GET", "POST", "PUT"];
 
@@ -44,6 +46,7 @@ fn route<'a>(method: &str, segments: &'a [&'a str]) -> Option<Handler<'a>> {
     Some(match (method, segments) {
         ("GET", ["healthz"]) => Box::new(|_, _| Ok(Answer::ok(&json!({ "status": "ok" })))),
         ("GET", ["totals"]) => Box::new(|database, _| totals::show(database)),
+        ("PUT", ["capacity"]) => Box::new(capacity::put),
         ("GET", ["banks"]) => Box::new(peers::list),
         ("GET", ["banks", name]) => Box::new(|database, _| peers::show(database, name)),
         ("PUT", ["banks", name]) => Box::new(|database, call| peers::put(database, call, name)),

@@ -7,6 +7,12 @@ CREATE TABLE IF NOT EXISTS applied (
 ) STRICT;
 INSERT OR IGNORE INTO applied VALUES (1, 0, 0, '{"status":200,"headers":[],"body":""}');
 
+-- The limit on orders. Without a row, the default applies.
+CREATE TABLE IF NOT EXISTS capacity (
+    only INTEGER PRIMARY KEY CHECK (only = 1),
+    orders INTEGER NOT NULL CHECK (orders > 0)
+) STRICT;
+
 -- This bank, named `self`, and its peers. `limits` and `trust` are JSON.
 CREATE TABLE IF NOT EXISTS banks (
     name TEXT PRIMARY KEY,
@@ -58,3 +64,12 @@ CREATE TABLE IF NOT EXISTS orders (
 CREATE INDEX IF NOT EXISTS orders_by_state ON orders (state);
 CREATE INDEX IF NOT EXISTS orders_by_payer ON orders (payer);
 CREATE INDEX IF NOT EXISTS orders_by_receiver ON orders (receiver);
+
+-- A pending order concerns couriers after the time `due`: at once if its route has another bank,
+-- and otherwise after its deadline. The index spares each pass from reading the other orders.
+CREATE INDEX IF NOT EXISTS orders_by_due
+    ON orders (iif(json_array_length(terms, '$.route') > 1, 0, json_extract(terms, '$.deadline')))
+    WHERE state = 'pending';
+CREATE VIEW IF NOT EXISTS courier_orders (number, due) AS
+    SELECT number, iif(json_array_length(terms, '$.route') > 1, 0, json_extract(terms, '$.deadline'))
+    FROM orders INDEXED BY orders_by_due WHERE state = 'pending';

@@ -13,7 +13,7 @@ use crate::call::Call;
 use crate::limits::{DEFAULT_LIFETIME_MS, MAX_LIFETIME_MS};
 use crate::order::{Neighbors, Order, Reason, State, Terms};
 use crate::peers::{self, Entry};
-use crate::{orders, positions, receipt, wallets};
+use crate::{capacity, orders, positions, receipt, wallets};
 
 /// The state in which an order ends, and the reason for a rejection.
 type Outcome = (State, Option<Reason>);
@@ -38,7 +38,7 @@ pub(crate) fn place(database: &Connection, call: &Call<'_>) -> Result<Answer> {
     let (new, own) = (call.json::<NewOrder>()?, peers::own(database)?);
     let terms = Terms {
         payer,
-        serial: orders::next_number(database)?,
+        serial: capacity::next_number(database)?,
         receiver: new.receiver,
         amount: new.amount,
         currency: new.currency,

@@ -9,6 +9,7 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::{Value, json};
 
 use crate::answer::{Answer, Code, Result};
+use crate::limits::MAX_SNAPSHOT_BYTES;
 
 /// Where the sidecar gets and puts snapshots.
 pub const SNAPSHOT_PATH: &str = "/byzantine/snapshot";
@@ -19,8 +20,9 @@ const FORMAT: &str = "byzantine-bank-snapshot/v1\n";
 const END: &str = "end\n";
 
 /// Every table in `schema.sql`. Each primary key is among the first two columns.
-const TABLES: [&str; 7] = [
+const TABLES: [&str; 8] = [
     "applied",
+    "capacity",
     "banks",
     "currencies",
     "balances",
@@ -45,6 +47,12 @@ pub(crate) fn export(database: &Connection) -> Result<Answer> {
             }
             text.push_str(&Value::Array(line).to_string());
             text.push('\n');
+            // The sidecar would discard it, and the rest could exhaust the memory.
+            if text.len() + END.len() > MAX_SNAPSHOT_BYTES {
+                return Code::Full.refuse(
+                    "the state is too large for a snapshot; remove snapshotPath from the manifest",
+                );
+            }
         }
     }
     Ok(Answer::new(200, "text/plain; charset=utf-8", text + END))

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::answer::{Answer, Result};
 use crate::order::State;
-use crate::peers;
+use crate::{capacity, peers};
 
 #[derive(Default, Serialize)]
 struct Totals {
@@ -60,6 +60,11 @@ pub(crate) fn show(database: &Connection) -> Result<Answer> {
     for state in State::ALL.map(State::as_str) {
         orders.insert(state, count.query_row([state], |row| row.get(0))?);
     }
-    let totals = json!({ "bank": bank, "currencies": currencies, "orders": orders });
+    let totals = json!({
+        "bank": bank,
+        "currencies": currencies,
+        "orders": orders,
+        "capacity": capacity::read(database)?,
+    });
     Ok(Answer::ok(&totals))
 }

@@ -20,7 +20,7 @@ use crate::names::{check_name, check_origin};
 use crate::order::{Order, Terms};
 use crate::receipt::save_response;
 
-/// The oldest 100,000 pending orders are read.
+/// The oldest 100,000 orders that concern couriers are read.
 const MAX_PAGES: usize = 200;
 
 /// The gateways of one bank.
@@ -50,7 +50,7 @@ pub struct Delivery {
     pub changed: bool,
 }
 
-/// A bank's pending orders.
+/// A bank's pending orders, except the local ones whose deadline has not passed.
 #[derive(Clone, Debug, Default)]
 pub struct Pending {
     /// The bank's agreed time, in milliseconds since 1970.
@@ -153,14 +153,14 @@ impl Gateways {
         self.call(Method::POST, "/receipts", body, read_json).await
     }
 
-    /// Lists the pending orders.
+    /// Lists the pending orders that concern couriers.
     ///
     /// # Errors
     /// If no gateway answers.
     pub async fn pending(&self) -> Result<Pending, Failure> {
         let (mut pending, mut cursor) = (Pending::default(), 0);
         for _ in 0..MAX_PAGES {
-            let path = format!("/orders?state=pending&limit={MAX_PAGE}&cursor={cursor}");
+            let path = format!("/orders?for=courier&limit={MAX_PAGE}&cursor={cursor}");
             let page = self.call(Method::GET, &path, Bytes::new(), read_page);
             let page = page.await?;
             pending.time = page.time;
@@ -179,7 +179,7 @@ impl Gateways {
 
     /// The proof that ends an epoch, if the preferred gateway has one.
     pub(super) async fn end_of_epoch(&self, epoch: u64) -> Option<Bytes> {
-        let gateway = &self.urls[self.preferred.load(Ordering::Relaxed)];
+        let gateway = self.preferred();
         let url = format!("{gateway}/.well-known/byzantine/epoch/{epoch}");
         let response = self.transport.get(&url).await.ok()?;
         (response.status() == StatusCode::OK).then(|| response.into_body())
@@ -189,6 +189,11 @@ impl Gateways {
     pub(super) async fn announce(&self, name: &str, proof: Bytes) -> Result<Peer, Failure> {
         let path = format!("/banks/{name}/epochs");
         self.call(Method::POST, &path, proof, read_json).await
+    }
+
+    /// The gateway that answered last, or whose turn has just started.
+    pub(super) fn preferred(&self) -> &str {
+        &self.urls[self.preferred.load(Ordering::Relaxed)]
     }
 
     pub(super) fn urls(&self) -> &[String] {

@@ -8,7 +8,7 @@ use std::process::exit;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bank::{Bank, MAX_BODY_BYTES, SNAPSHOT_PATH};
+use bank::{Bank, MAX_BODY_BYTES, MAX_SNAPSHOT_BYTES, SNAPSHOT_PATH};
 use bytes::Bytes;
 use byzantine_proof::PublicKey;
 use http::{Request, Response};
@@ -24,9 +24,6 @@ use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
 
 use crate::Failure;
-
-/// The sidecar's limit.
-const MAX_SNAPSHOT_BYTES: usize = 1 << 30;
 
 /// The pause after a failed accept, such as when no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
