@@ -44,6 +44,7 @@ const SEARCHES: &str = "
     recovery on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s15_long_re
     adoption with deleted pods: env BYZANTINE_REQUESTS=1 cargo xtask e2e s16_long
     convictions on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s21_long
+    banks on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s22_long
     upgrades and old clients: cargo xtask releases
     JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
     bank page: env BYZANTINE_FULL=1 sh examples/bank/page/check

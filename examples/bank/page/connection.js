@@ -36,10 +36,10 @@ async function load(name) {
  * @returns {string[]}
  */
 function gatewaysOf({ gateways = [], ports = [] }) {
-  if (gateways.length > 0) return gateways.map((gateway) => new URL(gateway).origin)
   const local = ports.map((port) => Object.assign(new URL(location.href), { port }).origin)
-  // Behind a proxy or a tunnel, the ports are those of another machine.
-  return local.includes(location.origin) ? local : [location.origin]
+  const all = gateways.length > 0 ? gateways.map((gateway) => new URL(gateway).origin) : local
+  // The gateways refuse a page that came through another proxy or a tunnel.
+  return all.includes(location.origin) ? all : [location.origin]
 }
 
 /**

@@ -164,10 +164,11 @@ async function listsOlderOrders(t, { a, currency }) {
 }
 
 async function usesListedGateways(t, { a }) {
-  const gateways = a.servers.slice(2).map((gateway) => gateway.replace('127.0.0.1', 'localhost'))
+  const others = a.servers.slice(2).map((gateway) => gateway.replace('127.0.0.1', 'localhost'))
+  const gateways = [a.servers[1], ...others]
   for (const [json, expected] of [
     [{ gateways, ports: [a.port + 10] }, gateways],
-    [{ gateways: [], ports: [] }, [a.servers[1]]],
+    [{ gateways: others, ports: [] }, [a.servers[1]]],
   ]) {
     const owner = await Owner.visit(t, browser, a.servers[1], (page) =>
       page.route('**/byzantine/service', (route) => route.fulfill({ json })),
