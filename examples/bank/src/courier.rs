@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
+use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::order::{Order, State};
@@ -40,6 +41,10 @@ pub struct Pass {
     pub moved: usize,
     /// The cause of each failure, by the bank, peer or order that it concerns.
     pub problems: BTreeMap<String, String>,
+    /// The origins that the banks claimed.
+    pub reached: BTreeSet<String>,
+    /// The origins that pending orders need and no bank claimed.
+    pub missing: BTreeSet<String>,
 }
 
 /// A bank as one of its gateways described it at the start of a pass.
@@ -90,16 +95,13 @@ impl Courier {
             }
         }
 
-        let mut claimants = BTreeMap::<&str, Vec<&Survey<'_>>>::new();
-        for bank in &banks {
-            claimants.entry(&bank.origin).or_default().push(bank);
-        }
+        let claimants = by_origin(&banks);
         for (origin, banks) in claimants.iter().filter(|(_, banks)| banks.len() > 1) {
             record(format!("duplicate origin {origin}"), duplicate(banks));
         }
 
         let mut peers = Vec::new();
-        let mut orders = Vec::new();
+        let (mut orders, mut missing) = (Vec::new(), BTreeSet::new());
         for bank in &banks {
             for peer in &bank.peers {
                 let subject = format!("peer {} of {}", peer.name, bank.name());
@@ -109,9 +111,16 @@ impl Courier {
             }
             for order in &bank.pending.orders {
                 let subject = format!("order {} at {}", order.id, bank.name());
-                let next = order.terms.neighbors(&bank.origin).ok();
-                match next.and_then(|it| claimants.get(it.next?)) {
-                    None => orders.push((subject, (bank, order, None))),
+                let next = order
+                    .terms
+                    .neighbors(&bank.origin)
+                    .ok()
+                    .and_then(|it| it.next);
+                match next.and_then(|it| claimants.get(it)) {
+                    None => {
+                        missing.extend(next.map(str::to_owned));
+                        orders.push((subject, (bank, order, None)));
+                    }
                     Some(all) => {
                         let hops = all.iter().map(|next| (bank, order, Some(*next)));
                         orders.extend(hops.map(|hop| (subject.clone(), hop)));
@@ -122,7 +131,12 @@ impl Courier {
         run_all(peers, |step| step, &mut record).await;
         let start = |(bank, order, next)| carry(bank, order, next);
         run_all(orders, start, &mut record).await;
-        pass
+        let reached = claimants.into_keys().map(str::to_owned).collect();
+        Pass {
+            reached,
+            missing,
+            ..pass
+        }
     }
 }
 
@@ -158,6 +172,17 @@ fn duplicate(banks: &[&Survey<'_>]) -> Step {
     let urls: Vec<_> = banks.iter().map(|bank| bank.claimed_by).collect();
     let urls = urls.join(" and ");
     Err(format!("{urls} claim it, and all are served; remove the wrong one from --bank").into())
+}
+
+fn by_origin<'a, 'b>(banks: &'a [Survey<'b>]) -> BTreeMap<&'a str, Vec<&'a Survey<'b>>> {
+    let mut claimants = BTreeMap::<_, Vec<_>>::new();
+    for bank in banks {
+        claimants
+            .entry(bank.origin.as_str())
+            .or_default()
+            .push(bank);
+    }
+    claimants
 }
 
 /// Runs steps in random order, so that neither a backlog nor a second courier starves any of them.
@@ -229,6 +254,13 @@ async fn carry(bank: &Survey<'_>, order: &Order, next: Option<&Survey<'_>>) -> S
     let Some(receipt) = receipt.filter(|it| it.order.state == State::Pending) else {
         return Ok(None);
     };
-    let Delivery { order, changed } = next.gateways.deliver(&receipt).await?;
-    Ok(changed.then(|| format!("carried to {}, where it is {}", next.name(), order.state)))
+    let Delivery { order, changed } = {
+        let delivered = next.gateways.deliver(&receipt).await;
+        delivered.map_err(|failure| format!("carrying it to {}: {failure}", next.name()))?
+    };
+    let reason = order
+        .reason
+        .map(|it| format!(" for the reason {}", json!(it)));
+    let (state, reason) = (order.state, reason.unwrap_or_default());
+    Ok(changed.then(|| format!("carried to {}, where it is {state}{reason}", next.name())))
 }

@@ -113,6 +113,17 @@ async fn a_dead_bank_is_reported_and_holds_up_only_its_own_orders() {
 }
 
 #[tokio::test]
+async fn three_banks_in_one_option_are_no_success() {
+    let mut setup = Setup::new(World::new(), [&[Correct]; 3]).await;
+    setup.banks = vec![setup.banks.join(",")];
+    setup.world().order(&[A, V, B], 25);
+    let output = setup.once().await;
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    assert!(said.contains("give each bank its own --bank"), "{said}");
+}
+
+#[tokio::test]
 async fn reconfiguration_proofs_are_carried_too() {
     let mut world = World::new();
     let id = world.order(&[A, V, B], 25);

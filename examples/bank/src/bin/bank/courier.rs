@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::{Write, stderr, stdout};
 use std::time::Duration;
 
-use bank::courier::{Courier, Gateways, gateway_url};
+use bank::courier::{Courier, Gateways, Pass, gateway_url};
 use tokio::time::sleep;
 
 use crate::Failure;
@@ -64,7 +64,7 @@ pub(crate) async fn run(
 
 async fn repeat(courier: &Courier, arguments: &Arguments) -> Result<(), Failure> {
     let rotation = courier.rotation();
-    let (mut recent, mut idle) = (VecDeque::<Problems>::new(), 0);
+    let (mut recent, mut idle) = (VecDeque::<Pass>::new(), 0);
     let turns = if arguments.once {
         MAX_ROTATIONS * rotation
     } else {
@@ -73,9 +73,9 @@ async fn repeat(courier: &Courier, arguments: &Arguments) -> Result<(), Failure>
     for turn in 0..turns {
         let pass = courier.pass(turn, |change| print(stdout(), change)).await;
         print_new(&pass.problems, &recent);
-        recent.push_front(pass.problems);
-        recent.truncate(rotation);
         idle = if pass.moved == 0 { idle + 1 } else { 0 };
+        recent.push_front(pass);
+        recent.truncate(rotation);
         if arguments.once && idle == rotation {
             break;
         }
@@ -84,15 +84,47 @@ async fn repeat(courier: &Courier, arguments: &Arguments) -> Result<(), Failure>
         }
     }
     // A failure at only some gateways is theirs.
-    let persists = |subject: &String| recent.iter().all(|pass| pass.contains_key(subject));
-    match recent[0].iter().find(|(subject, _)| persists(subject)) {
-        None => Ok(()),
+    let persists = |subject: &String| {
+        recent
+            .iter()
+            .all(|pass| pass.problems.contains_key(subject))
+    };
+    match recent[0]
+        .problems
+        .iter()
+        .find(|(subject, _)| persists(subject))
+    {
+        None => check_lists(&recent),
         Some((subject, cause)) => Err(printable(&format!("gave up on {subject}: {cause}")).into()),
     }
 }
 
-fn print_new(problems: &Problems, recent: &VecDeque<Problems>) {
-    let known = |subject: &String| recent.iter().any(|pass| pass.contains_key(subject));
+/// Fails if a bank that orders need is reached in only a few passes. Its gateways are then listed
+/// among those of another bank.
+fn check_lists(recent: &VecDeque<Pass>) -> Result<(), Failure> {
+    let reached = |origin: &String| {
+        recent
+            .iter()
+            .filter(|it| it.reached.contains(origin))
+            .count()
+    };
+    let mut missing = recent.iter().flat_map(|pass| &pass.missing);
+    match missing.find(|origin| (1..=recent.len() / 2).contains(&reached(origin))) {
+        None => Ok(()),
+        Some(origin) => Err(printable(&format!(
+            "gave up on orders for {origin}, which only some of the listed gateways serve; give each \
+             bank its own --bank option"
+        ))
+        .into()),
+    }
+}
+
+fn print_new(problems: &Problems, recent: &VecDeque<Pass>) {
+    let known = |subject: &String| {
+        recent
+            .iter()
+            .any(|pass| pass.problems.contains_key(subject))
+    };
     let mut new = problems.iter().filter(|(subject, _)| !known(subject));
     for (subject, cause) in new.by_ref().take(MAX_PRINTED) {
         print(stderr(), &format!("bank: {subject}: {cause}"));
