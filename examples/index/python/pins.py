@@ -36,6 +36,8 @@ def read_pins(path: Path) -> list[Pin]:
 def _pin(path: Path, name: str, table: object) -> Pin:
     match table:
         case {"policy": str(policy), "gateways": [_, *_] as gateways, **others} if not others:
-            if all(isinstance(gateway, str) for gateway in gateways):
+            if policy and all(isinstance(gateway, str) for gateway in gateways):
                 return Pin(name, path.parent / policy, tuple(map(str, gateways)))
-    raise UsageError(f"{path}: {name!r} must have a `policy` and `gateways`, and no more; {FORM}")
+        case dict() if unknown := sorted(table.keys() - {"policy", "gateways"}):
+            raise UsageError(f"{path}: {name!r} has the unknown key {unknown[0]!r}; {FORM}")
+    raise UsageError(f"{path}: {name!r} must have a `policy` and `gateways`; {FORM}")

@@ -111,9 +111,16 @@ def test_pins_may_be_saved_as_on_windows(tmp_path, encoding):
     assert (pin.name, pin.policy, pin.gateways) == ("a", tmp_path / "a.policy", ("http://a",))
 
 
+def test_a_misspelled_key_is_named(tmp_path):
+    (path := tmp_path / "indexes.toml").write_text(PINS.replace("gateways", "gateway"))
+    with pytest.raises(UsageError, match="unknown key 'gateway'"):
+        read_pins(path)
+
+
 def test_malformed_pins_are_refused_with_an_example(tmp_path):
     path = tmp_path / "indexes.toml"
     edits = [('["http://a"]', it) for it in ('"http://a"', "[]", "[1]", "[" * 100_000)]
+    edits.append(("a.policy", ""))
     for text in ("", "a = 1", PINS + "x = 1", PINS * 2, *(PINS.replace(*it) for it in edits)):
         path.write_text(text)
         with pytest.raises(UsageError, match="one table for each index"):
