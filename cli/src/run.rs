@@ -142,6 +142,10 @@ pub(crate) struct RunArguments {
     /// GET / except a 5xx]
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
+    /// A path under which GET and HEAD change nothing, so that clients may read without ordering;
+    /// needs --determinism own; may be repeated
+    #[arg(long = "read-only-path", value_name = "PATH")]
+    read_only_paths: Vec<String>,
     /// What to do when the response to a replayed write differs from the certified one [default:
     /// strict for new services]
     #[arg(long, value_enum)]

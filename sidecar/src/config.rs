@@ -6,6 +6,7 @@
 mod behavior;
 mod enrolment;
 pub(crate) mod limits;
+mod read_only;
 mod state_directory;
 
 use std::net::SocketAddr;
@@ -108,6 +109,9 @@ pub struct App {
     /// Whether safe requests may run on the app at the same time.
     #[serde(default)]
     pub concurrent_reads: bool,
+    /// Paths under which GET and HEAD requests change no state; see [`App::declares_read_only`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub read_only_paths: Vec<String>,
     /// The file with the secret that all replicas share and nobody else has: 64 hexadecimal digits.
     /// All that the app takes for random is made with it.
     pub secret: PathBuf,
@@ -380,6 +384,7 @@ impl Config {
             enrolment.check()?;
         }
         self.check_app()?;
+        self.app.check_read_only_paths()?;
         self.check_directory()?;
         let body = self.http.max_body_bytes;
         if !(1..=MAX_BODY_LIMIT).contains(&body) {

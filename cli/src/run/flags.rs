@@ -46,6 +46,14 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
         "spec.replicas" => unchanged("--replicas"),
         "spec.rollout.maxPause" => unchanged("--max-pause"),
         "spec.app.healthPath" => unchanged("--health-path"),
+        "spec.app.readOnlyPaths" if problem.why.contains("determinism") => error(
+            "--read-only-path",
+            given,
+            &problem.why,
+            "add --determinism own if the app uses neither the clock nor random numbers, or \
+             remove the option",
+        ),
+        path if path.starts_with("spec.app.readOnlyPaths") => unchanged("--read-only-path"),
         "spec.app.state.appliedPath" if state.applied_path.is_none() => error(
             "--state",
             "durable",

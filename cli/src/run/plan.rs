@@ -287,6 +287,10 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
         });
     }
     spec.http.public_ledger |= arguments.public_ledger;
+    if !arguments.read_only_paths.is_empty() {
+        let paths = &mut spec.app.read_only_paths;
+        paths.clone_from(&arguments.read_only_paths);
+    }
     let state = &mut spec.app.state;
     state.restart_every = arguments.restart_every.or(state.restart_every);
     state.exclude.extend_from_slice(&arguments.state_exclude);

@@ -63,6 +63,12 @@ pub struct Application {
     /// `Directory` state, and has no effect with `Durable` state.
     #[serde(default)]
     pub concurrent_reads: bool,
+    /// Paths under which GET and HEAD requests change no state; each covers the paths below it.
+    /// Clients may ask for these to be answered without ordering, and the app then receives
+    /// `Byzantine-Ordinal: 0` and must store nothing. Requires `Own` determinism.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::format::paths")]
+    pub read_only_paths: Vec<String>,
     /// Source of the app's wall clock and random numbers.
     #[serde(default)]
     pub determinism: Option<Determinism>,

@@ -43,6 +43,9 @@ impl Spec {
         if let Some(replay) = app.state.replay {
             settings["replay"] = json!(replay);
         }
+        if !app.read_only_paths.is_empty() {
+            settings["app"]["readOnlyPaths"] = json!(app.read_only_paths);
+        }
         if http.public_ledger {
             settings["http"]["publicLedger"] = json!(true);
         }

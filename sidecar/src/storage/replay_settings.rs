@@ -169,6 +169,7 @@ impl ReplaySettings {
                 health_path: self.health_path.clone(),
                 timeout,
                 concurrent_reads: false,
+                read_only_paths: Vec::new(),
                 secret: place.join("secret"),
                 determinism: self.start.map(determinism),
                 state: self.state.clone(),

@@ -389,6 +389,7 @@ fn start(
         health_path: Some("/healthz".into()),
         timeout: TIMEOUT,
         concurrent_reads,
+        read_only_paths: Vec::new(),
         secret,
         determinism: None,
         version: None,

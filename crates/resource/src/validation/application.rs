@@ -31,6 +31,7 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec) {
         findings.add("spec.app.port", app.port, why, next);
     }
     one_at_a_time(findings, app);
+    read_only(findings, spec);
     launcher(findings, app);
     directory(findings, &app.state);
     state(findings, &app.state);
@@ -72,6 +73,28 @@ fn one_at_a_time(findings: &mut Findings, app: &Application) {
         let why = "with Provided determinism, requests run one at a time";
         let next = "remove it, or set `determinism: Own`";
         findings.add("spec.app.concurrentReads", true, why, next);
+    }
+}
+
+/// Reads outside the order must leave no trace in the app, and their proofs must have a quorum.
+fn read_only(findings: &mut Findings, spec: &Spec) {
+    let Some(first) = spec.app.read_only_paths.first() else {
+        return;
+    };
+    if spec.app.determinism() == Determinism::Provided {
+        let why = "with Provided determinism, a read can use up random numbers that the app drew \
+                   in advance, and no replay would repeat that";
+        let next = "remove it, or set `determinism: Own`";
+        findings.add("spec.app.readOnlyPaths", format!("{first:?}"), why, next);
+    }
+    let (signers, quorum) = (spec.reply_quorum(), spec.order_quorum());
+    if spec.consensus.reply_quorum.is_some() && signers < quorum {
+        let why = format!(
+            "with app.readOnlyPaths, a proof needs {quorum} signers, or a read could miss a \
+             finished write"
+        );
+        let next = "omit it, or remove app.readOnlyPaths";
+        findings.add("spec.consensus.replyQuorum", signers, why, next);
     }
 }
 

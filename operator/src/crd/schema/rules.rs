@@ -90,6 +90,24 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec.app",
+        "!has(self.readOnlyPaths) || size(self.readOnlyPaths) == 0 \
+         || (has(self.determinism) ? self.determinism == 'Own' \
+             : self.state.type in ['None', 'Durable'])",
+        "app.readOnlyPaths: with Provided determinism, a read can use up random numbers that the \
+         app drew in advance, and no replay would repeat that; remove it, or set \
+         `determinism: Own`",
+    ),
+    (
+        "spec",
+        "!has(self.app.readOnlyPaths) || size(self.app.readOnlyPaths) == 0 \
+         || !has(self.consensus) || !has(self.consensus.replyQuorum) \
+         || 2 * self.consensus.replyQuorum > (has(self.replicas) ? self.replicas \
+             : 3 * self.faultTolerance + 1) + self.faultTolerance",
+        "consensus.replyQuorum: with app.readOnlyPaths, a proof needs more than (n+f)/2 signers, \
+         or a read could miss a finished write; omit it, or remove app.readOnlyPaths",
+    ),
+    (
+        "spec.app",
         "self.state.type == 'Directory' \
          || (has(self.launcher) && self.launcher) == (has(oldSelf.launcher) && oldSelf.launcher)",
         "app.launcher is immutable because a replay must reproduce the original time and random \

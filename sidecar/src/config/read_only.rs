@@ -1,0 +1,81 @@
+//! Which requests an app has declared to change nothing.
+
+use super::{App, ConfigError, refused};
+
+/// What lets an app's router arrive at another path than the one that was compared.
+const AMBIGUOUS: [&str; 7] = ["..", "\\", ";", "%2e", "%2f", "%5c", "%25"];
+
+impl App {
+    /// Rule 49: whether a request is a GET or HEAD at or below one of `readOnlyPaths`. `target` is
+    /// its path and query.
+    pub fn declares_read_only(&self, method: &str, target: &str) -> bool {
+        let path = target.split_once('?').map_or(target, |(path, _)| path);
+        matches!(method, "GET" | "HEAD")
+            && self.read_only_paths.iter().any(|it| covers(it, path))
+            && self.state.snapshot_path.as_deref() != Some(path)
+            && !is_ambiguous(path)
+    }
+
+    pub(super) fn check_read_only_paths(&self) -> Result<(), ConfigError> {
+        for path in &self.read_only_paths {
+            if !path.starts_with('/') {
+                let rule = "a path must start with /";
+                return Err(refused("app.readOnlyPaths", path, rule));
+            }
+            if self.determinism.is_some() {
+                let rule = "a read can use up provided random numbers, and no replay would repeat \
+                            that; remove this field or app.determinism";
+                return Err(refused("app.readOnlyPaths", path, rule));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn covers(declared: &str, path: &str) -> bool {
+    let rest = path.strip_prefix(declared);
+    rest.is_some_and(|it| it.is_empty() || it.starts_with('/') || declared.ends_with('/'))
+}
+
+fn is_ambiguous(path: &str) -> bool {
+    let path = path.to_ascii_lowercase();
+    AMBIGUOUS.iter().any(|it| path.contains(it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn app(fields: &str) -> App {
+        serde_yaml::from_str(&format!("{{address: 'a:1', secret: s, {fields}}}")).unwrap()
+    }
+
+    #[test]
+    fn a_path_covers_whole_segments_below_it() {
+        let app = app("readOnlyPaths: [/accounts, /files/]");
+        for target in ["/accounts", "/accounts/7", "/accounts?a=..", "/files/a.txt"] {
+            assert!(app.declares_read_only("GET", target), "{target}");
+            assert!(app.declares_read_only("HEAD", target), "{target}");
+            assert!(!app.declares_read_only("POST", target), "{target}");
+        }
+        for target in ["/", "/accounts2", "/files", "/Accounts", "/x?/accounts"] {
+            assert!(!app.declares_read_only("GET", target), "{target}");
+        }
+    }
+
+    #[test]
+    fn no_spelling_leads_out_of_a_declared_path() {
+        let app = app("readOnlyPaths: [/a], state: {snapshotPath: /a/state}");
+        for target in ["/a/../b", "/a/%2E%2e/b", "/a/..;/b", "/a/%252e", "/a/state"] {
+            assert!(!app.declares_read_only("GET", target), "{target}");
+        }
+    }
+
+    #[test]
+    fn relative_paths_and_provided_determinism_are_refused() {
+        assert!(app("readOnlyPaths: [/a]").check_read_only_paths().is_ok());
+        assert!(app("readOnlyPaths: [a]").check_read_only_paths().is_err());
+        let provided = app("readOnlyPaths: [/a], determinism: {library: l, page: p, start: 1}");
+        assert!(provided.check_read_only_paths().is_err());
+    }
+}
