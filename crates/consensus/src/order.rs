@@ -141,6 +141,14 @@ impl Order {
         slots.filter_map(|slot| slot.prove(cx)).collect()
     }
 
+    /// The batch that has a proof in this view, unless the sequence has committed.
+    pub(crate) fn prepared(&mut self, cx: &Context, sequence: Sequence) -> Option<BatchId> {
+        let slot = self.slots.get_mut(&sequence)?;
+        slot.prove(cx);
+        let proof = slot.proof(cx).filter(|_| slot.committed.is_none())?;
+        Some(proof.vote.batch())
+    }
+
     /// Rule 8: sends COMMIT once the proof is on disk, also for what committed in an earlier view:
     /// COMMITs cannot be shown, so others may need new ones.
     pub(crate) fn commit(&mut self, cx: &Context, sequence: Sequence) -> Vote {

@@ -5,6 +5,7 @@
 
 mod advance;
 mod receive;
+mod tentative;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,9 +24,9 @@ use crate::succession::Succession;
 use crate::timeouts::Timeouts;
 use crate::views::Views;
 use crate::{
-    Abstention, Approvals, Authority, Blob, Config, Context, Demands, Ending, Event, Follower,
-    Members, Prepared, Record, Recovered, Sequence, Standing, Status, Statuses, Stopped, Time,
-    World,
+    Abstention, Approvals, Authority, BatchId, Blob, Config, Context, Demands, Ending, Event,
+    Follower, Members, Prepared, Record, Recovered, Sequence, Standing, Status, Statuses, Stopped,
+    Time, World,
 };
 
 /// One member of the group. All methods are synchronous and deterministic.
@@ -38,6 +39,8 @@ pub struct Replica {
     order: Order,
     state: State,
     answers: Answers,
+    /// The last batch that was considered for tentative execution.
+    tentative: Option<BatchId>,
 
     // Leaving a primary.
     views: Views,
@@ -75,6 +78,7 @@ impl Replica {
             state: State::new(&recovered.ledger),
             follower: Follower::new(&recovered.ledger),
             answers: Answers::default(),
+            tentative: None,
             views: Views::default(),
             timeouts: Timeouts::default(),
             pace: Pace::default(),

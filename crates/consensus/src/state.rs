@@ -12,7 +12,7 @@ use crate::{
     World,
 };
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct State {
     /// The last sequence that was judged or followed; time and calls are as of its end.
     started: Sequence,

@@ -95,6 +95,11 @@ impl Succession {
         starts
     }
 
+    /// Whether a RECONFIGURE has started, after which nothing executes in this configuration.
+    pub(crate) const fn has_started(&self) -> bool {
+        self.started
+    }
+
     /// Notes a certified RECONFIGURE of this configuration.
     pub(crate) fn certified(&mut self, cx: &Context, certified: &Certified) {
         let last = certified.sequences.last();

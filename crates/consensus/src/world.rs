@@ -125,6 +125,23 @@ pub trait World {
     /// Gives the app a batch. It comes back as [`Event::Ran`], unless it was recorded.
     fn run(&mut self, execution: Execution) -> Result<(), Stopped>;
 
+    /// Whether [`World::has_no_effect`] is true of any request. Members need not agree on it.
+    fn executes_tentatively(&self) -> bool {
+        false
+    }
+
+    /// Rule 57: whether the app can execute a request without leaving a trace.
+    fn has_no_effect(&self, _request: &Request) -> bool {
+        false
+    }
+
+    /// Rule 57: offers the app a batch that may never commit, and that follows all that
+    /// [`World::run`] was given. The world may ignore it, and else keeps the results in a
+    /// [`Held`](crate::Held).
+    fn run_tentatively(&mut self, _execution: Execution) -> Result<(), Stopped> {
+        Ok(())
+    }
+
     /// Answers clients and appends to the ledger, all or nothing. It need not be durable before
     /// [`World::renew`], since the journal has it.
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped>;

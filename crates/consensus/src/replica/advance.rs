@@ -60,6 +60,7 @@ impl Replica {
             (false, true) => {}
             (_, false) => self.prepare(),
         }
+        self.start_tentatively(world)?;
         self.commit();
         self.answers.vote(&self.cx);
         self.review_abstention();

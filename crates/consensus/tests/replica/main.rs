@@ -22,5 +22,6 @@ mod scenarios;
 mod signatures;
 mod slow;
 mod switching;
+mod tentative;
 mod views;
 mod wire;

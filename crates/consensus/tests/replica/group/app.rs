@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use byzantine_consensus::{
-    Answer, Disagreement, Event, Execution, ExecutionItem, Judgement, Outcome, Place,
+    Answer, Disagreement, Event, Execution, ExecutionItem, Held, Judgement, Outcome, Place,
     PromisedAnswer, Request, RequestId, Sequence, VerdictWriter,
 };
 use byzantine_proof::{Digest, FieldBlock, LeafKind, RequestFields, ResponseLeaf};
@@ -19,6 +19,10 @@ pub struct App {
     /// How many spaces follow each answer.
     pub padding: usize,
     pub call_time: Duration,
+    /// The batches that it executed tentatively, and the sequences whose outcomes came from that.
+    pub offered: Vec<Execution>,
+    pub used: Vec<u64>,
+    held: Option<Held<Vec<Outcome>>>,
     /// When its last call ends.
     pub(super) clock: Duration,
     queue: VecDeque<Execution>,
@@ -36,7 +40,22 @@ impl App {
         self.queue.push_back(execution);
     }
 
+    /// Executes a batch at once, and forgets its calls.
+    pub(super) fn offer(&mut self, execution: Execution, now: Duration) {
+        assert!(execution.sequence > self.given, "it has not committed");
+        if self.queue.is_empty() {
+            let before = self.calls.len();
+            self.clock = self.clock.max(now);
+            let items = execution.items.iter();
+            let outcomes = items.map(|it| self.outcome(0, it.place, it)).collect();
+            self.calls.truncate(before);
+            self.held = Some(Held::new(execution.clone(), outcomes));
+        }
+        self.offered.push(execution);
+    }
+
     pub(super) fn disconnect(&mut self) {
+        self.held = None;
         self.queue.clear();
         self.given = Sequence(0);
     }
@@ -46,8 +65,12 @@ impl App {
         self.clock = self.clock.max(now);
         while !self.paused {
             let execution = self.queue.pop_front()?;
-            let items = execution.items.iter();
-            let outcomes = items.map(|it| self.outcome(id, it.place, it)).collect();
+            let (items, started) = (execution.items.iter(), self.clock);
+            let mut outcomes = items.map(|it| self.outcome(id, it.place, it)).collect();
+            if let Some(released) = self.held.take().and_then(|it| it.release(&execution)) {
+                (outcomes, self.clock) = (released, started);
+                self.used.push(execution.sequence.0);
+            }
             if execution.recorded.is_none() {
                 return Some(Event::Ran {
                     sequence: execution.sequence,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use byzantine_consensus::{
     Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Outcome, Recipients, Record,
-    Recovered, ReplicaId, RequestId, Sequence, Stopped, World,
+    Recovered, ReplicaId, Request, RequestId, Sequence, Stopped, World,
 };
 
 use super::app::App;
@@ -24,6 +24,8 @@ pub struct Host {
     pub fails_sync: bool,
     pub lacks_blobs: bool,
     pub extended: bool,
+    /// Requests whose target starts with this have no effect.
+    pub harmless: Option<&'static str>,
     /// What it gives as the outcomes of any certified sequence.
     pub remembered: Option<Vec<Outcome>>,
     /// How far its turn has got in time. Only a sync takes any.
@@ -99,6 +101,20 @@ impl World for Host {
 
     fn run(&mut self, execution: Execution) -> Result<(), Stopped> {
         self.app.give(execution);
+        Ok(())
+    }
+
+    fn executes_tentatively(&self) -> bool {
+        self.harmless.is_some()
+    }
+
+    fn has_no_effect(&self, request: &Request) -> bool {
+        let target = &request.target;
+        self.harmless.is_some_and(|it| target.starts_with(it))
+    }
+
+    fn run_tentatively(&mut self, execution: Execution) -> Result<(), Stopped> {
+        self.app.offer(execution, self.clock);
         Ok(())
     }
 
