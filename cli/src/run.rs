@@ -146,6 +146,10 @@ pub(crate) struct RunArguments {
     /// needs --determinism own; may be repeated
     #[arg(long = "read-only-path", value_name = "PATH")]
     read_only_paths: Vec<String>,
+    /// With --state none: call the app before a request commits, which lowers latency; the app may
+    /// receive requests that never commit, so it must have no outside effects
+    #[arg(long)]
+    tentative_execution: bool,
     /// What to do when the response to a replayed write differs from the certified one [default:
     /// strict for new services]
     #[arg(long, value_enum)]

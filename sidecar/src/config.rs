@@ -8,6 +8,7 @@ mod enrolment;
 pub(crate) mod limits;
 mod read_only;
 mod state_directory;
+mod tentative;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -112,6 +113,9 @@ pub struct App {
     /// Paths under which GET and HEAD requests change no state; see [`App::declares_read_only`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub read_only_paths: Vec<String>,
+    /// Whether a stateless app without outside effects may receive requests before they commit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tentative_execution: bool,
     /// The file with the secret that all replicas share and nobody else has: 64 hexadecimal digits.
     /// All that the app takes for random is made with it.
     pub secret: PathBuf,
@@ -385,6 +389,7 @@ impl Config {
         }
         self.check_app()?;
         self.app.check_read_only_paths()?;
+        self.app.check_tentative_execution()?;
         self.check_directory()?;
         let body = self.http.max_body_bytes;
         if !(1..=MAX_BODY_LIMIT).contains(&body) {

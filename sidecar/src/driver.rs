@@ -55,7 +55,7 @@ pub use inbox::Inbox;
 pub use journal::{JournalLog, Opening};
 pub use retention::{Replays, Retained};
 pub use status::Snapshot;
-pub(crate) use term::{Backlog, Inheritance, Term};
+pub(crate) use term::{Backlog, Inheritance, Offers, Term};
 pub use world::WorldParts;
 
 /// How long a primary that shall stop stays to help the next view begin.

@@ -32,6 +32,7 @@ mod stamp;
 mod stream;
 mod supervisor;
 mod switching;
+mod tentative;
 mod unread_body;
 
 use std::io;
@@ -78,6 +79,7 @@ pub(crate) use restart_points::RestartPoints;
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub use supervisor::{APP_TERMINATED, START_APP, TERMINATE_APP};
 pub(crate) use switching::{Switching, has_own_keys};
+pub(crate) use tentative::Tentative;
 
 /// What an executor is made of.
 pub struct ExecutorParts {
@@ -132,6 +134,8 @@ pub struct Executor {
     outcome_log: PathBuf,
     /// Without it, the app executes every batch.
     switching: Option<Switching>,
+    /// Without it, the app gets only committed batches.
+    tentative: Option<Tentative>,
 }
 
 impl Executor {
@@ -181,6 +185,7 @@ impl Executor {
             interposer: parts.interposer,
             outcome_log: parts.outcome_log,
             switching: None,
+            tentative: None,
         }
     }
 
@@ -268,7 +273,8 @@ impl Executor {
         let mut checks = tokio::time::interval(self.app.instances().check_interval());
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            if self.port.executions.is_empty() {
+            let is_idle = self.port.executions.is_empty();
+            if is_idle {
                 self.recovery.catch_up(&mut self.app).await;
             }
             tokio::select! {
@@ -277,6 +283,9 @@ impl Executor {
                     if !self.take(execution, log).await? {
                         return Ok(());
                     }
+                }
+                Some(offer) = Tentative::offered(self.tentative.as_mut()), if is_idle => {
+                    self.execute_tentatively(offer).await;
                 }
                 Ok(()) = self.port.diverged.changed() => self.note_divergence().await,
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
@@ -336,10 +345,14 @@ impl Executor {
         }
         let noted = log.begin(execution.sequence)?;
         let mut outcomes = self.resumed(&execution, noted);
+        if let Some(tentative) = &mut self.tentative {
+            tentative.release(&execution);
+        }
         while let Some(item) = execution.items.get(outcomes.len()) {
             let rest = &execution.items[outcomes.len()..];
             let together = self.app.concurrent(rest);
-            let next = if together > 1 {
+            let has_results = self.tentative.as_ref().is_some_and(Tentative::has_results);
+            let next = if together > 1 && !has_results {
                 self.perform_together(&execution, &rest[..together]).await
             } else {
                 vec![self.perform(&execution, item).await]
@@ -349,6 +362,9 @@ impl Executor {
                 log.note(&outcome)?;
                 outcomes.push(outcome);
             }
+        }
+        if let Some(tentative) = &mut self.tentative {
+            tentative.discard();
         }
         Ok(outcomes)
     }
@@ -397,10 +413,15 @@ impl Executor {
         let mut attempts = 0;
         while attempts < MAX_ATTEMPTS {
             let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
-            let Some(request) = self.app.begin(execution, item, ordinal) else {
+            let tentative = self.tentative.as_mut();
+            let held = tentative.and_then(|it| it.take((&instance, ordinal), &self.blobs));
+            let result = if let Some(result) = held {
+                result
+            } else if let Some(request) = self.app.begin(execution, item, ordinal) {
+                self.app.call(request, &instance, ordinal).await
+            } else {
                 break;
             };
-            let result = self.app.call(request, &instance, ordinal).await;
             // Only an app that is rebuilt by replay may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.
             let repeatable = !self.app.kind().is_replayed() && attempts == 0;

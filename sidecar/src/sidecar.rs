@@ -30,11 +30,11 @@ use tokio::task::JoinSet;
 use crate::admin::{ConfiguredAdmin, WaitingAdmin, while_opening};
 use crate::config::Behavior;
 use crate::config::{self, Config};
-use crate::driver::{Backlog, CallHistory, Inheritance, Proposal, Snapshot};
+use crate::driver::{Backlog, CallHistory, Inheritance, Offers, Proposal, Snapshot};
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
-use crate::executor::{self, Executor, ExecutorParts, RestartPoints};
+use crate::executor::{self, Executor, ExecutorParts, RestartPoints, Tentative};
 use crate::gateway::{Front, Gateway, GatewayParts};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::interposer::Interposer;
@@ -186,6 +186,7 @@ struct Shared {
     interposer: Arc<dyn Interposer>,
     peer_port: Arc<TcpListener>,
     executions: mpsc::Sender<Execution>,
+    offers: Option<Offers>,
     diverged: watch::Sender<Option<Sequence>>,
     health: watch::Receiver<AppHealth>,
     snapshot: watch::Sender<Snapshot>,
@@ -266,6 +267,7 @@ impl Foundation {
             interposer,
             peer_port: Arc::new(listeners.peer),
             executions,
+            offers: self.offers(),
             diverged: watch::Sender::new(None),
             health: seen_health,
             snapshot: watch::Sender::new(Snapshot {
@@ -290,19 +292,17 @@ impl Foundation {
             .executor(port, inputs, health, Arc::clone(&shared.interposer))
             .following(Arc::clone(&self.rules))
             .with_switching(switching)
+            .with_tentative(self.tentative(&shared))
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&self.stores)?)
             .checking_replays(self.config.replay);
-        let backlog = Backlog::default();
-        let term = opened.start(
-            &shared,
-            Inheritance {
-                outcomes,
-                stop,
-                backlog,
-            },
-        )?;
+        let inheritance = Inheritance {
+            outcomes,
+            stop,
+            backlog: Backlog::default(),
+        };
+        let term = opened.start(&shared, inheritance)?;
         let fronts = watch::Sender::new(Arc::clone(&term.front));
         let admins = watch::Sender::new(Arc::clone(&term.admin));
         Ok(Running {
@@ -319,6 +319,18 @@ impl Foundation {
             admins,
             _switch: switch,
         })
+    }
+
+    fn offers(&self) -> Option<Offers> {
+        self.config.app.executes_tentatively().then(|| Offers {
+            app: self.config.app.clone(),
+            newest: watch::Sender::default(),
+        })
+    }
+
+    fn tentative(&self, shared: &Shared) -> Option<Tentative> {
+        let offers = shared.offers.as_ref()?.newest.subscribe();
+        Some(Tentative::new(offers, self.stores.telemetry.metrics()))
     }
 
     fn restart_points(&self, stores: &Stores) -> Result<Option<RestartPoints>, SidecarError> {

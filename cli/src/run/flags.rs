@@ -6,6 +6,9 @@ use byzantine_resource::{ByzantineService, Problem, ResourceError, Spec, StateTy
 
 use crate::error::CliError;
 
+const OWN_DETERMINISM: &str = "add --determinism own if the app uses neither the clock nor random \
+                               numbers, or remove the option";
+
 /// Checks a service to which the flags have been applied.
 pub(super) fn check(service: &ByzantineService) -> Result<(), CliError> {
     let problems = service.problems();
@@ -46,14 +49,11 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
         "spec.replicas" => unchanged("--replicas"),
         "spec.rollout.maxPause" => unchanged("--max-pause"),
         "spec.app.healthPath" => unchanged("--health-path"),
-        "spec.app.readOnlyPaths" if problem.why.contains("determinism") => error(
-            "--read-only-path",
-            given,
-            &problem.why,
-            "add --determinism own if the app uses neither the clock nor random numbers, or \
-             remove the option",
-        ),
+        "spec.app.readOnlyPaths" if problem.why.contains("determinism") => {
+            error("--read-only-path", given, &problem.why, OWN_DETERMINISM)
+        }
         path if path.starts_with("spec.app.readOnlyPaths") => unchanged("--read-only-path"),
+        "spec.app.tentativeExecution" => tentative_execution(state.kind, problem),
         "spec.app.state.appliedPath" if state.applied_path.is_none() => error(
             "--state",
             "durable",
@@ -84,6 +84,19 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
         path if path.starts_with("spec.http.hosts") => unchanged("--host"),
         _ => return None,
     })
+}
+
+fn tentative_execution(state: StateType, problem: &Problem) -> CliError {
+    let next = match state {
+        StateType::None => "use --determinism own, or remove the option",
+        _ => "use --state none if the app is stateless, or remove the option",
+    };
+    CliError::Option {
+        option: "--tentative-execution",
+        given: problem.given.clone(),
+        why: problem.why.clone(),
+        next: next.to_owned(),
+    }
 }
 
 fn too_few_replicas(spec: &Spec) -> CliError {

@@ -287,6 +287,7 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
         });
     }
     spec.http.public_ledger |= arguments.public_ledger;
+    spec.app.tentative_execution |= arguments.tentative_execution;
     if !arguments.read_only_paths.is_empty() {
         let paths = &mut spec.app.read_only_paths;
         paths.clone_from(&arguments.read_only_paths);

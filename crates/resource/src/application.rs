@@ -69,6 +69,11 @@ pub struct Application {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::format::paths")]
     pub read_only_paths: Vec<String>,
+    /// Whether the app may receive requests before they commit, which lowers latency. It can then
+    /// receive requests that never commit, so it must have no outside effects. Requires `None`
+    /// state and `Own` determinism.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tentative_execution: bool,
     /// Source of the app's wall clock and random numbers.
     #[serde(default)]
     pub determinism: Option<Determinism>,

@@ -46,6 +46,9 @@ impl Spec {
         if !app.read_only_paths.is_empty() {
             settings["app"]["readOnlyPaths"] = json!(app.read_only_paths);
         }
+        if app.tentative_execution {
+            settings["app"]["tentativeExecution"] = json!(true);
+        }
         if http.public_ledger {
             settings["http"]["publicLedger"] = json!(true);
         }

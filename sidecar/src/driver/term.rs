@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::Driver;
 use super::approval::Proposal;
+use crate::config::App;
 use crate::storage::evidence::EvidenceStore;
 use crate::submission::AppHealth;
 
@@ -29,6 +30,15 @@ pub(crate) struct Term {
     pub(crate) data: Option<PathBuf>,
     pub(crate) evidence: Option<EvidenceStore>,
     pub(crate) backlog: Backlog,
+    pub(crate) offers: Option<Offers>,
+}
+
+/// The way to the executor for batches that have not committed.
+#[derive(Clone)]
+pub(crate) struct Offers {
+    /// Says which requests have no effect.
+    pub(crate) app: App,
+    pub(crate) newest: watch::Sender<Option<Execution>>,
 }
 
 /// What the executor has been given. It keeps running while drivers change.
@@ -59,6 +69,7 @@ impl Term {
             data: None,
             evidence: None,
             backlog: Backlog::default(),
+            offers: None,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
-    Notice, Outcome, Recipients, Record, RequestId, Sequence, Status, Stopped, World,
+    Notice, Outcome, Recipients, Record, Request, RequestId, Sequence, Status, Stopped, World,
 };
 use byzantine_proof::{ClientSignature, Digest, ReplicaId};
 use tokio::sync::mpsc::error::TrySendError;
@@ -16,7 +16,7 @@ use super::blob_exchange::Lacking;
 use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
-use super::{Backlog, CallHistory, JournalLog, Term};
+use super::{Backlog, CallHistory, JournalLog, Offers, Term};
 use crate::config::Behavior;
 use crate::error::SidecarError;
 use crate::message::signature_cache;
@@ -66,6 +66,7 @@ pub(super) struct Surroundings {
     own: ReplicaId,
     members: Members,
     pub(super) backlog: Backlog,
+    offers: Option<Offers>,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
     /// The ends of such sequences, for the next turn.
@@ -90,6 +91,7 @@ impl Surroundings {
             members: term.members.clone(),
             inherited: term.backlog.last,
             backlog: std::mem::take(&mut term.backlog),
+            offers: term.offers.take(),
             passed: Vec::new(),
             health: term.health.clone(),
             data: term.data.take(),
@@ -328,6 +330,25 @@ impl World for Surroundings {
         self.comparison.started(&execution);
         self.backlog.undelivered.push_back(execution);
         self.deliver();
+        Ok(())
+    }
+
+    fn executes_tentatively(&self) -> bool {
+        self.offers.is_some()
+    }
+
+    fn has_no_effect(&self, request: &Request) -> bool {
+        let offers = self.offers.as_ref();
+        offers.is_some_and(|it| it.app.has_no_effect(&request.method, &request.target))
+    }
+
+    /// An offer must not overtake a committed batch.
+    fn run_tentatively(&mut self, execution: Execution) -> Result<(), Stopped> {
+        if let Some(offers) = &self.offers
+            && self.backlog.undelivered.is_empty()
+        {
+            offers.newest.send_replace(Some(execution));
+        }
         Ok(())
     }
 

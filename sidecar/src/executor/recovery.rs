@@ -221,6 +221,17 @@ impl Recovery {
         }
     }
 
+    /// The instance that can take the call `ordinal` of a new batch as it is, without any repair.
+    pub(super) fn ready(&self, app: &Caller, batch: Sequence, ordinal: u64) -> Option<Instance> {
+        let AppState::Current { instance, applied } = &self.state else {
+            return None;
+        };
+        let is_next = app.kind() == StateKind::None || applied + 1 == ordinal;
+        let is_free = !app.has_late_call() && !self.needs_restart_before(ordinal);
+        let present = app.instances().recent().filter(|it| it == instance);
+        present.filter(|_| batch > self.executing && is_next && is_free)
+    }
+
     /// At startup: everything that was ever executed.
     pub(super) async fn bring_up_to_date(&mut self, app: &mut Caller) {
         self.reconcile(app, u64::MAX).await;

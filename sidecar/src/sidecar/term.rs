@@ -168,6 +168,7 @@ impl Opened<'_> {
             data: Some(seat.foundation.config.data.clone()),
             evidence: Some(seat.evidence()),
             backlog: inherited.backlog,
+            offers: shared.offers.clone(),
         };
         let mut term = Term {
             driver: driver::spawn_term(parts, term)?,

@@ -170,6 +170,7 @@ impl ReplaySettings {
                 timeout,
                 concurrent_reads: false,
                 read_only_paths: Vec::new(),
+                tentative_execution: false,
                 secret: place.join("secret"),
                 determinism: self.start.map(determinism),
                 state: self.state.clone(),

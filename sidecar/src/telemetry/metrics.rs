@@ -48,6 +48,7 @@ pub struct Metrics {
     journal_fsync: Histogram,
     http_requests: HistogramVec,
     app_roundtrip: Histogram,
+    tentative_executions: IntCounterVec,
     restart_point: HistogramVec,
     configuration: IntGauge,
     quorum: IntGauge,
@@ -137,6 +138,12 @@ impl Metrics {
             )?,
             app_roundtrip: make
                 .seconds("app_roundtrip_seconds", "Duration of requests to the app.")?,
+            tentative_executions: make.counters(
+                "tentative_executions_total",
+                "Calls to the app before their batch committed, by whether the response was used \
+                 or discarded.",
+                "outcome",
+            )?,
             restart_point: make.histograms(
                 "restart_point_seconds",
                 "Duration of the phases of a Directory app's restart points: stop, snapshot and start.",
@@ -187,6 +194,12 @@ impl Metrics {
             self.queue_depth.with_label_values(&[queue]);
         }
         self.http_requests.with_label_values(&["200"]);
+        self.tentative_executions();
+    }
+
+    /// The counters of used and of discarded tentative calls.
+    pub(crate) fn tentative_executions(&self) -> [IntCounter; 2] {
+        ["used", "discarded"].map(|it| self.tentative_executions.with_label_values(&[it]))
     }
 
     /// A client was answered.

@@ -390,6 +390,7 @@ fn start(
         timeout: TIMEOUT,
         concurrent_reads,
         read_only_paths: Vec::new(),
+        tentative_execution: false,
         secret,
         determinism: None,
         version: None,

@@ -32,6 +32,7 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     }
     one_at_a_time(findings, app);
     read_only(findings, spec);
+    tentative(findings, app);
     launcher(findings, app);
     directory(findings, &app.state);
     state(findings, &app.state);
@@ -96,6 +97,23 @@ fn read_only(findings: &mut Findings, spec: &Spec) {
         let next = "omit it, or remove app.readOnlyPaths";
         findings.add("spec.consensus.replyQuorum", signers, why, next);
     }
+}
+
+/// A call whose batch does not commit must leave no trace in the app.
+fn tentative(findings: &mut Findings, app: &Application) {
+    let (why, next) = match (app.tentative_execution, app.state.kind, app.determinism()) {
+        (false, ..) | (true, StateType::None, Determinism::Own) => return,
+        (true, StateType::None, Determinism::Provided) => (
+            "with Provided determinism, a discarded call can use up random numbers on one replica \
+             alone",
+            "remove it, or set `determinism: Own`",
+        ),
+        (true, ..) => (
+            "an app with state cannot undo a call that does not commit",
+            "remove it, or set `state.type: None`",
+        ),
+    };
+    findings.add("spec.app.tentativeExecution", true, why, next);
 }
 
 fn launcher(findings: &mut Findings, app: &Application) {

@@ -108,6 +108,19 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec.app",
+        "!has(self.tentativeExecution) || !self.tentativeExecution || self.state.type == 'None'",
+        "app.tentativeExecution: an app with state cannot undo a call that does not commit; remove \
+         it, or set `state.type: None`",
+    ),
+    (
+        "spec.app",
+        "!has(self.tentativeExecution) || !self.tentativeExecution || !has(self.determinism) \
+         || self.determinism == 'Own'",
+        "app.tentativeExecution: with Provided determinism, a discarded call can use up random \
+         numbers on one replica alone; remove it, or set `determinism: Own`",
+    ),
+    (
+        "spec.app",
         "self.state.type == 'Directory' \
          || (has(self.launcher) && self.launcher) == (has(oldSelf.launcher) && oldSelf.launcher)",
         "app.launcher is immutable because a replay must reproduce the original time and random \

@@ -1,0 +1,7 @@
+# a discarded call can use up random numbers
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, tentativeExecution: true, determinism: Provided, state: {type: None}}
