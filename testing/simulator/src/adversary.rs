@@ -13,6 +13,7 @@ mod heard;
 mod hoard_certificates;
 mod near_valid;
 mod noise;
+mod prepare_at_one;
 mod proposals;
 mod requests;
 mod resolutions;

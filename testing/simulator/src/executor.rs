@@ -1,6 +1,8 @@
 //! What the sidecar's executor promises, in virtual time: batches run on the app in order, a dead
 //! app is brought back to where it was, and an answer that cannot be known is `Lost`.
 
+mod tentative;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -18,6 +20,9 @@ use crate::fault::Fault;
 use crate::ledger::Ledger;
 use crate::plan::AppKind;
 use crate::random::QuickMap;
+use tentative::Tentative;
+
+pub use tentative::{DISCARDED, Scope, USED};
 
 /// The content of a 408.
 pub const LATE: &str = "late";
@@ -101,6 +106,8 @@ pub struct Executor {
     noted: (Sequence, BTreeMap<u64, Outcome>),
     /// How answers differ from those of other replicas, where they do.
     pub oddness: Option<Oddness>,
+    pub scope: Scope,
+    tentative: Tentative,
 }
 
 /// What running one batch came to.
@@ -112,6 +119,8 @@ pub struct Ran {
     pub outcomes: Option<Vec<Outcome>>,
     /// Each call that reached the app.
     pub calls: Vec<Called>,
+    /// [`USED`] or [`DISCARDED`], if outcomes of a tentative execution were held.
+    pub held: Option<&'static str>,
 }
 
 /// A call that reached the app.
@@ -133,6 +142,8 @@ impl Executor {
             history: Vec::new(),
             noted: Default::default(),
             oddness: None,
+            scope: Scope::default(),
+            tentative: Tentative::default(),
         }
     }
 
@@ -152,7 +163,7 @@ impl Executor {
 
     /// Whether a batch waits to be run.
     pub fn has_work(&self) -> bool {
-        !self.queue.is_empty()
+        !self.queue.is_empty() || self.tentative.offer.is_some()
     }
 
     /// The core is replaced. The app keeps running, and the new core gives it again whatever the
@@ -160,11 +171,13 @@ impl Executor {
     pub fn change_core(&mut self) {
         self.queue.clear();
         self.history.clear();
+        self.tentative.offer = None;
     }
 
     /// The process is gone, and an app in memory with it; if the `power` failed, the notes too.
     pub fn crash(&mut self, power: bool) {
         self.change_core();
+        self.tentative.held = None;
         if power {
             self.noted = Default::default();
         }
@@ -197,11 +210,13 @@ impl Executor {
                 }
             });
         }
+        let held = self.release(&execution, &outcomes)?;
         let outcomes = execution.recorded.is_none().then_some(outcomes);
         Ok(Ran {
             sequence,
             outcomes,
             calls,
+            held,
         })
     }
 

@@ -86,6 +86,8 @@ pub enum Fault {
     Context,
     /// The service verifies client signatures, and most clients sign. Drawn only with `context`.
     Signatures,
+    /// Most replicas execute batches before they commit. Drawn only with `context`.
+    Tentative,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -110,7 +112,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::Signatures as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::Tentative as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

@@ -259,6 +259,7 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     }
     let drawn = Faults::ALL
         .without(Fault::Context)
+        .without(Fault::Tentative)
         .without(Fault::Signatures);
     for fault in drawn.iter() {
         let per_mille = match fault {
@@ -282,6 +283,11 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     if forged || (signs && options.allowed.has(Fault::Signatures)) {
         chosen = chosen.with(Fault::Signatures);
     }
+    let early = chosen.has(Fault::Context) && Random::new(options.seed, "tentative").chance(500);
+    let misled = options.attack == Some(AttackKind::PrepareAtOne);
+    if misled || (early && options.allowed.has(Fault::Tentative)) {
+        chosen = chosen.with(Fault::Tentative);
+    }
     if options.attack.is_some() {
         chosen = chosen.with(Fault::Liar);
     }
@@ -301,6 +307,9 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     }
     if faults.has(Fault::Signatures) && Random::new(options.seed, "forgery").chance(300) {
         drawn = AttackKind::ForgeClient;
+    }
+    if faults.has(Fault::Tentative) && Random::new(options.seed, "misleading").chance(250) {
+        drawn = AttackKind::PrepareAtOne;
     }
     let mut on_changes = Random::new(options.seed, "attack on changes");
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {

@@ -6,6 +6,7 @@ use byzantine_consensus::Rejection;
 use serde::Serialize;
 use strum::VariantArray;
 
+use crate::executor::{DISCARDED, USED};
 use crate::fault::{Fault, Faults};
 use crate::plan::Options;
 use crate::world::{CHANGES, CUTS, Report};
@@ -99,8 +100,10 @@ impl Tally {
         let rare = |name: &str, of: u64| runs(name) * 100 < of * LEAST_PER_CENT;
         let changes = CHANGES.into_iter().chain(CUTS).chain(AROUND_CHANGES);
         let all = all.chain(["reconfigured"]).filter(|it| rare(it, self.runs));
+        let held = [USED, DISCARDED].into_iter();
         let forgeries = ["forgery ordered"].into_iter();
         all.chain(changes.filter(|it| rare(it, runs("reconfigured"))))
+            .chain(held.filter(|it| rare(it, runs(Fault::Tentative.name()))))
             .chain(forgeries.filter(|it| rare(it, runs(Fault::Signatures.name()))))
             .map(|name| (name.to_owned(), runs(name)))
             .collect()

@@ -28,7 +28,7 @@ use crate::adversary::{Attack, Heard};
 use crate::authority::Notary;
 use crate::check::{Checks, Violation};
 use crate::client::Clients;
-use crate::executor::{Accident, Answers, Executor};
+use crate::executor::{Accident, Answers, Executor, Scope};
 use crate::fault::Fault;
 use crate::ledger::Ledger;
 use crate::log::Log;
@@ -225,7 +225,8 @@ impl World {
 
     fn new_node(&self, machine: usize) -> Node {
         let ledger = Ledger::new(Rc::clone(&self.log), machine % 2 == 1);
-        let executor = Executor::new(self.plan.app, Rc::clone(&self.answers));
+        let mut executor = Executor::new(self.plan.app, Rc::clone(&self.answers));
+        executor.scope = Scope::of(&self.plan, machine);
         let machine = replica_id(machine);
         let role = self.stages[0].role(machine, &self.notary);
         Node::new(machine, &self.plan, role, ledger, executor)

@@ -5,6 +5,7 @@ use super::forge_client::forge_client;
 use super::forged_views::forged_views;
 use super::hoard_certificates::hoard_certificates;
 use super::near_valid::near_valid;
+use super::prepare_at_one::prepare_at_one;
 use super::spoiled_requests::spoiled_requests;
 use super::unasked::unasked;
 use super::{
@@ -109,6 +110,7 @@ catalogue! {
     // Last, since `draw` leaves them to the plan.
     VaryContext "vary-context" requests::vary_context();
     ForgeClient "forge-client" forge_client();
+    PrepareAtOne "prepare-at-one" prepare_at_one();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

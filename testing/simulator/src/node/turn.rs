@@ -4,13 +4,14 @@
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
     BatchId, Blob, Certified, Digest, Dropped, Entries, Event, Execution, Found, Frame, Notice,
-    Outcome, Recipients, Record, ReplicaId, RequestId, Sequence, Stopped, World,
+    Outcome, Recipients, Record, ReplicaId, Request, RequestId, Sequence, Stopped, World,
 };
 use byzantine_proof::ClientSignature;
 
 use super::Node;
 use crate::check::Violation;
 use crate::client::Reply;
+use crate::executor::Scope;
 use crate::journal::Witnessed;
 use crate::signers;
 
@@ -158,6 +159,20 @@ impl World for Surroundings<'_> {
         let (sequence, digest) = (execution.sequence, execution.batch);
         self.turn.started.push(BatchId { sequence, digest });
         let taken = self.node.executor.take(execution);
+        taken.map_err(|broken| self.end(Ended::Broken(broken)))
+    }
+
+    fn executes_tentatively(&self) -> bool {
+        self.node.executor.scope != Scope::Nothing
+    }
+
+    fn has_no_effect(&self, request: &Request) -> bool {
+        self.node.executor.scope.covers(request)
+    }
+
+    fn run_tentatively(&mut self, execution: Execution) -> Result<(), Stopped> {
+        self.call()?;
+        let taken = self.node.executor.offer(execution);
         taken.map_err(|broken| self.end(Ended::Broken(broken)))
     }
 

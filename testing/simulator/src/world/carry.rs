@@ -8,6 +8,7 @@ use super::happening::Delivery;
 use super::{Happening, World};
 use crate::check::Violation;
 use crate::client::{Disbelief, Reply};
+use crate::executor::DISCARDED;
 use crate::fault::Fault;
 use crate::node::{Node, Sent, Turn, wall_clock};
 use crate::plan::MILLISECOND;
@@ -110,6 +111,17 @@ impl World {
     pub(super) fn run_app(&mut self, slot: usize) -> Result<(), Violation> {
         let place = &mut self.places[slot];
         place.running = false;
+        if let Some(offer) = place.node.executor.due_offer() {
+            let (id, sequence) = (place.node.id(), offer.sequence);
+            if place.node.executor.run_tentatively(offer) {
+                self.trace.count(DISCARDED);
+            }
+            self.trace.count(Fault::Tentative.name());
+            self.trace
+                .line(self.now, || format!("r{id} was offered s{sequence}"));
+            self.start_app(slot);
+            return Ok(());
+        }
         let ran = place
             .node
             .executor
@@ -118,6 +130,9 @@ impl World {
         self.trace.line(self.now, || {
             format!("r{id} ran s{sequence} ({calls} calls)")
         });
+        if let Some(fate) = ran.held {
+            self.trace.count(fate);
+        }
         if self.is_correct(slot) {
             ran.calls
                 .into_iter()

@@ -78,11 +78,26 @@ impl World {
             format!("{} cannot be read back", describe(frame))
         })?;
         let (by, epoch) = (node.speaker(), node.role.config.membership.epoch());
+        self.has_committed(slot, frame)?;
         self.checks.sent(by, frame)?;
         let is_genuine = |result: &_| node.role.members.check(result).is_ok();
         self.checks.signed((by, epoch), frame, is_genuine)?;
         self.witness(slot, frame);
         Ok(())
+    }
+
+    /// A replica sends responses only for a sequence that has committed there.
+    fn has_committed(&self, slot: usize, frame: &Frame) -> Result<(), Violation> {
+        let sequence = match frame {
+            Frame::Result(signed) => signed.body.sequence,
+            Frame::Promise(signed) => signed.body.sequence,
+            _ => return Ok(()),
+        };
+        let replica = self.places[slot].node.replica();
+        let committed = replica.is_none_or(|it| it.standing().committed >= sequence);
+        Violation::unless(committed, "tentative", || {
+            format!("{} is sent before its batch has committed", describe(frame))
+        })
     }
 
     fn notices(&mut self, slot: usize, notice: &Notice, turn: &Turn) -> Result<(), Violation> {
