@@ -24,6 +24,7 @@ mod rules;
 mod scratch;
 mod signatures;
 mod stories;
+mod tentative;
 
 use std::process::ExitCode;
 
@@ -46,6 +47,7 @@ Usage: cargo xtask TASK
   audit [OPTIONS]                benchmark: time and memory of an audit by replay as the log grows
   restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
   signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
+  tentative [OPTIONS]            benchmark: latency with and without tentative execution
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
                                  (--in-container: compile in the Dockerfile; the default off Linux)
@@ -79,6 +81,7 @@ fn main() -> ExitCode {
         Some("audit") => audit::run(&rest),
         Some("restarts") => demo::restarts(&rest),
         Some("signatures") => signatures::run(&rest),
+        Some("tentative") => tentative::run(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest).map(drop),
         Some("release") => release::run(&rest),

@@ -22,6 +22,7 @@ const SEARCHES: &str = "
     many connections: cargo xtask ingress
     large bodies: cargo xtask large-bodies
     signed writes: cargo xtask signatures
+    tentative execution: cargo xtask tentative
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
     refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
     audit of a long log: cargo xtask audit

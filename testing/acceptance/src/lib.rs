@@ -32,6 +32,8 @@ pub mod ports;
 pub mod programs;
 pub mod raw;
 pub mod reconfigure;
+pub mod relay;
+pub mod relayed;
 pub mod servers;
 pub mod service;
 pub mod signing;

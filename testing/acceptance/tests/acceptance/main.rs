@@ -34,5 +34,6 @@ mod single;
 mod state;
 mod stopping;
 mod switching;
+mod tentative;
 mod third_party;
 mod unmodified;
