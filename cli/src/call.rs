@@ -92,7 +92,7 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
     let report = &arguments.report;
     let code = report.write(&response, &key.value, arguments.head)?;
     if report.is_text() && !arguments.client.quiet {
-        let facts = (&response.verified).into();
+        let facts = response.verified.facts();
         let summary = explanation::summary(&facts, &response.policy);
         let sender = client.identity().map(|it| format!(", for client {it}"));
         output::note(summary + &sender.unwrap_or_default());

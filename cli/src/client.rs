@@ -10,6 +10,7 @@ mod following;
 mod key;
 mod largest;
 mod patience;
+mod proven;
 mod refusal;
 mod signing;
 mod size;
@@ -19,7 +20,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use byzantine_proof::{Digest, Policy, Verified};
+use byzantine_proof::{Digest, Policy};
 use clap::Args;
 use http::{Request, Uri};
 
@@ -36,6 +37,7 @@ pub(crate) use key::Key;
 pub(crate) use key::fresh_key;
 use largest::Largest;
 use patience::Patience;
+pub(crate) use proven::Proven;
 pub(crate) use refusal::Refusal;
 use refusal::Tally;
 pub(crate) use signing::SignError;
@@ -68,6 +70,10 @@ pub(crate) struct ClientOptions {
     /// client signatures on
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
+    /// Ask for GET and HEAD requests to be answered without ordering, which is faster; the response
+    /// is as current, but is in no log. Needs the service's readOnlyPaths and a random key
+    #[arg(long, conflicts_with = "identity")]
+    unordered_reads: bool,
     /// How long a request waits if the service is paused for an app switch
     #[arg(long, default_value = "150s", value_name = "DURATION")]
     max_pause: humantime::Duration,
@@ -92,9 +98,9 @@ pub(crate) struct ClientOptions {
 /// A verified response with its proof.
 pub(crate) struct Certified {
     /// Everything but the body.
-    pub(crate) verified: Verified,
+    pub(crate) verified: Proven,
     pub(crate) body: Body,
-    /// The proof as a value of the `Byzantine-Proof` header.
+    /// The proof as the value of its header.
     pub(crate) proof: Vec<u8>,
     /// The policy of the response's epoch.
     pub(crate) policy: Policy,

@@ -38,12 +38,14 @@ pub(crate) fn summary(verified: &Facts<'_>, policy: &Policy) -> String {
         let replicas = policy.cosigners().len();
         format!("replicas {} of {replicas}", listed(verified.signers))
     };
+    let place = match verified.logged {
+        Some(_) => format!("request {}.{}", verified.sequence, verified.index),
+        None => format!("an unordered read after sequence {}", verified.sequence),
+    };
     format!(
-        "verified: {} answered {} as request {}.{} at {}, signed by {signers}",
+        "verified: {} answered {} as {place} at {}, signed by {signers}",
         policy.origin().service(),
         verified.status,
-        verified.sequence,
-        verified.index,
         rfc3339(verified.time_ms),
     )
 }
@@ -83,16 +85,19 @@ fn paragraphs(verified: &Facts<'_>, policy: &Policy) -> [(&'static str, String);
             ),
         ),
         ("request", bound(verified.freshness).to_owned()),
-        (
-            "log",
-            format!(
-                "entry {} of {}, root {}",
-                verified.position,
-                verified.checkpoint.size,
-                verified.checkpoint.root.to_base64()
-            ),
-        ),
+        ("log", entry(verified)),
     ]
+}
+
+fn entry(verified: &Facts<'_>) -> String {
+    let Some((position, log)) = verified.logged else {
+        return "none: it is an unordered read".to_owned();
+    };
+    format!(
+        "entry {position} of {}, root {}",
+        log.size,
+        log.root.to_base64()
+    )
 }
 
 fn bound(freshness: Freshness) -> &'static str {
@@ -192,9 +197,9 @@ pub(crate) fn proved_json(verified: &Facts<'_>, policy: &Policy) -> Value {
         "index": verified.index,
         "time": rfc3339(verified.time_ms),
         "timeUnixMs": verified.time_ms,
-        "position": verified.position,
-        "treeSize": verified.checkpoint.size,
-        "root": verified.checkpoint.root.to_base64(),
+        "position": verified.logged.map(|(position, _)| position),
+        "treeSize": verified.logged.map(|(_, log)| log.size),
+        "root": verified.logged.map(|(_, log)| log.root.to_base64()),
         "signers": verified.signers.iter().map(|signer| signer.0).collect::<Vec<_>>(),
         "needed": policy.quorum(),
         "replicas": policy.cosigners().len(),
@@ -203,6 +208,9 @@ pub(crate) fn proved_json(verified: &Facts<'_>, policy: &Policy) -> Value {
         "unchecked": verified.unchecked.iter().collect::<Vec<_>>(),
         "doesNotProve": limits(verified, policy),
     });
+    if verified.logged.is_none() {
+        document["unordered"] = true.into();
+    }
     if let Some(covered) = verified.legacy_covered {
         document["coveredRequestHeaders"] = covered.iter().collect();
     }

@@ -226,17 +226,24 @@ function proofIn(headers) {
 function parseProof(text) {
   const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
   demandForm(parts && fits63Bits(parts.index), 'text')
-  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(parts.extra))))
-  demandForm(extra, '`extra`')
   return {
     text,
-    leaf: extra[1],
-    block: extra[2],
+    ...parseExtra(parts.extra),
     index: BigInt(parts.index),
     path: linesOf(parts.path).map(fromBase64),
     checkpoint: parseCheckpoint(parts.checkpoint),
     signatures: parts.signatures.split('\n').map(parseSignature),
   }
+}
+
+/**
+ * @param {string} encoded
+ * @returns {{ leaf: string, block: string }}
+ */
+function parseExtra(encoded) {
+  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(encoded))))
+  demandForm(extra, '`extra`')
+  return { leaf: extra[1], block: extra[2] }
 }
 
 /**
@@ -431,8 +438,7 @@ const belongsTo = (line, key) => line.name === key.name && line.id === key.id
  * @returns {Promise<number[]>}
  */
 async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
-  const foreign = `the proof is for ${checkpoint.origin}, but the policy is for ${policy.origin}`
-  demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
+  checkOrigin(policy, checkpoint.origin)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
     // A line with an unknown key cannot be checked. The quorum check below rejects it.
@@ -444,6 +450,24 @@ async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines]
   const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
   const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
   demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
+  return checkQuorum(policy, signers)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} origin
+ */
+function checkOrigin(policy, origin) {
+  const foreign = `the proof is for ${origin}, but the policy is for ${policy.origin}`
+  demand(origin === policy.origin, 'E_ORIGIN', foreign)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {number[]} signers -1 stands for an unknown one.
+ * @returns {number[]}
+ */
+function checkQuorum(policy, signers) {
   const enough = signers.length === policy.quorum && ascends([-1, ...signers])
   demand(
     enough,
@@ -779,6 +803,9 @@ async function checked({ origin }, check) {
 // ---- src/epochs/following.js ----
 // The part of a client that follows epochs.
 
+/** The rest of a read proof is checked once its policy is known. */
+const READ_ORIGIN = /^byzantine-read\/v1\norigin ([!-~]{1,400})\n/
+
 /** @type {WeakMap<Context, Epochs>} */
 const followed = new WeakMap()
 
@@ -806,13 +833,14 @@ async function restore(client) {
  * Returns the policy for a live response. A gateway that claims a later epoch must prove it.
  * @param {Context} client
  * @param {string} gateway
- * @param {string} proof Its text, or the value of `Byzantine-Proof`.
+ * @param {string} proof Its text, or the value of its header field.
  * @param {AbortSignal} signal
  * @returns {Promise<Policy>}
  */
 async function livePolicy(client, gateway, proof, signal) {
   const text = tryTo(() => proofIn([['byzantine-proof', proof]])) ?? proof
-  const origin = tryTo(() => parseProof(text).checkpoint.origin) ?? ''
+  const origin =
+    tryTo(() => parseProof(text).checkpoint.origin) ?? READ_ORIGIN.exec(text)?.[1] ?? ''
   const [epochs, { fetch, onEpochs }] = [epochsOf(client), client.settings]
   try {
     await epochs.follow(origin, { gateway, fetch, signal })

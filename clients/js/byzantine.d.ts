@@ -31,6 +31,11 @@ export interface ClientOptions {
    * service must have `http.clientSignatures` on.
    */
   identity?: { privateKey: SigningKey; publicKey: SigningKey }
+  /**
+   * Asks for GET and HEAD requests to be answered without ordering, unless they are signed or have
+   * your own `Idempotency-Key`. Such a response is as current, but is in no log. Default: false.
+   */
+  unorderedReads?: boolean
   /** The timeout per gateway in the first round; it doubles in each later one. Default: 3000. */
   timeoutMs?: number
   /** How long a request is retried with one idempotency key. Default: 30000. */
@@ -157,6 +162,8 @@ export interface Certified {
   freshness: 'unbound' | 'gateway-key' | 'own-key'
   /** Request fields that reached the app with values that could not be checked. */
   unchecked: string[]
+  /** An unordered read. It is in no log: `checkpoint` and `path` are empty, and `position` is -1. */
+  unordered?: true
   /** The whole proof, to keep. The members below are parts of it. */
   proof: string
   leaf: string

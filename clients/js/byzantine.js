@@ -1,8 +1,8 @@
 // A `fetch` that accepts only responses that a quorum of a Byzantine service's replicas signed.
 //
 // Generated from src/ by `npm run build`; do not edit. It has no dependencies, and loads
-// byzantine-epochs.js from its own directory to follow a reconfigured service, and
-// byzantine-identity.js to sign requests.
+// byzantine-epochs.js from its own directory to follow a reconfigured service,
+// byzantine-identity.js to sign requests, and byzantine-reads.js for unordered reads.
 // Sections (§) and steps refer to docs/proof-format.md.
 // Keys, hashes and field values are byte strings, as in `atob` and `Headers`: one character per byte.
 //
@@ -614,17 +614,24 @@ function proofIn(headers) {
 function parseProof(text) {
   const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
   demandForm(parts && fits63Bits(parts.index), 'text')
-  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(parts.extra))))
-  demandForm(extra, '`extra`')
   return {
     text,
-    leaf: extra[1],
-    block: extra[2],
+    ...parseExtra(parts.extra),
     index: BigInt(parts.index),
     path: linesOf(parts.path).map(fromBase64),
     checkpoint: parseCheckpoint(parts.checkpoint),
     signatures: parts.signatures.split('\n').map(parseSignature),
   }
+}
+
+/**
+ * @param {string} encoded
+ * @returns {{ leaf: string, block: string }}
+ */
+function parseExtra(encoded) {
+  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(encoded))))
+  demandForm(extra, '`extra`')
+  return { leaf: extra[1], block: extra[2] }
 }
 
 /**
@@ -1028,7 +1035,7 @@ async function checkContinuity(checkpoint, seen) {
 function rollback([first, second], details) {
   const message =
     `the checkpoints of size ${first.size} and ${second.size} were not proven consistent, so the log was ` +
-    'forked or rolled back. Keep both checkpoints, and tell whoever operates the service'
+    'forked or rolled back. Keep both checkpoints, and tell the operator'
   /** @type {[string, string]} */
   const checkpoints = [first.text, second.text]
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
@@ -1156,8 +1163,7 @@ const belongsTo = (line, key) => line.name === key.name && line.id === key.id
  * @returns {Promise<number[]>}
  */
 async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
-  const foreign = `the proof is for ${checkpoint.origin}, but the policy is for ${policy.origin}`
-  demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
+  checkOrigin(policy, checkpoint.origin)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
     // A line with an unknown key cannot be checked. The quorum check below rejects it.
@@ -1170,6 +1176,24 @@ async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines]
   const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
   const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
   demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
+  return checkQuorum(policy, signers)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} origin
+ */
+function checkOrigin(policy, origin) {
+  const foreign = `the proof is for ${origin}, but the policy is for ${policy.origin}`
+  demand(origin === policy.origin, 'E_ORIGIN', foreign)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {number[]} signers -1 stands for an unknown one.
+ * @returns {number[]}
+ */
+function checkQuorum(policy, signers) {
   const enough = signers.length === policy.quorum && ascends([-1, ...signers])
   demand(
     enough,
@@ -1337,6 +1361,8 @@ async function policyFor(client, gateway, proof, signal) {
  * @property {RequestCredentials} credentials
  * @property {string} [key] The caller's idempotency key.
  * @property {string} [expiry] The start of that key in a signed call, kept across redirects.
+ * @property {(response: Received) => string | undefined} [proofIn] Finds the proof of a read (§17).
+ * @property {typeof import('../verify.js').verify} [verify] Also accepts that proof.
  */
 
 /** @typedef {{ response: Received, proof?: string, policy: Policy }} Delivery */
@@ -1417,7 +1443,10 @@ async function ask(client, gateway, request, signal) {
     },
   )
   const proof = await linkedProof(settings, gateway, response.headers, signal)
-  const [given = proof] = valuesOf(response.headers, 'byzantine-proof')
+  const [given = proof ?? request.proofIn?.(response)] = valuesOf(
+    response.headers,
+    'byzantine-proof',
+  )
   if (given === undefined) throw withoutProof(response)
   return { response, proof, policy: await policyFor(client, gateway, given, signal) }
 }
@@ -1453,7 +1482,7 @@ async function sizeRefusal(settings, gateway, length, signal) {
   const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
   const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
   if (!Number.isInteger(limit) || length <= limit) return undefined
-  const message = `the gateway closed the connection, and accepts bodies of at most ${limit} bytes`
+  const message = `the gateway accepts bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
 }
 
@@ -1656,7 +1685,9 @@ class Call {
     try {
       const received = await within(timeoutMs, signal, (inner) => this.#send(gateway, inner))
       const answer = await this.#verify(gateway, received)
-      await log.admit(parseCheckpoint(answer.checkpoint), gateway, faultsOf(received.policy))
+      // An unordered read is in no log.
+      if (answer.checkpoint)
+        await log.admit(parseCheckpoint(answer.checkpoint), gateway, faultsOf(received.policy))
       return answer
     } catch (cause) {
       signal.throwIfAborted()
@@ -1695,7 +1726,11 @@ class Call {
     const onSignature = (signature) => this.#tell('signature', gateway, signature)
     this.#tell('answered', gateway)
     try {
-      const certified = await verify(policy, response, { request, proof, onSignature })
+      const certified = await (request.verify ?? verify)(policy, response, {
+        request,
+        proof,
+        onSignature,
+      })
       return { ...certified, gateway, key: request.key }
     } catch (error) {
       throw Object.assign(/** @type {Error} */ (error), { evidence: { response, proof } })
@@ -1730,11 +1765,15 @@ class Call {
 }
 
 /**
- * Loads the module that signs only if the client has an identity.
+ * Loads the module that signs, or the one for unordered reads, only if the client needs it.
  * @type {(settings: Settings, request: Outgoing) => Promise<Outgoing>}
  */
-const signed = async (settings, request) =>
-  settings.identity ? (await import('./byzantine-identity.js')).sign(settings, request) : request
+const prepared = async (settings, request) =>
+  settings.identity
+    ? (await import('./byzantine-identity.js')).sign(settings, request)
+    : settings.unorderedReads
+      ? (await import('./byzantine-reads.js')).ask(request)
+      : request
 
 /**
  * Makes a call, and detects that a faulty gateway ordered another request under its random key.
@@ -1747,7 +1786,7 @@ async function callWithOwnKey(client, request, signal) {
   const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
-    const answer = await new Call(client, await signed(client.settings, request)).run(lap, signal)
+    const answer = await new Call(client, await prepared(client.settings, request)).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
@@ -1775,7 +1814,7 @@ const USUAL_FIELDS = { accept: '*/*', 'accept-language': '*', 'user-agent': 'byz
 function targetAt(servers, url) {
   const { origin, pathname, search } = new URL(url)
   if (servers.includes(origin)) return pathname + search
-  throw new TypeError(`${origin} is not one of the client's servers, so it cannot be verified`)
+  throw new TypeError(`${origin} is not one of the client's servers`)
 }
 
 /**
@@ -1832,7 +1871,7 @@ async function verifiedFetch(client, original) {
       return responseOf(request, answer, { url, redirected: redirects > 0 })
     }
     if (original.redirect === 'error' || redirects === MAX_REDIRECTS) {
-      throw new TypeError(`${url} exceeds the allowed number of redirects; try redirect: 'manual'`)
+      throw new TypeError(`${url} redirects too often; try redirect: 'manual'`)
     }
     request = await redirect(request, answer.status, nextTarget(client, new URL(location, url)))
   }
@@ -2065,7 +2104,7 @@ class Log {
       })
     } catch {
       const denied = deniers.size > faults || deniers.size === servers.length
-      demand(denied, 'E_BUSY', 'no gateway has yet proven that the log extends the last checkpoint')
+      demand(denied, 'E_BUSY', 'no gateway has proven that the log extends the last checkpoint')
       throw rollback(trees)
     }
   }

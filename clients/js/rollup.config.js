@@ -1,4 +1,4 @@
-// Bundles src/ into byzantine.js and the two modules that it loads. Gateways serve all three.
+// Bundles src/ into byzantine.js and the three modules that it loads. Gateways serve all four.
 
 import { relative, resolve } from 'node:path'
 import { format, resolveConfig } from 'prettier'
@@ -6,8 +6,8 @@ import { format, resolveConfig } from 'prettier'
 const banner = `// A \`fetch\` that accepts only responses that a quorum of a Byzantine service's replicas signed.
 //
 // Generated from src/ by \`npm run build\`; do not edit. It has no dependencies, and loads
-// byzantine-epochs.js from its own directory to follow a reconfigured service, and
-// byzantine-identity.js to sign requests.
+// byzantine-epochs.js from its own directory to follow a reconfigured service,
+// byzantine-identity.js to sign requests, and byzantine-reads.js for unordered reads.
 // Sections (§) and steps refer to docs/proof-format.md.
 // Keys, hashes and field values are byte strings, as in \`atob\` and \`Headers\`: one character per byte.
 //
@@ -29,6 +29,14 @@ const identityBanner = `// Signs the requests of a client that has an \`identity
 // Generated from src/ by \`npm run build\`; do not edit.
 //
 // SPDX-License-Identifier: Apache-2.0
+`
+
+const readsBanner = `// Asks for unordered reads, and verifies them. Keep it beside byzantine.js.
+//
+// Generated from src/ by \`npm run build\`; do not edit.
+//
+// SPDX-License-Identifier: Apache-2.0
+// @ts-self-types="./byzantine-reads.d.ts"
 `
 
 /**
@@ -73,11 +81,12 @@ function bundle(input, name, banner, shared) {
 
 const epochs = { 'src/epochs/index.js': './byzantine-epochs.js' }
 const identity = { 'src/identity/index.js': './byzantine-identity.js' }
+const reads = { 'src/reads/index.js': './byzantine-reads.js' }
 const treeshake = { moduleSideEffects: false, manualPureFunctions: ['grammar', 'RegExp'] }
 
 export default [
   {
-    ...bundle('src/index.js', 'byzantine.js', banner, { ...epochs, ...identity }),
+    ...bundle('src/index.js', 'byzantine.js', banner, { ...epochs, ...identity, ...reads }),
     treeshake: false,
   },
   {
@@ -91,6 +100,13 @@ export default [
     ...bundle('src/identity/index.js', 'byzantine-identity.js', identityBanner, {
       'src/error.js': './byzantine.js',
       'src/policy.js': './byzantine.js',
+    }),
+    treeshake,
+  },
+  {
+    ...bundle('src/reads/index.js', 'byzantine-reads.js', readsBanner, {
+      'src/error.js': './byzantine.js',
+      'src/verify.js': './byzantine.js',
     }),
     treeshake,
   },

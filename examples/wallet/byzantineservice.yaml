@@ -12,6 +12,8 @@ spec:
     image: registry.invalid/byzantine/wallet:dev
     port: 8080
     healthPath: /healthz
+    # GET changes nothing here, so clients may ask for these to be answered without ordering.
+    readOnlyPaths: [/accounts, /balances, /statements, /total]
     state:
       type: Durable
       appliedPath: /byzantine/applied

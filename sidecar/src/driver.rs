@@ -15,6 +15,7 @@ mod journal;
 mod notices;
 mod peer_health;
 mod queue;
+mod reads;
 mod rejoining;
 mod retention;
 mod status;
@@ -207,7 +208,11 @@ impl Driver {
         self.turn()?;
         self.publish();
         while !self.is_done() && !self.is_superseded() && self.await_room().await? {
-            let inputs = self.inbox.wait(self.wake(), self.stopping.is_some()).await;
+            let (wake, stopping) = (self.wake(), self.stopping.is_some());
+            let inputs = self
+                .inbox
+                .wait(wake, stopping, self.world.reads.inputs())
+                .await;
             self.take(inputs)?;
             self.depart();
             self.review_successor();
@@ -336,6 +341,9 @@ impl Driver {
         for (peer, event) in inputs.peers {
             self.on_peer(peer, event);
         }
+        for read in inputs.reads {
+            self.on_read(read);
+        }
         for submission in inputs.submissions {
             self.on_submission(submission)?;
         }
@@ -350,6 +358,7 @@ impl Driver {
         match event {
             PeerEvent::Connected => {
                 self.health.connected(from);
+                self.world.greet_reader(from);
                 self.events.push(Event::Connected(from));
             }
             PeerEvent::Disconnected => self.events.push(Event::Disconnected(from)),
@@ -363,6 +372,7 @@ impl Driver {
             Frame::Ask(Ask::Blobs(names)) => self.world.owe_blobs(from, names),
             Frame::Blob(bytes) => self.world.take_blob(from, &bytes),
             Frame::State(message) if self.departure.hear(from, &message, Instant::now()) => {}
+            Frame::State(message) if self.world.hear_reader(from, &message) => {}
             // What finds no room is asked for again.
             Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
             frame => {

@@ -18,6 +18,7 @@ mod instance;
 mod listening;
 mod outcome_log;
 mod probe;
+mod reads;
 mod recovery;
 mod replay;
 mod replay_check;
@@ -66,6 +67,7 @@ use history_notice::HistoryNotice;
 use instance::{Instance, Instances};
 pub(crate) use listening::listening_in_pod;
 use outcome_log::OutcomeLog;
+use reads::ReadQueue;
 use recovery::Recovery;
 use replay::{MAX_ATTEMPTS, Replayer};
 use replay_check::ReplayChecker;
@@ -125,6 +127,7 @@ pub struct ExecutorParts {
 /// The executor of one replica.
 pub struct Executor {
     port: ExecutorPort,
+    reads: ReadQueue,
     app: Caller,
     recovery: Recovery,
     snapshots: SnapshotSchedule,
@@ -173,6 +176,7 @@ impl Executor {
         let health = Health::new(parts.health);
         Self {
             port: parts.port,
+            reads: ReadQueue::default(),
             app,
             recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots)),
             snapshots: SnapshotSchedule::new(
@@ -277,9 +281,12 @@ impl Executor {
             if is_idle {
                 self.recovery.catch_up(&mut self.app).await;
             }
+            self.serve_reads().await;
             tokio::select! {
+                Some(()) = self.reads.arrival() => {}
                 execution = self.port.executions.recv() => {
                     let Some(execution) = execution else { return Ok(()) };
+                    self.serve_reads().await;
                     if !self.take(execution, log).await? {
                         return Ok(());
                     }

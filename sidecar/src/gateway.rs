@@ -17,6 +17,7 @@ mod http2_response;
 mod ordering;
 mod origin_check;
 mod public_ledger;
+mod reads;
 pub mod reply;
 mod server;
 mod strict_http1;
@@ -286,20 +287,18 @@ impl Gateway {
             Err(problem) => return Served::Whole(reply::problem(&problem)),
         };
         let work = visitor.work();
-        match self
-            .unordered
-            .as_ref()
-            .filter(|paths| paths.serves(&request.target))
-        {
-            Some(unordered) => match self.pass(front, unordered, &request, visitor).await {
+        let unordered = self.unordered.as_ref();
+        if let Some(unordered) = unordered.filter(|paths| paths.serves(&request.target)) {
+            return match self.pass(front, unordered, &request, visitor).await {
                 Ok((response, charge)) => Served::Streamed(response, (work, charge)),
                 Err(problem) => Served::Whole(reply::problem(&problem)),
-            },
-            None => {
-                self.order(front, (head, visitor), request, (upload, stored), charge)
-                    .await
-            }
+            };
         }
+        if let Some(reply) = self.read(front, head, &request, charge).await {
+            return Served::Whole(reply);
+        }
+        self.order(front, (head, visitor), request, (upload, stored), charge)
+            .await
     }
 
     /// Sends a request on an unordered path to the app.

@@ -52,6 +52,7 @@ use crate::storage::quarantine;
 use crate::storage::replay_settings::ReplaySettings;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{self, Versions};
+use crate::submission::reads::{AppRead, READ_QUEUE};
 use crate::submission::{AppHealth, ExecutorPort, OutcomeSender};
 use crate::telemetry::Telemetry;
 use crate::telemetry::status::{AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint};
@@ -187,6 +188,7 @@ struct Shared {
     peer_port: Arc<TcpListener>,
     executions: mpsc::Sender<Execution>,
     offers: Option<Offers>,
+    reads: mpsc::Sender<AppRead>,
     diverged: watch::Sender<Option<Sequence>>,
     health: watch::Receiver<AppHealth>,
     snapshot: watch::Sender<Snapshot>,
@@ -263,17 +265,16 @@ impl Foundation {
         let (stop_driver, stop) = mpsc::channel(1);
         let (executions, to_run) = mpsc::channel(EXECUTION_QUEUE);
         let (sent_outcomes, outcomes) = OutcomeSender::channel(EXECUTION_QUEUE);
+        let (reads, to_read) = mpsc::channel(READ_QUEUE);
         let shared = Shared {
             interposer,
             peer_port: Arc::new(listeners.peer),
             executions,
             offers: self.offers(),
+            reads,
             diverged: watch::Sender::new(None),
             health: seen_health,
-            snapshot: watch::Sender::new(Snapshot {
-                rejoining: self.config.enrolment.is_some(),
-                ..Snapshot::default()
-            }),
+            snapshot: watch::Sender::new(self.first_status()),
             chain: watch::Sender::new(opened.chain().clone()),
             proposal: watch::Sender::default(),
             verdict: watch::Sender::default(),
@@ -293,6 +294,7 @@ impl Foundation {
             .following(Arc::clone(&self.rules))
             .with_switching(switching)
             .with_tentative(self.tentative(&shared))
+            .reading(to_read)
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&self.stores)?)
@@ -331,6 +333,13 @@ impl Foundation {
     fn tentative(&self, shared: &Shared) -> Option<Tentative> {
         let offers = shared.offers.as_ref()?.newest.subscribe();
         Some(Tentative::new(offers, self.stores.telemetry.metrics()))
+    }
+
+    fn first_status(&self) -> Snapshot {
+        Snapshot {
+            rejoining: self.config.enrolment.is_some(),
+            ..Snapshot::default()
+        }
     }
 
     fn restart_points(&self, stores: &Stores) -> Result<Option<RestartPoints>, SidecarError> {

@@ -3,6 +3,8 @@
 //! All queues here are bounded. A request that was accepted is answered once its leaf is
 //! certified; its client may give up at any time without harm.
 
+pub(crate) mod reads;
+
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;

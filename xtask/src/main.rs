@@ -18,6 +18,7 @@ mod large_bodies;
 mod modules;
 mod nightly;
 mod options;
+mod reads;
 mod release;
 mod releases;
 mod rules;
@@ -46,6 +47,7 @@ Usage: cargo xtask TASK
   large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
   audit [OPTIONS]                benchmark: time and memory of an audit by replay as the log grows
   restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
+  reads [OPTIONS]                benchmark: latency of unordered and of ordered reads
   signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
   tentative [OPTIONS]            benchmark: latency with and without tentative execution
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
@@ -80,6 +82,7 @@ fn main() -> ExitCode {
         Some("large-bodies") => large_bodies::run(&rest),
         Some("audit") => audit::run(&rest),
         Some("restarts") => demo::restarts(&rest),
+        Some("reads") => reads::run(&rest),
         Some("signatures") => signatures::run(&rest),
         Some("tentative") => tentative::run(&rest),
         Some("e2e") => stories::run(&rest),

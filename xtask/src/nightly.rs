@@ -23,6 +23,7 @@ const SEARCHES: &str = "
     large bodies: cargo xtask large-bodies
     signed writes: cargo xtask signatures
     tentative execution: cargo xtask tentative
+    unordered reads: cargo xtask reads
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
     refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
     audit of a long log: cargo xtask audit

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use byzantine_proof::{IdempotencyKey, PROOF_HEADER, decode_header};
+use byzantine_proof::{IdempotencyKey, decode_header};
 use clap::Args;
 
 use crate::client::Certified;
@@ -21,13 +21,23 @@ const HTTP_ERROR: u8 = 22;
 #[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(super) struct ReportOptions {
     /// Also print the certified status and headers, and the proof; `byz verify` accepts the result
-    #[arg(short, long, alias = "show-headers")]
+    #[arg(
+        short,
+        long,
+        alias = "show-headers",
+        conflicts_with = "unordered_reads"
+    )]
     include: bool,
     /// Write the response to a file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output_file: Option<PathBuf>,
     /// Write the status, headers and proof to a file
-    #[arg(short = 'D', long, value_name = "FILE")]
+    #[arg(
+        short = 'D',
+        long,
+        value_name = "FILE",
+        conflicts_with = "unordered_reads"
+    )]
     dump_header: Option<PathBuf>,
     /// If the status is 400 or higher, print no body and exit with code 22
     #[arg(short, long)]
@@ -67,13 +77,13 @@ impl ReportOptions {
         head_request: bool,
     ) -> Result<ExitCode, CliError> {
         let (verified, target) = (&response.verified, self.output_file.as_deref());
-        let failed = (self.fail || self.fail_with_body) && verified.leaf.status >= 400;
+        let failed = (self.fail || self.fail_with_body) && verified.leaf().status >= 400;
         let withheld = failed && self.fail;
         if let Some(path) = &self.dump_header {
             self.open(Some(path))?.write(&head(response, key))?;
         }
         if self.output == OutputFormat::Json {
-            let mut document = explanation::proved_json(&verified.into(), &response.policy);
+            let mut document = explanation::proved_json(&verified.facts(), &response.policy);
             document["idempotencyKey"] = key.as_str().into();
             document["proof"] = decode_header(&response.proof).ok().into();
             match self.open(target)? {
@@ -104,7 +114,7 @@ impl ReportOptions {
             }
         }
         if failed {
-            let status = verified.leaf.status;
+            let status = verified.leaf().status;
             output::complain(&format_args!("the verified response has status {status}"));
         }
         Ok(ExitCode::from(if failed { HTTP_ERROR } else { 0 }))
@@ -166,21 +176,21 @@ fn check_writable(path: &Path) -> std::io::Result<()> {
 /// The certified status and headers, and what `byz verify` needs in addition.
 fn head(response: &Certified, key: &IdempotencyKey) -> Vec<u8> {
     let verified = &response.verified;
-    let mut head = format!("HTTP/1.1 {}\n", verified.leaf.status).into_bytes();
+    let mut head = format!("HTTP/1.1 {}\n", verified.leaf().status).into_bytes();
     let mut add = |name: &str, value: &[u8]| {
         head.extend([name.as_bytes(), b": ", value, b"\n"].concat());
     };
-    for field in &verified.fields {
+    for field in verified.fields() {
         add(&field.name, &field.value);
     }
-    let absent = |name| verified.fields.iter().all(|field| field.name != name);
+    let absent = |name| verified.fields().iter().all(|field| field.name != name);
     if absent("content-length") && !response.body.is_empty() {
         add("content-length", response.body.len().to_string().as_bytes());
     }
     if absent("idempotency-key") {
         add("idempotency-key", key.to_string().as_bytes());
     }
-    add(PROOF_HEADER, &response.proof);
+    add(verified.header(), &response.proof);
     head.push(b'\n');
     head
 }

@@ -5,12 +5,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use byzantine_proof::{
     Client as Sender, Conditions, Digest, Headers, IdempotencyKey, OwnRequest, PROOF_HEADER,
-    Pending, Policy, ReceivedResponse, Verified, VerifyError, encode_header, verify_head,
+    Pending, Policy, READ_PROOF_HEADER, ReceivedResponse, VerifyError, encode_header, verify_head,
+    verify_read_head,
 };
 use http::{Request, Response, StatusCode};
 
 use super::refusal::{Refusal, is_refusal};
-use super::{Certified, Client, Failure, Gateway, Hashed, Key};
+use super::{Certified, Client, Failure, Gateway, Hashed, Key, Proven};
 use crate::http_client::{Download, TransferError, document, header};
 use crate::instant::max_age;
 use crate::request::borrowed;
@@ -31,18 +32,20 @@ impl Client {
         request: &Hashed<'_>,
         key: &Key,
     ) -> Result<Certified, Failure> {
-        let outgoing = addressed(request.request.clone(), gateway, key);
+        let mut outgoing = addressed(request.request.clone(), gateway, key);
+        let asked = self.ask_for_read(&mut outgoing, key);
         let transfer =
             self.http
                 .transfer(outgoing.clone(), *self.options.timeout, self.shows_progress);
         let (head, mut download) = transfer.await?;
         let start = Bytes::copy_from_slice(download.read_ahead(READ_AHEAD_BYTES).await?);
         let incoming = Response::from_parts(head, start);
+        let read = incoming.headers().get(READ_PROOF_HEADER).filter(|_| asked);
         let verify = |policy: &Policy, proof: Option<&str>| {
             let sent = (&outgoing, request.content, &key.value);
-            self.verify(policy, sent, &incoming, proof)
+            self.verify(policy, sent, &incoming, (proof, read.is_some()))
         };
-        let inline = incoming.headers().get(PROOF_HEADER);
+        let inline = read.or_else(|| incoming.headers().get(PROOF_HEADER));
         let mut proof = inline.map(|it| it.as_bytes().to_vec()).unwrap_or_default();
         let mut policy = self.epochs.current();
         let (mut result, mut text) = (verify(&policy, None), None);
@@ -71,7 +74,9 @@ impl Client {
             .download(download, pending.certified().length, &codings)
             .await?;
         let (verified, body) = spool::complete(pending, body, &codings, &self.quota)??;
-        self.follow(gateway, &verified).await?;
+        if let Proven::Logged(logged) = &verified {
+            self.follow(gateway, logged).await?;
+        }
         Ok(Certified {
             verified,
             body,
@@ -108,8 +113,8 @@ impl Client {
         policy: &Policy,
         (outgoing, content, key): (&Request<Body>, Digest, &IdempotencyKey),
         incoming: &Response<Bytes>,
-        proof: Option<&str>,
-    ) -> Result<Pending<Verified>, VerifyError> {
+        (proof, is_read): (Option<&str>, bool),
+    ) -> Result<Pending<Proven>, VerifyError> {
         let (sent, fields) = (borrowed(outgoing.headers()), borrowed(incoming.headers()));
         let url = outgoing.uri().to_string();
         let request = OwnRequest {
@@ -128,12 +133,12 @@ impl Client {
             max_age: self.options.max_age.map(max_age),
             seen: None,
         };
-        verify_head(
-            policy,
-            &received(incoming, &fields),
-            &conditions,
-            Some(content),
-        )
+        let received = received(incoming, &fields);
+        Ok(if is_read {
+            verify_read_head(policy, &received, &conditions)?.map(Proven::Read)
+        } else {
+            verify_head(policy, &received, &conditions, Some(content))?.map(Proven::Logged)
+        })
     }
 
     /// A text that a gateway serves; `None` where it says that it has none.

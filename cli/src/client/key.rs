@@ -37,6 +37,10 @@ impl Key {
         })
     }
 
+    pub(super) const fn is_fresh(&self) -> bool {
+        self.fresh
+    }
+
     /// Quotes it, and gives a random key an expiry. A caller's key must bring its own: an expiry that
     /// differs between the caller's retries would make each of them run.
     pub(super) fn prepare_for_signing(&mut self) {
@@ -60,7 +64,7 @@ impl Client {
     ) -> Result<Certified, Failure> {
         // Nobody else can take the key of a signed request.
         let fresh = key.fresh && self.signer.is_none();
-        let taken = |answer: &Certified| fresh && answer.verified.leaf.kind == LeafKind::Reused;
+        let taken = |answer: &Certified| fresh && answer.verified.leaf().kind == LeafKind::Reused;
         let mut answer = self.attempt(gateway, request, key).await?;
         if taken(&answer) && matches!(*request.request.method(), Method::GET | Method::HEAD) {
             *key = Key::fresh();

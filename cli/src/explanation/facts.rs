@@ -2,7 +2,7 @@
 
 use byzantine_proof::{
     Checkpoint, Field, FieldNames, Freshness, LeafKind, LegacyKind, ReplicaId, Verified,
-    VerifiedLegacy, VerifiedSaved,
+    VerifiedLegacy, VerifiedRead, VerifiedSaved,
 };
 
 /// The parts of a verification that are shown to the user.
@@ -16,8 +16,8 @@ pub(crate) struct Facts<'a> {
     pub(super) time_ms: u64,
     pub(super) fields: &'a [Field],
     pub(super) body_bytes: u64,
-    pub(super) position: u64,
-    pub(super) checkpoint: &'a Checkpoint,
+    /// The leaf's position and its log; an unordered read has neither.
+    pub(super) logged: Option<(u64, &'a Checkpoint)>,
     pub(super) signers: &'a [ReplicaId],
     pub(super) freshness: Freshness,
     pub(super) unchecked: &'a FieldNames,
@@ -37,10 +37,30 @@ impl<'a> From<&'a Verified> for Facts<'a> {
             time_ms: leaf.time_ms,
             fields: &verified.fields,
             body_bytes: leaf.content_length,
-            position: verified.position,
-            checkpoint: &verified.checkpoint,
+            logged: Some((verified.position, &verified.checkpoint)),
             signers: &verified.signers,
             freshness: verified.freshness,
+            unchecked: &verified.unchecked,
+            legacy_covered: None,
+        }
+    }
+}
+
+impl<'a> From<&'a VerifiedRead> for Facts<'a> {
+    fn from(verified: &'a VerifiedRead) -> Self {
+        let leaf = &verified.leaf;
+        Self {
+            kind: leaf.kind.as_str(),
+            decided: decided(leaf.kind, leaf.status),
+            status: leaf.status,
+            sequence: leaf.sequence,
+            index: leaf.index,
+            time_ms: leaf.time_ms,
+            fields: &verified.fields,
+            body_bytes: leaf.content_length,
+            logged: None,
+            signers: &verified.signers,
+            freshness: Freshness::OwnKey,
             unchecked: &verified.unchecked,
             legacy_covered: None,
         }
@@ -59,8 +79,7 @@ impl<'a> From<&'a VerifiedLegacy> for Facts<'a> {
             time_ms: leaf.time_ms,
             fields: &verified.fields,
             body_bytes: leaf.content_length,
-            position: verified.position,
-            checkpoint: &verified.checkpoint,
+            logged: Some((verified.position, &verified.checkpoint)),
             signers: &verified.signers,
             freshness: verified.freshness,
             unchecked: &verified.unchecked,

@@ -94,11 +94,11 @@ fn for_gateways(head: Parts, target: String, body: Body) -> Request<Body> {
 /// The certified status, headers and body, and nothing else.
 fn certified(Certified { verified, body, .. }: Certified) -> Response<Body> {
     let mut response = Response::new(body);
-    let status = StatusCode::from_u16(verified.leaf.status);
+    let status = StatusCode::from_u16(verified.leaf().status);
     *response.status_mut() = status.unwrap_or(StatusCode::BAD_GATEWAY);
-    for field in verified.fields {
-        let name = HeaderName::try_from(field.name);
-        if let (Ok(name), Ok(value)) = (name, HeaderValue::try_from(field.value)) {
+    for field in verified.fields() {
+        let name = HeaderName::try_from(&field.name);
+        if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(&field.value)) {
             response.headers_mut().append(name, value);
         }
     }

@@ -111,7 +111,7 @@ export async function checkContinuity(checkpoint, seen) {
 export function rollback([first, second], details) {
   const message =
     `the checkpoints of size ${first.size} and ${second.size} were not proven consistent, so the log was ` +
-    'forked or rolled back. Keep both checkpoints, and tell whoever operates the service'
+    'forked or rolled back. Keep both checkpoints, and tell the operator'
   /** @type {[string, string]} */
   const checkpoints = [first.text, second.text]
   return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })

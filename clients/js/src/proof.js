@@ -43,7 +43,7 @@ const PROOF = grammar(
  * @param {string} part
  * @returns {asserts condition}
  */
-function demandForm(condition, part) {
+export function demandForm(condition, part) {
   demand(condition, 'E_PROOF_FORMAT', `the proof's ${part} is malformed`)
 }
 
@@ -69,17 +69,24 @@ export function proofIn(headers) {
 export function parseProof(text) {
   const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
   demandForm(parts && fits63Bits(parts.index), 'text')
-  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(parts.extra))))
-  demandForm(extra, '`extra`')
   return {
     text,
-    leaf: extra[1],
-    block: extra[2],
+    ...parseExtra(parts.extra),
     index: BigInt(parts.index),
     path: linesOf(parts.path).map(fromBase64),
     checkpoint: parseCheckpoint(parts.checkpoint),
     signatures: parts.signatures.split('\n').map(parseSignature),
   }
+}
+
+/**
+ * @param {string} encoded
+ * @returns {{ leaf: string, block: string }}
+ */
+export function parseExtra(encoded) {
+  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(encoded))))
+  demandForm(extra, '`extra`')
+  return { leaf: extra[1], block: extra[2] }
 }
 
 /**

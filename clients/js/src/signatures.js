@@ -24,8 +24,7 @@ export async function checkSignatures(
   { checkpoint, signatures: [log, ...lines] },
   onSignature,
 ) {
-  const foreign = `the proof is for ${checkpoint.origin}, but the policy is for ${policy.origin}`
-  demand(checkpoint.origin === policy.origin, 'E_ORIGIN', foreign)
+  checkOrigin(policy, checkpoint.origin)
   const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
   const cosigned = signers.map(async (replica, i) => {
     // A line with an unknown key cannot be checked. The quorum check below rejects it.
@@ -38,6 +37,24 @@ export async function checkSignatures(
   const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
   const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
   demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
+  return checkQuorum(policy, signers)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} origin
+ */
+export function checkOrigin(policy, origin) {
+  const foreign = `the proof is for ${origin}, but the policy is for ${policy.origin}`
+  demand(origin === policy.origin, 'E_ORIGIN', foreign)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {number[]} signers -1 stands for an unknown one.
+ * @returns {number[]}
+ */
+export function checkQuorum(policy, signers) {
   const enough = signers.length === policy.quorum && ascends([-1, ...signers])
   demand(
     enough,

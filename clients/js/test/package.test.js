@@ -23,6 +23,7 @@ for (const [name, limit] of Object.entries({
   'byzantine.js': 12_000,
   'byzantine-epochs.js': 6000,
   'byzantine-identity.js': 2500,
+  'byzantine-reads.js': 6000,
 })) {
   test(`${name} is at most ${limit} bytes, minified and gzipped`, async (t) => {
     const { length } = gzipSync((await minify(read(name), { module: true })).code)
@@ -51,6 +52,8 @@ test('the tarball has the license text and every file that its README links to',
     'byzantine-identity.js',
     'byzantine-node.d.ts',
     'byzantine-node.js',
+    'byzantine-reads.d.ts',
+    'byzantine-reads.js',
     'byzantine.d.ts',
     'byzantine.js',
     'package.json',

@@ -58,6 +58,20 @@ class Log:
         headers = [*fields, ("x-certified", "yes"), link if self.linked else inline]
         return httpx.Response(status, headers=headers, content=CONTENT)
 
+    def read(self, request):
+        """The answer to an unordered read, which leaves the log as it is."""
+        leaf, block = leaf_and_block(request, "app", 200, ())
+        origin, extra = self.policy.origin, to_base64(f"{leaf}\n{block}".encode())
+        leaf_hash = to_base64(sha256("\0" + leaf))
+        proof = f"byzantine-read/v1\norigin {origin}\nextra {extra}\n"
+        for replica in range(self.policy.quorum):
+            seed = sha256(seed_of(len(self.ends), "cosigner", replica))
+            statement = f"byzantine-read/v1\n{origin}\n{leaf_hash}\n".encode()
+            made = Ed25519PrivateKey.from_private_bytes(seed).sign(statement)
+            proof += f"signature {replica} {to_base64(made)}\n"
+        headers = {"x-certified": "yes", "byzantine-read-proof": to_header(proof)}
+        return httpx.Response(200, headers=headers, content=CONTENT)
+
     def _append(self, leaf, block):
         self.hashes.append(sha256("\0" + leaf))
         extra, size = to_base64(f"{leaf}\n{block}".encode()), len(self.hashes)

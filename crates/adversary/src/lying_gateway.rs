@@ -39,7 +39,11 @@ impl Interposer for LyingGateway {
 
 fn promises_proof(response: &Response<Bytes>) -> bool {
     let headers = response.headers();
-    headers.contains_key(byzantine_proof::PROOF_HEADER) || headers.contains_key(header::LINK)
+    let names = [
+        byzantine_proof::PROOF_HEADER,
+        byzantine_proof::READ_PROOF_HEADER,
+    ];
+    names.iter().any(|it| headers.contains_key(*it)) || headers.contains_key(header::LINK)
 }
 
 /// Success becomes failure, and failure success.

@@ -218,6 +218,13 @@ impl Answers {
         self.attested
     }
 
+    /// The last sequence of an own RESULT or ATTEST. The journal has both.
+    pub(crate) fn last_vote(&self) -> Sequence {
+        let has_result = |it: &Slot| it.ran.as_ref().is_some_and(|ran| !ran.leaves.is_empty());
+        let last = self.slots.iter().rfind(|(_, slot)| has_result(slot));
+        last.map_or(self.attested, |(at, _)| self.attested.max(*at))
+    }
+
     pub(crate) fn sequences(&self) -> impl Iterator<Item = Sequence> {
         self.slots.keys().copied()
     }

@@ -102,6 +102,13 @@ pub const GIVE_BYTES: usize = 1 << 20;
 /// What a question counts for at least, so that their number is bounded too.
 pub const QUESTION_BYTES: usize = 16 << 10;
 
+/// The most unordered reads that a replica holds for one gateway. Further ones are ordered.
+pub const GATEWAY_READS: usize = 64;
+/// The longest encoded request of an unordered read.
+pub const READ_BYTES: usize = 16 << 10;
+/// The longest response body of an unordered read.
+pub const READ_RESPONSE_BYTES: usize = 256 << 10;
+
 /// The longest PREPARE, COMMIT, ATTEST, SUSPECT or STATUS.
 pub const VOTE_FRAME: usize = 256;
 /// The longest RESULT, WAITING or ASK.

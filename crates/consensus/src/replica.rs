@@ -4,6 +4,7 @@
 //! to the machines, and `advance` does what they made possible.
 
 mod advance;
+mod reading;
 mod receive;
 mod tentative;
 
@@ -17,6 +18,7 @@ use crate::limits::WINDOW;
 use crate::order::Order;
 use crate::pace::Pace;
 use crate::peers::Peers;
+use crate::reads::Reads;
 use crate::repair::Repair;
 use crate::requests::Requests;
 use crate::state::State;
@@ -41,6 +43,7 @@ pub struct Replica {
     answers: Answers,
     /// The last batch that was considered for tentative execution.
     tentative: Option<BatchId>,
+    reads: Reads,
 
     // Leaving a primary.
     views: Views,
@@ -79,6 +82,7 @@ impl Replica {
             follower: Follower::new(&recovered.ledger),
             answers: Answers::default(),
             tentative: None,
+            reads: Reads::default(),
             views: Views::default(),
             timeouts: Timeouts::default(),
             pace: Pace::default(),
@@ -107,6 +111,7 @@ impl Replica {
             self.handle(event, world)?;
         }
         self.advance(world)?;
+        self.advance_reads();
         self.cx.out.flush(world)?;
         if self.cx.certified > certified {
             self.state.forget(self.cx.certified);

@@ -8,6 +8,7 @@ mod ending;
 mod evidence;
 mod frame;
 mod message;
+mod read;
 mod request;
 mod signed;
 mod signed_request;
@@ -19,8 +20,8 @@ use bytes::Bytes;
 pub(crate) use counted::at_most;
 pub(crate) use view_change::Demands;
 pub use {
-    batch::*, blob::*, certificate::*, ending::*, evidence::*, frame::*, message::*, request::*,
-    signed::*,
+    batch::*, blob::*, certificate::*, ending::*, evidence::*, frame::*, message::*, read::*,
+    request::*, signed::*,
 };
 
 /// The one encoding of a value, in no more memory than it needs.

@@ -3,8 +3,8 @@
 use byzantine_proof::ClientSignature;
 
 use crate::{
-    Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcome, Record, ReplicaId,
-    Request, RequestId, Sequence, UnixMillis,
+    Blob, Certified, Digest, Entries, Execution, Frame, Notice, Outcome, ReadCall, ReadEnd,
+    ReadTicket, Record, ReplicaId, Request, RequestId, Sequence, UnixMillis,
 };
 
 /// One input of [`Replica::turn`](crate::Replica::turn).
@@ -38,6 +38,10 @@ pub enum Event {
     /// This replica approves this successor from now on, or none. The world has checked that the text
     /// may follow the configuration, and that the replicas that join have caught up.
     Approve(Option<String>),
+    /// A client asked this replica's gateway for an unordered read. It ends in [`World::end_read`].
+    Read(Request),
+    /// The app responded to a [`ReadCall`]; `None` if it could not.
+    WasRead(ReadTicket, Outcome),
 }
 
 /// A call of the [`World`] failed. The world knows why; the replica must not be used again.
@@ -145,6 +149,17 @@ pub trait World {
     /// Answers clients and appends to the ledger, all or nothing. It need not be durable before
     /// [`World::renew`], since the journal has it.
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped>;
+
+    /// Rules 49 and 51: whether the app declares a request read-only, and is ready for it.
+    fn serves_read(&self, _: &Request) -> bool {
+        false
+    }
+
+    /// Gives the app an unordered read. It comes back as [`Event::WasRead`], or never.
+    fn read(&mut self, _: ReadCall) {}
+
+    /// Ends the [`Event::Read`] of the request with this ID.
+    fn end_read(&mut self, _: RequestId, _: ReadEnd) {}
 
     /// Tells people and metrics.
     fn tell(&mut self, notice: Notice);

@@ -32,6 +32,7 @@ mod membership;
 mod note;
 mod pending;
 mod policy;
+mod read_proof;
 mod reconfiguration;
 mod request_digest;
 mod request_fields;
@@ -45,6 +46,7 @@ mod tlog_proof;
 pub mod tree;
 mod verify;
 mod verify_error;
+mod verify_read;
 mod verify_saved;
 
 pub use batch_leaf::BatchLeaf;
@@ -82,6 +84,7 @@ pub use membership::{MAX_MEMBERS, Member, Membership, ReplicaId};
 pub use note::{KeyId, LogKey, NoteSignature, SignedCheckpoint, SignedNote};
 pub use pending::Pending;
 pub use policy::Policy;
+pub use read_proof::{READ_HEADER, READ_PROOF_HEADER, ReadProof, read_statement};
 pub use reconfiguration::{MAX_RECONFIGURATION_BYTES, Reconfiguration, ReconfigurationError};
 pub use request_digest::{RequestBase, RequestParts};
 pub use request_fields::{FieldNames, RequestFields};
@@ -96,4 +99,5 @@ pub use verify::{
     check_continuity, verify, verify_head,
 };
 pub use verify_error::{FieldsMismatch, RequestMismatch, VerifyError};
+pub use verify_read::{VerifiedRead, verify_read, verify_read_head};
 pub use verify_saved::{VerifiedLegacy, VerifiedSaved, verify_saved, verify_saved_head};

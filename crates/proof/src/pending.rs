@@ -44,7 +44,9 @@ impl<T> Pending<T> {
         self.outcome
     }
 
-    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Pending<U> {
+    /// Converts the result that [`Pending::finish`] will return. `convert` runs at once, on a response
+    /// whose body is not verified yet, so it must not use it.
+    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Pending<U> {
         Pending::new(self.certified, self.outcome.map(convert))
     }
 }

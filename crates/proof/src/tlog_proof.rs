@@ -8,7 +8,7 @@ use crate::note::{SignedCheckpoint, SignedNote};
 use crate::text::{Lines, base64_decode, base64_encode, decimal, digest};
 
 /// The longest proof in bytes: leaf and field block at their limits, 63 hashes, 16 signatures.
-const MAX_PROOF_BYTES: usize = 160 * 1024;
+pub(crate) const MAX_PROOF_BYTES: usize = 160 * 1024;
 
 /// No tree is deeper.
 const MAX_PATH: usize = 63;
@@ -102,7 +102,7 @@ impl TlogProof {
 }
 
 /// The leaf and the field block, parted by the first empty line.
-fn extra(encoded: &str) -> Option<(String, String)> {
+pub(crate) fn extra(encoded: &str) -> Option<(String, String)> {
     let text = String::from_utf8(base64_decode(encoded)?).ok()?;
     let (leaf, fields) = text.split_once("\n\n")?;
     Some((format!("{leaf}\n"), fields.to_owned()))

@@ -192,7 +192,7 @@ pub fn verify_head(
     let proof = read_proof(received, conditions)?;
     let signers = check_signatures(policy, &proof.note)?;
     let leaf = check_leaf(policy, &proof)?;
-    let block = check_block(&leaf, &proof)?;
+    let block = check_block(&leaf, &proof.fields)?;
     if conditions.redirected {
         return Err(VerifyError::Redirected);
     }
@@ -309,8 +309,13 @@ pub(crate) fn check_signatures(
 }
 
 fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, VerifyError> {
-    let leaf = ResponseLeaf::parse(&proof.leaf).map_err(|cause| {
-        let legacy = LegacyLeaf::parse(&proof.leaf).is_ok();
+    let leaf = parse_leaf(policy, &proof.leaf)?;
+    check_inclusion(proof).map(|()| leaf)
+}
+
+pub(crate) fn parse_leaf(policy: &Policy, text: &str) -> Result<ResponseLeaf, VerifyError> {
+    let leaf = ResponseLeaf::parse(text).map_err(|cause| {
+        let legacy = LegacyLeaf::parse(text).is_ok();
         let cause = if legacy {
             ProofError::LegacyFormat
         } else {
@@ -326,7 +331,7 @@ fn check_leaf(policy: &Policy, proof: &TlogProof) -> Result<ResponseLeaf, Verify
         let cause = ProofError::ForeignOrigin { expected, found };
         return Err(VerifyError::Leaf { cause });
     }
-    check_inclusion(proof).map(|()| leaf)
+    Ok(leaf)
 }
 
 pub(crate) fn check_inclusion(proof: &TlogProof) -> Result<(), VerifyError> {
@@ -344,15 +349,15 @@ pub(crate) fn check_inclusion(proof: &TlogProof) -> Result<(), VerifyError> {
 }
 
 /// The field block is read only once it is known to be the one that the leaf names.
-fn check_block(leaf: &ResponseLeaf, proof: &TlogProof) -> Result<FieldBlock, VerifyError> {
-    check_block_digest(leaf.fields, proof)?;
-    FieldBlock::parse(&proof.fields).map_err(|cause| VerifyError::Fields {
+pub(crate) fn check_block(leaf: &ResponseLeaf, block: &str) -> Result<FieldBlock, VerifyError> {
+    check_block_digest(leaf.fields, block)?;
+    FieldBlock::parse(block).map_err(|cause| VerifyError::Fields {
         cause: FieldsMismatch::Block { cause },
     })
 }
 
-pub(crate) fn check_block_digest(certified: Digest, proof: &TlogProof) -> Result<(), VerifyError> {
-    let received = Digest::of(proof.fields.as_bytes());
+pub(crate) fn check_block_digest(certified: Digest, block: &str) -> Result<(), VerifyError> {
+    let received = Digest::of(block.as_bytes());
     if certified == received {
         return Ok(());
     }
@@ -363,7 +368,7 @@ pub(crate) fn check_block_digest(certified: Digest, proof: &TlogProof) -> Result
     Err(VerifyError::Fields { cause })
 }
 
-fn check_request(
+pub(crate) fn check_request(
     own: &OwnRequest<'_>,
     content: Option<Digest>,
     received: &ReceivedResponse<'_>,

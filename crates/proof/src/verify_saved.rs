@@ -152,7 +152,7 @@ fn check_logged(
         return Err(VerifyError::Leaf { cause });
     }
     verify::check_inclusion(proof)?;
-    verify::check_block_digest(leaf.fields, proof)?;
+    verify::check_block_digest(leaf.fields, &proof.fields)?;
     let block = LegacyBlock::parse(&proof.fields).map_err(|cause| VerifyError::Fields {
         cause: FieldsMismatch::Block { cause },
     })?;

@@ -88,6 +88,8 @@ impl Wallet {
     pub fn answer(&mut self, request: &Request<Bytes>) -> Result<Answer> {
         let transaction = self.database.transaction()?;
         let answer = match ordinal(request) {
+            // An unordered read: it has no turn, and nothing of it is stored.
+            Some(0) if request.method().is_safe() => bank::answer(&transaction, request)?,
             Some(ordinal) => answer_in_turn(&transaction, ordinal, request)?,
             None if request.uri().path() == snapshot::PATH => {
                 snapshot::answer(&transaction, request)?

@@ -68,6 +68,26 @@ fn the_last_ordinal_repeats_its_answer_and_earlier_ones_are_refused() {
 }
 
 #[test]
+fn the_ordinal_0_reads_and_stores_nothing() {
+    let directory = directory();
+    let mut wallet = used(&directory);
+    let before = ask(&mut wallet, None, "GET /byzantine/snapshot");
+    assert_eq!(
+        ask(&mut wallet, Some(0), "GET /total").body,
+        "{\"total\":15}\n"
+    );
+    assert_eq!(
+        ask(&mut wallet, Some(0), &pay("bob", "alice", 1)).status,
+        409
+    );
+    assert_eq!(
+        ask(&mut wallet, Some(0), "GET /byzantine/snapshot").status,
+        404
+    );
+    assert_eq!(ask(&mut wallet, None, "GET /byzantine/snapshot"), before);
+}
+
+#[test]
 fn an_ordinal_that_is_no_number_runs_nothing() {
     let directory = directory();
     let mut wallet = start(&directory);

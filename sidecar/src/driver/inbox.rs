@@ -11,6 +11,7 @@ use tokio::time::timeout_at;
 
 use crate::peers::{PeerEvent, PeerEvents};
 use crate::submission::Submission;
+use crate::submission::reads::ReadInput;
 use crate::transfer::Command;
 
 /// What one turn takes from each source, so that a flood from one leaves room for the others.
@@ -18,6 +19,7 @@ const PEER_SHARE: usize = 64;
 const SUBMISSION_SHARE: usize = 512;
 const OUTCOME_SHARE: usize = 64;
 const COMMAND_SHARE: usize = 16;
+const READ_SHARE: usize = 256;
 
 /// The sources.
 pub struct Inbox {
@@ -41,22 +43,31 @@ pub(super) struct Inputs {
     pub(super) submissions: Vec<Submission>,
     pub(super) outcomes: Vec<(Sequence, Vec<Outcome>)>,
     pub(super) commands: Vec<Command>,
+    pub(super) reads: Vec<ReadInput>,
     pub(super) drain: bool,
     pub(super) stop: bool,
 }
 
 impl Inputs {
     fn is_empty(&self) -> bool {
-        let quiet = self.peers.is_empty() && self.submissions.is_empty();
+        let quiet = self.peers.is_empty() && self.submissions.is_empty() && self.reads.is_empty();
         quiet && self.outcomes.is_empty() && self.commands.is_empty() && !self.drain && !self.stop
     }
 }
 
 impl Inbox {
     /// What there is, after waiting until `deadline`, if any, while there is nothing.
-    pub(super) async fn wait(&mut self, deadline: Option<Instant>, stopping: bool) -> Inputs {
+    pub(super) async fn wait(
+        &mut self,
+        deadline: Option<Instant>,
+        stopping: bool,
+        mut reads: Option<&mut mpsc::Receiver<ReadInput>>,
+    ) -> Inputs {
         let some = poll_fn(|context| {
-            let inputs = self.collect(context, stopping);
+            let mut inputs = self.collect(context, stopping);
+            if let Some(reads) = &mut reads {
+                inputs.reads = drain(reads, context, READ_SHARE);
+            }
             if inputs.is_empty() && deadline.is_some() {
                 Poll::Pending
             } else {

@@ -13,6 +13,7 @@ use super::approval::Proposal;
 use crate::config::App;
 use crate::storage::evidence::EvidenceStore;
 use crate::submission::AppHealth;
+use crate::submission::reads::ReadPort;
 
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.
 const LINGER: Duration = Duration::from_millis(10);
@@ -29,6 +30,7 @@ pub(crate) struct Term {
     /// The data directory, whose format changes with the first RECONFIGURE.
     pub(crate) data: Option<PathBuf>,
     pub(crate) evidence: Option<EvidenceStore>,
+    pub(crate) reads: Option<ReadPort>,
     pub(crate) backlog: Backlog,
     pub(crate) offers: Option<Offers>,
 }
@@ -68,6 +70,7 @@ impl Term {
             health: watch::channel(AppHealth::default()).1,
             data: None,
             evidence: None,
+            reads: None,
             backlog: Backlog::default(),
             offers: None,
         }

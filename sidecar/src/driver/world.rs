@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
-    Notice, Outcome, Recipients, Record, Request, RequestId, Sequence, Status, Stopped, World,
+    Notice, Outcome, ReadCall, ReadEnd, Recipients, Record, Request, RequestId, Sequence, Status,
+    Stopped, World,
 };
 use byzantine_proof::{ClientSignature, Digest, ReplicaId};
 use tokio::sync::mpsc::error::TrySendError;
@@ -16,6 +17,7 @@ use super::blob_exchange::Lacking;
 use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
+use super::reads::Reads;
 use super::{Backlog, CallHistory, JournalLog, Offers, Term};
 use crate::config::Behavior;
 use crate::error::SidecarError;
@@ -57,6 +59,7 @@ pub struct WorldParts {
 pub(super) struct Surroundings {
     pub(super) parts: WorldParts,
     pub(super) clients: Clients,
+    pub(super) reads: Reads,
     pub(super) notices: Notices,
     pub(super) comparison: Comparison,
     pub(super) lacking: Lacking,
@@ -69,7 +72,7 @@ pub(super) struct Surroundings {
     offers: Option<Offers>,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
-    /// The ends of such sequences, for the next turn.
+    /// The ends of such sequences and of reads that went nowhere, for the next turn.
     pub(super) passed: Vec<Event>,
     health: watch::Receiver<AppHealth>,
     /// The data directory, until its format allows reconfigurations.
@@ -82,6 +85,7 @@ impl Surroundings {
         let (own, membership) = (config.replica, &config.membership);
         Self {
             clients: Clients::default(),
+            reads: Reads::new(term.reads.take()),
             notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
             comparison: Comparison::new(own, parts.ledger.sequence()),
             lacking: Lacking::default(),
@@ -154,6 +158,7 @@ impl Surroundings {
         self.backlog.undelivered.clear();
         self.inherited = Sequence(0);
         self.clients = Clients::default();
+        self.reads.abandon();
     }
 
     /// Rule 55: changes the format of the data directory before its first RECONFIGURE.
@@ -314,6 +319,7 @@ impl World for Surroundings {
         match (to, &frame) {
             (Recipients::All, Frame::Status(status)) => self.send_status(*status),
             (_, Frame::Approve(_)) => self.send_approval(&frame),
+            (_, Frame::Read(read)) => self.send_read(read, &frame),
             _ => self.queue(to, &frame),
         }
         Ok(())
@@ -359,6 +365,18 @@ impl World for Surroundings {
         }
         self.report_comparison();
         self.answer(certified).map_err(|error| self.stop(error))
+    }
+
+    fn serves_read(&self, request: &Request) -> bool {
+        self.reads.is_declared(request) && self.health.borrow().healthy
+    }
+
+    fn read(&mut self, call: ReadCall) {
+        self.run_read(call);
+    }
+
+    fn end_read(&mut self, id: RequestId, end: ReadEnd) {
+        self.reads.end(&id, end);
     }
 
     fn tell(&mut self, notice: Notice) {

@@ -187,6 +187,23 @@ impl AppClient {
         }
     }
 
+    /// Sends an unordered read, and holds up to `limit` bytes of the response in memory. Its failure
+    /// says nothing about the app's state.
+    pub(super) async fn read(
+        &self,
+        request: http::Request<CallBody>,
+        (instances, instance): (&Instances, &Instance),
+        limit: usize,
+    ) -> Option<AppResponse> {
+        let (mut connection, _) = self.connection(instances, instance).await.ok()?;
+        let response = connection.send_request(request).await.ok();
+        let response = read(response.filter(|it| !is_event_stream(it))?, limit)
+            .await
+            .ok()?;
+        self.keep(connection, instance, &response);
+        Some(response)
+    }
+
     /// Whether this instance of the app still listens after `pause`.
     pub(super) async fn survives(
         &self,

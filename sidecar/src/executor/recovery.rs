@@ -6,6 +6,7 @@
 //! `Directory` is in [`directory`].
 
 mod directory;
+mod reading;
 mod version;
 
 use std::ops::Range;
@@ -27,6 +28,8 @@ use crate::config::{ReplayCheck, StateKind};
 use crate::error::LedgerError;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
+
+pub(super) use reading::Readiness;
 
 /// How often an idle app that is up to date gets a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,6 +1,6 @@
 //! The HTTP request that the app receives for an ordered one.
 
-use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, UnixMillis};
+use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, RequestId, UnixMillis};
 use byzantine_proof::{CLIENT_HEADER, Digest, IdempotencyKey};
 use http::{HeaderName, HeaderValue, header};
 
@@ -27,6 +27,16 @@ impl Stamp {
             time: place.time,
             public_seed: Digest::tagged("byzantine-seed/v1", &[batch.as_bytes(), &index]),
             ordinal,
+        }
+    }
+
+    /// Rule 50: for an unordered read. The ordinal 0 tells the app to store nothing.
+    pub(super) fn of_read(id: RequestId, place: Place) -> Self {
+        let sequence = place.sequence.0.to_be_bytes();
+        Self {
+            time: place.time,
+            public_seed: Digest::tagged("byzantine-read-seed/v1", &[&sequence, id.0.as_bytes()]),
+            ordinal: 0,
         }
     }
 

@@ -18,10 +18,13 @@ use crate::message::rules::HttpRules;
 use crate::peers::BodyLinks;
 use crate::storage::replay_settings::ReplaySettings;
 use crate::submission::Driver;
+use crate::submission::reads::Reader;
 
 /// How one configuration takes requests.
 pub(crate) struct Front {
     pub(super) driver: Driver,
+    /// Present if the app declares read-only paths.
+    pub(super) reader: Option<Reader>,
     pub(super) rules: RequestRules,
     pub(super) pages: Pages,
     pub(super) about: Arc<About>,
@@ -51,6 +54,7 @@ impl Front {
         let loopback = || parts.loopback_ports.clone();
         Self {
             driver: parts.driver.clone(),
+            reader: None,
             rules: parts.rules.clone(),
             pages: Pages::new(parts.cors_allow_origins.clone(), loopback()).serving(hosts),
             about: Arc::new(About {
@@ -94,6 +98,11 @@ impl Front {
         Arc::make_mut(&mut self.about).gateways = gateways.to_vec();
         self.pages = self.pages.among(gateways);
         self
+    }
+
+    /// The same for an app that may declare read-only paths.
+    pub(crate) fn reading(self, reader: Option<Reader>) -> Self {
+        Self { reader, ..self }
     }
 
     pub(super) fn canonical(&self, head: &Parts, body: Body) -> Result<Request, Problem> {

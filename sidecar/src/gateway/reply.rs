@@ -105,14 +105,14 @@ pub fn head(leaf: &ResponseLeaf, fields: &[Field]) -> Reply {
     reply
 }
 
-fn parse(leaf: &[u8], fields: &[u8]) -> Option<(ResponseLeaf, FieldBlock)> {
+pub(super) fn parse(leaf: &[u8], fields: &[u8]) -> Option<(ResponseLeaf, FieldBlock)> {
     let leaf = ResponseLeaf::parse(std::str::from_utf8(leaf).ok()?).ok()?;
     let block = FieldBlock::parse(std::str::from_utf8(fields).ok()?).ok()?;
     Some((leaf, block))
 }
 
 /// Fields of the gateway's, where the answer has none of the name: certified ones stay as they are.
-fn add_missing(
+pub(super) fn add_missing(
     headers: &mut HeaderMap,
     asked: &Asked,
     status: StatusCode,

@@ -22,6 +22,7 @@ const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const MODULE: &str = include_str!("../../assets/byzantine.js");
 const EPOCHS_MODULE: &str = include_str!("../../assets/byzantine-epochs.js");
 const IDENTITY_MODULE: &str = include_str!("../../assets/byzantine-identity.js");
+const READS_MODULE: &str = include_str!("../../assets/byzantine-reads.js");
 const PAGE: &str = include_str!("../../assets/index.html");
 const SCRIPT: &str = include_str!("../../assets/page.js");
 const STYLE: &str = include_str!("../../assets/page.css");
@@ -66,6 +67,7 @@ fn find(driver: &Driver, about: &About, name: &str) -> Result<Reply, Problem> {
         "byzantine.js" => Ok(reply::document(MODULE, JAVASCRIPT)),
         "byzantine-epochs.js" => Ok(reply::document(EPOCHS_MODULE, JAVASCRIPT)),
         "byzantine-identity.js" => Ok(reply::document(IDENTITY_MODULE, JAVASCRIPT)),
+        "byzantine-reads.js" => Ok(reply::document(READS_MODULE, JAVASCRIPT)),
         "page.js" => Ok(reply::document(SCRIPT, JAVASCRIPT)),
         "page.css" => Ok(reply::document(STYLE, "text/css; charset=utf-8")),
         "service" => Ok(service(driver, about)),

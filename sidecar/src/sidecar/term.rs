@@ -24,6 +24,7 @@ use crate::peers::{BodyLinks, Neighbourhood, PeerEvents, Peers, guest_id};
 use crate::storage::directory;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::keystore::Keystore;
+use crate::submission::reads::{ReadPort, Reader};
 use crate::submission::{Driver, Submission};
 
 /// How long a state transfer may take to notice that its driver has ended.
@@ -138,6 +139,7 @@ impl Opened<'_> {
         let superseded = watch::Sender::new(false);
         let (transfer, messages, commands) = seat.transfer()?;
         let (gateway, submissions) = seat.gateway(shared);
+        let (reader, reads) = seat.reads(shared).filter(|_| seat.member).unzip();
         let (peers, peer_events) = seat.peers(shared)?;
         let links: Option<Arc<BodyLinks>> = peers.bodies().cloned();
         // In this order, a switch that has begun never looks withdrawn.
@@ -167,12 +169,13 @@ impl Opened<'_> {
             health: shared.health.clone(),
             data: Some(seat.foundation.config.data.clone()),
             evidence: Some(seat.evidence()),
+            reads,
             backlog: inherited.backlog,
             offers: shared.offers.clone(),
         };
         let mut term = Term {
             driver: driver::spawn_term(parts, term)?,
-            front: seat.front(&gateway, links),
+            front: seat.front(&gateway, links, reader),
             admin: Arc::new(seat.admin(shared)),
             gateway,
             superseded,
@@ -346,11 +349,25 @@ impl Seat<'_> {
         (parts, submissions)
     }
 
-    fn front(&self, parts: &GatewayParts, links: Option<Arc<BodyLinks>>) -> Arc<Front> {
+    fn reads(&self, shared: &Shared) -> Option<(Reader, ReadPort)> {
+        let config = &self.foundation.config;
+        Reader::channel(
+            &config.app,
+            &shared.reads,
+            config.consensus.request_timeout / 4,
+        )
+    }
+
+    fn front(
+        &self,
+        parts: &GatewayParts,
+        links: Option<Arc<BodyLinks>>,
+        reader: Option<Reader>,
+    ) -> Arc<Front> {
         let front = Front::new(parts, Some(self.chain.clone()), self.member, links);
         let front = front.publishing(self.foundation.published.clone());
         let front = front.among(&self.foundation.config.http.gateways);
-        Arc::new(front.after(self.foundation.rules.earlier()))
+        Arc::new(front.reading(reader).after(self.foundation.rules.earlier()))
     }
 
     fn admin(&self, shared: &Shared) -> ConfiguredAdmin {

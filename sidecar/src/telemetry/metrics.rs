@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_consensus::{Reason, Rejection};
+use byzantine_consensus::{Fallback, Reason, Rejection};
 use byzantine_proof::{Configuration, Membership, ReplicaId};
 use prometheus::{
     Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
@@ -27,6 +27,9 @@ pub(crate) const PHASES: [&str; 4] = ["prepare", "commit", "result", "attest"];
 /// The queues of `byzantine_queue_depth`.
 const QUEUES: [&str; 3] = ["waiting", "in_flight", "executions"];
 
+/// The outcome of an unordered read that was not ordered after all.
+const SERVED: &str = "served";
+
 /// All metrics of a replica.
 pub struct Metrics {
     registry: Registry,
@@ -47,6 +50,7 @@ pub struct Metrics {
     directory_differs: IntGauge,
     journal_fsync: Histogram,
     http_requests: HistogramVec,
+    unordered_reads: IntCounterVec,
     app_roundtrip: Histogram,
     tentative_executions: IntCounterVec,
     restart_point: HistogramVec,
@@ -136,6 +140,12 @@ impl Metrics {
                 "Duration of client requests, by status code.",
                 "code",
             )?,
+            unordered_reads: make.counters(
+                "unordered_reads_total",
+                "Requests with Byzantine-Read at this gateway, by outcome: served, or the reason \
+                 for ordering them.",
+                "outcome",
+            )?,
             app_roundtrip: make
                 .seconds("app_roundtrip_seconds", "Duration of requests to the app.")?,
             tentative_executions: make.counters(
@@ -190,6 +200,9 @@ impl Metrics {
             self.rejections
                 .with_label_values(&[<&str>::from(rejection)]);
         }
+        for outcome in Fallback::VARIANTS.iter().map(<&str>::from).chain([SERVED]) {
+            self.unordered_reads.with_label_values(&[outcome]);
+        }
         for queue in QUEUES {
             self.queue_depth.with_label_values(&[queue]);
         }
@@ -208,6 +221,12 @@ impl Metrics {
         let code = code.clamp(100, 999).to_string();
         let series = self.http_requests.with_label_values(&[&code]);
         series.observe(duration.as_secs_f64());
+    }
+
+    /// A client asked for an unordered read, and got it unless there is a reason.
+    pub(crate) fn unordered_read(&self, fallback: Option<Fallback>) {
+        let outcome = fallback.map_or(SERVED, <&str>::from);
+        self.unordered_reads.with_label_values(&[outcome]).inc();
     }
 
     /// The app answered, or did not in time.

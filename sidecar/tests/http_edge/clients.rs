@@ -235,6 +235,7 @@ async fn well_known_pages_are_served() {
         ("/byzantine.js", 200, "createClient"),
         ("/byzantine-epochs.js", 200, "class Epochs"),
         ("/byzantine-identity.js", 200, "@signature-params"),
+        ("/byzantine-reads.js", 200, "verifyRead"),
         ("/service", 200, "\"faults\":1"),
         ("/consistency/0/0", 404, "two certified trees"),
         ("/consistency/1/2", 404, "two certified trees"),

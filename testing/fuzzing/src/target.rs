@@ -13,6 +13,7 @@ mod manifest;
 mod migration;
 mod policy;
 mod proof;
+mod read;
 mod reconfiguration;
 mod request;
 mod response;
@@ -39,6 +40,7 @@ pub const DECODERS: [(&str, Check); 19] = [
     ("migration", migration::check),
     ("policy", policy::check),
     ("proof", proof::check),
+    ("read", read::check),
     ("reconfiguration", reconfiguration::check),
     ("request", request::check),
     ("response", response::check),

@@ -20,6 +20,7 @@ mod resolutions;
 mod rewriting;
 mod simple;
 mod spoiled_requests;
+mod stale_reads;
 mod successors;
 mod unasked;
 mod views;

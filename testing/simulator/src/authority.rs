@@ -148,6 +148,11 @@ fn text(by: &PublicKey, membership: &Membership, subject: Subject) -> Text {
             text[40..48].copy_from_slice(&time.to_be_bytes());
             text[55] = membership.epoch().to_le_bytes()[0];
         }
+        // In place of the size stands the padding, which no tree reaches.
+        Subject::Read(leaf) => {
+            text[..32].copy_from_slice(leaf.as_bytes());
+            text[55] = membership.epoch().to_le_bytes()[0];
+        }
     }
     text
 }

@@ -12,6 +12,7 @@ mod history;
 mod judgements;
 mod linearizability;
 mod order;
+mod reads;
 mod verdicts;
 mod votes;
 
@@ -26,6 +27,7 @@ pub use configurations::Group;
 pub use history::{Runs, witness};
 pub use judgements::judged_rightly;
 pub use linearizability::linearizable;
+pub use reads::{bank_after, place_reads};
 pub use votes::Speaker;
 
 use votes::Votes;

@@ -1,12 +1,14 @@
 //! Clients: each sends one request at a time, with a key, and tries again at another gateway when
 //! no answer comes. An answer counts only with k cosignatures over a tree that holds its leaf.
 
+mod reads;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Authority, Blob, Body, Digest, Membership, Request, RequestId, Subject, UnixMillis,
+    Authority, Blob, Body, Digest, Membership, Request, RequestId, Sequence, Subject, UnixMillis,
 };
 use byzantine_proof::tree::verify_inclusion;
 use byzantine_proof::{LeafKind, Origin, ResponseLeaf};
@@ -17,6 +19,8 @@ use crate::ledger::Proven;
 use crate::plan::Plan;
 use crate::random::Random;
 use crate::signers;
+
+pub use reads::ReadReply;
 
 /// Lengths of bodies that requests hold, where they have any; and of those that lie apart.
 const BODIES: [usize; 6] = [0, 1, 10, 100, 1000, 8000];
@@ -46,6 +50,8 @@ pub struct Call {
     pub invoked: u64,
     /// The same on a correct wall clock.
     pub clock: UnixMillis,
+    /// Whether it asks to be answered without ordering.
+    pub unordered: bool,
     pub returned: Option<Returned>,
 }
 
@@ -55,8 +61,10 @@ pub struct Returned {
     pub at: u64,
     pub content: String,
     pub kind: LeafKind,
-    /// The leaf's place.
+    /// The leaf's place. That of an unordered read is filled in at the end, from the log.
     pub position: u64,
+    /// The sequence and the time of an unordered read.
+    pub read_at: Option<(Sequence, UnixMillis)>,
 }
 
 /// All clients of a run.
@@ -71,6 +79,8 @@ pub struct Clients {
     known: Vec<Gateways>,
     left: usize,
     reuses: bool,
+    /// Whether clients ask for unordered reads.
+    reads: bool,
     /// Gateways that nobody asks.
     shunned: Vec<usize>,
     /// Whether requests carry fields and bodies.
@@ -110,6 +120,7 @@ impl Clients {
             known: vec![Gateways::default(); plan.clients],
             left: plan.options.requests,
             reuses: plan.faults.has(Fault::KeyReuse),
+            reads: plan.faults.has(Fault::Reads),
             shunned: if plan.options.shun {
                 plan.liars.clone()
             } else {
@@ -139,9 +150,9 @@ impl Clients {
         }
         self.left -= 1;
         let operation = self.operation();
-        let key = self
-            .used_key(client, operation)
-            .unwrap_or_else(|| self.new_key(clocks));
+        let used = self.used_key(client, operation);
+        let unordered = self.reads && used.is_none() && matches!(operation, Operation::Balance(_));
+        let key = used.unwrap_or_else(|| self.new_key(clocks));
         let request = self.request(operation, key);
         let (request, key) = signers::sent(client, request, self.origin.as_ref());
         self.waiting[client] = Some(self.calls.len());
@@ -153,6 +164,7 @@ impl Clients {
             request,
             invoked: now,
             clock: clocks[0],
+            unordered,
             returned: None,
         });
         self.waiting[client]
@@ -215,7 +227,7 @@ impl Clients {
 
     fn operation(&mut self) -> Operation {
         let account = |random: &mut Random| random.place(ACCOUNTS);
-        if self.random.chance(300) {
+        if self.random.chance(if self.reads { 600 } else { 300 }) {
             return Operation::Balance(account(&mut self.random));
         }
         Operation::Transfer {
@@ -271,6 +283,7 @@ impl Clients {
                 content: String::from_utf8_lossy(&proven.answer.content).into_owned(),
                 kind: believe(call, proven, judge)?.kind,
                 position: proven.position,
+                read_at: None,
             });
         }
         self.waiting[reply.client] = None;

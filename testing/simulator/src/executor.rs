@@ -1,6 +1,7 @@
 //! What the sidecar's executor promises, in virtual time: batches run on the app in order, a dead
 //! app is brought back to where it was, and an answer that cannot be known is `Lost`.
 
+mod reads;
 mod tentative;
 
 use std::cell::RefCell;
@@ -10,7 +11,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use byzantine_consensus::{
     Answer, Digest, Disagreement, Execution, ExecutionItem, Judgement, Membership, Outcome, Place,
-    Request, RequestId, Sequence, UnixMillis, VerdictWriter,
+    ReadCall, Request, RequestId, Sequence, UnixMillis, VerdictWriter,
 };
 use byzantine_proof::{FieldBlock, LeafKind, RequestFields, ResponseLeaf};
 
@@ -100,6 +101,8 @@ pub struct Executor {
     /// The app's state.
     pub bank: Bank,
     queue: VecDeque<Rc<Execution>>,
+    /// Unordered reads that wait for the app.
+    pub reads: Vec<ReadCall>,
     /// All that this process was given.
     history: Vec<Rc<Execution>>,
     /// Outcomes of the last batch by call, as the sidecar notes them beside it, without a sync.
@@ -139,6 +142,7 @@ impl Executor {
             answers,
             bank: Bank::default(),
             queue: VecDeque::new(),
+            reads: Vec::new(),
             history: Vec::new(),
             noted: Default::default(),
             oddness: None,
@@ -170,6 +174,7 @@ impl Executor {
     /// ledger lacks.
     pub fn change_core(&mut self) {
         self.queue.clear();
+        self.reads.clear();
         self.history.clear();
         self.tentative.offer = None;
     }

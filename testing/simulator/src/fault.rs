@@ -88,6 +88,8 @@ pub enum Fault {
     Signatures,
     /// Most replicas execute batches before they commit. Drawn only with `context`.
     Tentative,
+    /// Clients ask for balances without ordering. Drawn only with `context`.
+    Reads,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -112,7 +114,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::Tentative as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::Reads as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

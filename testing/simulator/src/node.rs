@@ -77,6 +77,8 @@ pub struct Node {
     pub fuse: Option<Fuse>,
     /// The requests that its gateway submitted, with key and client.
     pub submitted: BTreeMap<RequestId, (Digest, usize, Request)>,
+    /// The calls that its gateway reads without ordering.
+    pub reading: BTreeMap<RequestId, usize>,
     /// Whether the service orders extended requests, and its gateway adds a context.
     extended: bool,
     blobs: Blobs,
@@ -118,6 +120,7 @@ impl Node {
             skew: 0,
             fuse: None,
             submitted: BTreeMap::new(),
+            reading: BTreeMap::new(),
             extended: plan.faults.has(Fault::Context),
             blobs: Blobs::new(plan.rates.loss > 0),
             random: Random::new(plan.options.seed, &format!("node {machine}")),
@@ -169,6 +172,7 @@ impl Node {
     pub fn stop_core(&mut self) {
         self.process = None;
         self.executor.change_core();
+        self.reading.clear();
         let waiting = self.submitted.values().map(|(.., it)| it.clone());
         let waiting: Vec<_> = waiting.collect();
         self.inbox = Vec::from_iter((!waiting.is_empty()).then_some(Event::Submitted(waiting)));
@@ -231,6 +235,7 @@ impl Node {
         (self.process, self.fuse) = (None, None);
         self.inbox.clear();
         self.submitted.clear();
+        self.reading.clear();
         self.disk.set_fuse(None);
         if power {
             self.disk.lose_power(&mut self.random);
@@ -299,6 +304,17 @@ impl Node {
             }
         }
         proven
+    }
+
+    /// A client asks the gateway for an unordered read, with the call of this number.
+    pub fn read(&mut self, number: usize, call: &Call) {
+        let mut request = call.request.clone();
+        if self.extended {
+            request = request.with_context(vec![self.id().0]);
+        }
+        if self.reading.insert(request.id(), number).is_none() {
+            self.inbox.push(Event::Read(request));
+        }
     }
 
     fn time(&self, now: u64, booted: u64) -> Time {

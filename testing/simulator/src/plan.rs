@@ -260,6 +260,7 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     let drawn = Faults::ALL
         .without(Fault::Context)
         .without(Fault::Tentative)
+        .without(Fault::Reads)
         .without(Fault::Signatures);
     for fault in drawn.iter() {
         let per_mille = match fault {
@@ -288,6 +289,12 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     if misled || (early && options.allowed.has(Fault::Tentative)) {
         chosen = chosen.with(Fault::Tentative);
     }
+    let reads = chosen.has(Fault::Context) && Random::new(options.seed, "reads").chance(500);
+    if options.attack == Some(AttackKind::StaleReads)
+        || (reads && options.allowed.has(Fault::Reads))
+    {
+        chosen = chosen.with(Fault::Reads);
+    }
     if options.attack.is_some() {
         chosen = chosen.with(Fault::Liar);
     }
@@ -310,6 +317,9 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     }
     if faults.has(Fault::Tentative) && Random::new(options.seed, "misleading").chance(250) {
         drawn = AttackKind::PrepareAtOne;
+    }
+    if faults.has(Fault::Reads) && Random::new(options.seed, "read attack").chance(300) {
+        drawn = AttackKind::StaleReads;
     }
     let mut on_changes = Random::new(options.seed, "attack on changes");
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {

@@ -12,7 +12,7 @@ use crate::plan::Options;
 use crate::world::{CHANGES, CUTS, Report};
 
 /// Every kind of message.
-pub const MESSAGES: [&str; 14] = [
+pub const MESSAGES: [&str; 16] = [
     "REQUESTS",
     "PRE-PREPARE",
     "PREPARE",
@@ -27,6 +27,8 @@ pub const MESSAGES: [&str; 14] = [
     "WAITING",
     "ASK",
     "GIVE",
+    "READ",
+    "READ-RESULT",
 ];
 
 /// Every kind of answer that a client takes.
@@ -34,6 +36,15 @@ const ANSWERS: [&str; 5] = ["app", "verdict", "reused", "late", "gone"];
 
 /// What must occur in runs that reconfigure, besides each change and each cut.
 const AROUND_CHANGES: [&str; 4] = ["APPROVE", "approval withdrawn", "proof fetched", "sleeper"];
+
+/// What must occur in runs with unordered reads.
+const AROUND_READS: [&str; 5] = [
+    "read served",
+    "read ordered: unavailable",
+    "read ordered: stale",
+    "read ordered: unmatched",
+    "read ordered: timeout",
+];
 
 /// The share of runs in which everything must occur, in per cent, and how many runs it takes to
 /// judge that.
@@ -105,6 +116,11 @@ impl Tally {
         all.chain(changes.filter(|it| rare(it, runs("reconfigured"))))
             .chain(held.filter(|it| rare(it, runs(Fault::Tentative.name()))))
             .chain(forgeries.filter(|it| rare(it, runs(Fault::Signatures.name()))))
+            .chain(
+                AROUND_READS
+                    .into_iter()
+                    .filter(|it| rare(it, runs(Fault::Reads.name()))),
+            )
             .map(|name| (name.to_owned(), runs(name)))
             .collect()
     }

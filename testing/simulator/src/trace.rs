@@ -100,6 +100,13 @@ pub fn describe(frame: &Frame) -> String {
         Frame::Waiting(it) | Frame::Ask(Ask::Requests(it)) => names(it),
         Frame::Ask(it) => format!("{it:?}"),
         Frame::Give(it) => given(it),
+        Frame::Read(it) => format!("{} s{}", short(request_id(&it.request).0), it.sequence),
+        Frame::ReadResult(it) => {
+            let leaf = it
+                .signed
+                .map_or_else(|| "refused".to_owned(), |(leaf, _)| short(leaf));
+            format!("{} s{} {leaf}", short(it.id.0), it.sequence)
+        }
         Frame::Approve(it) => short(*it),
         Frame::State(_) | Frame::Blob(_) => String::new(),
     };

@@ -10,6 +10,7 @@ mod finish;
 mod happening;
 mod lie;
 mod links;
+mod reading;
 mod transition;
 mod watch;
 mod witness;
@@ -20,7 +21,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use byzantine_consensus::{Event, ReplicaId};
+use byzantine_consensus::{Event, ProvedRead, ReplicaId};
 use byzantine_evidence::Witness;
 use byzantine_proof::Chain;
 
@@ -162,6 +163,8 @@ struct World {
     ahead: bool,
     /// Frames that liars added.
     injected: usize,
+    /// The last read that a liar's gateway proved.
+    last_read: Option<ProvedRead>,
 }
 
 impl World {
@@ -204,6 +207,7 @@ impl World {
             days: 0,
             ahead: false,
             injected: 0,
+            last_read: None,
             witnesses: BTreeMap::new(),
             misjudged: None,
             places: Vec::new(),
@@ -306,6 +310,7 @@ impl World {
             Happening::Submit { call, gateway } => self.submit(call, gateway),
             Happening::Timeout { call } => self.time_out(call),
             Happening::Reply(reply) => self.reply(&reply),
+            Happening::ReadReply(reply) => self.read_reply(&reply),
             Happening::Disturb => self.disturb(),
             Happening::Administer => self.administer()?,
             Happening::Heal => self.heal()?,

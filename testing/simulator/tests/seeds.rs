@@ -63,3 +63,20 @@ fn a_single_provider_keeps_every_promise() {
     }
     assert!(kills > 50, "only {kills} kills");
 }
+
+#[test]
+fn unordered_reads_are_linearizable_under_attack() {
+    let (mut served, mut ordered) = (0, 0);
+    for seed in 0..20 {
+        let options = Options {
+            attack: AttackKind::parse("stale-reads"),
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        let count = |name| report.counts.get(name).copied().unwrap_or_default();
+        served += count("read served");
+        ordered += count("read ordered: unmatched");
+    }
+    assert!(served > 50 && ordered > 0, "{served} and {ordered}");
+}

@@ -153,7 +153,9 @@ class Call {
     try {
       const received = await within(timeoutMs, signal, (inner) => this.#send(gateway, inner))
       const answer = await this.#verify(gateway, received)
-      await log.admit(parseCheckpoint(answer.checkpoint), gateway, faultsOf(received.policy))
+      // An unordered read is in no log.
+      if (answer.checkpoint)
+        await log.admit(parseCheckpoint(answer.checkpoint), gateway, faultsOf(received.policy))
       return answer
     } catch (cause) {
       signal.throwIfAborted()
@@ -192,7 +194,11 @@ class Call {
     const onSignature = (signature) => this.#tell('signature', gateway, signature)
     this.#tell('answered', gateway)
     try {
-      const certified = await verify(policy, response, { request, proof, onSignature })
+      const certified = await (request.verify ?? verify)(policy, response, {
+        request,
+        proof,
+        onSignature,
+      })
       return { ...certified, gateway, key: request.key }
     } catch (error) {
       throw Object.assign(/** @type {Error} */ (error), { evidence: { response, proof } })
@@ -227,11 +233,15 @@ class Call {
 }
 
 /**
- * Loads the module that signs only if the client has an identity.
+ * Loads the module that signs, or the one for unordered reads, only if the client needs it.
  * @type {(settings: Settings, request: Outgoing) => Promise<Outgoing>}
  */
-const signed = async (settings, request) =>
-  settings.identity ? (await import('../identity/index.js')).sign(settings, request) : request
+const prepared = async (settings, request) =>
+  settings.identity
+    ? (await import('../identity/index.js')).sign(settings, request)
+    : settings.unorderedReads
+      ? (await import('../reads/index.js')).ask(request)
+      : request
 
 /**
  * Makes a call, and detects that a faulty gateway ordered another request under its random key.
@@ -244,7 +254,7 @@ export async function callWithOwnKey(client, request, signal) {
   const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
-    const answer = await new Call(client, await signed(client.settings, request)).run(lap, signal)
+    const answer = await new Call(client, await prepared(client.settings, request)).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +

@@ -21,6 +21,8 @@ import { policyFor } from './epochs.js'
  * @property {RequestCredentials} credentials
  * @property {string} [key] The caller's idempotency key.
  * @property {string} [expiry] The start of that key in a signed call, kept across redirects.
+ * @property {(response: Received) => string | undefined} [proofIn] Finds the proof of a read (§17).
+ * @property {typeof import('../verify.js').verify} [verify] Also accepts that proof.
  */
 
 /** @typedef {{ response: Received, proof?: string, policy: Policy }} Delivery */
@@ -101,7 +103,10 @@ export async function ask(client, gateway, request, signal) {
     },
   )
   const proof = await linkedProof(settings, gateway, response.headers, signal)
-  const [given = proof] = valuesOf(response.headers, 'byzantine-proof')
+  const [given = proof ?? request.proofIn?.(response)] = valuesOf(
+    response.headers,
+    'byzantine-proof',
+  )
   if (given === undefined) throw withoutProof(response)
   return { response, proof, policy: await policyFor(client, gateway, given, signal) }
 }
@@ -137,7 +142,7 @@ async function sizeRefusal(settings, gateway, length, signal) {
   const page = await exchange(settings, url, { signal }, MAX_SERVICE_BYTES).catch(() => undefined)
   const limit = page && tryTo(() => JSON.parse(fromUtf8(page.body)).maxBodyBytes)
   if (!Number.isInteger(limit) || length <= limit) return undefined
-  const message = `the gateway closed the connection, and accepts bodies of at most ${limit} bytes`
+  const message = `the gateway accepts bodies of at most ${limit} bytes`
   return new ByzantineError('E_NO_PROOF', message, { status: 413, refused: true })
 }
 

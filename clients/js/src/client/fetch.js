@@ -27,7 +27,7 @@ const USUAL_FIELDS = { accept: '*/*', 'accept-language': '*', 'user-agent': 'byz
 function targetAt(servers, url) {
   const { origin, pathname, search } = new URL(url)
   if (servers.includes(origin)) return pathname + search
-  throw new TypeError(`${origin} is not one of the client's servers, so it cannot be verified`)
+  throw new TypeError(`${origin} is not one of the client's servers`)
 }
 
 /**
@@ -84,7 +84,7 @@ export async function verifiedFetch(client, original) {
       return responseOf(request, answer, { url, redirected: redirects > 0 })
     }
     if (original.redirect === 'error' || redirects === MAX_REDIRECTS) {
-      throw new TypeError(`${url} exceeds the allowed number of redirects; try redirect: 'manual'`)
+      throw new TypeError(`${url} redirects too often; try redirect: 'manual'`)
     }
     request = await redirect(request, answer.status, nextTarget(client, new URL(location, url)))
   }

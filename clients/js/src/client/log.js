@@ -105,7 +105,7 @@ export class Log {
       })
     } catch {
       const denied = deniers.size > faults || deniers.size === servers.length
-      demand(denied, 'E_BUSY', 'no gateway has yet proven that the log extends the last checkpoint')
+      demand(denied, 'E_BUSY', 'no gateway has proven that the log extends the last checkpoint')
       throw rollback(trees)
     }
   }

@@ -8,6 +8,9 @@ import { Epochs } from './epochs.js'
 /** @import { Policy } from '../../byzantine.js' */
 /** @import { Context } from '../client/call.js' */
 
+/** The rest of a read proof is checked once its policy is known. */
+const READ_ORIGIN = /^byzantine-read\/v1\norigin ([!-~]{1,400})\n/
+
 /** @type {WeakMap<Context, Epochs>} */
 const followed = new WeakMap()
 
@@ -35,13 +38,14 @@ export async function restore(client) {
  * Returns the policy for a live response. A gateway that claims a later epoch must prove it.
  * @param {Context} client
  * @param {string} gateway
- * @param {string} proof Its text, or the value of `Byzantine-Proof`.
+ * @param {string} proof Its text, or the value of its header field.
  * @param {AbortSignal} signal
  * @returns {Promise<Policy>}
  */
 export async function livePolicy(client, gateway, proof, signal) {
   const text = tryTo(() => proofIn([['byzantine-proof', proof]])) ?? proof
-  const origin = tryTo(() => parseProof(text).checkpoint.origin) ?? ''
+  const origin =
+    tryTo(() => parseProof(text).checkpoint.origin) ?? READ_ORIGIN.exec(text)?.[1] ?? ''
   const [epochs, { fetch, onEpochs }] = [epochsOf(client), client.settings]
   try {
     await epochs.follow(origin, { gateway, fetch, signal })

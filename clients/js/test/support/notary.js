@@ -6,7 +6,7 @@ import { range } from './environment.js'
 const SERVICE = 'echo.test.example'
 const ORIGIN = `${SERVICE}/0-0123456789abcdef`
 const NOT_LISTED =
-  /^(sec-.*|host|connection|origin|referer|pragma|cache-control|accept-encoding|content-length)$/
+  /^(sec-.*|byzantine-.*|host|connection|origin|referer|pragma|cache-control|accept-encoding|content-length)$/
 const FIRST = ['authorization', 'content-type']
 
 const bytes = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part)))
@@ -157,8 +157,7 @@ export function requestDigests({
   return [first, ['request-fields', second, ...names].join(' ')]
 }
 
-/** Appends an answer, whose fields are sorted, to the log. */
-export function certify(log, request, { kind = 'app', status = 200, fields = [], body = '' }) {
+function leafAndBlock(log, request, { kind = 'app', status = 200, fields = [], body = '' }) {
   const [first, second] = requestDigests(request)
   const lines = fields.map((field) => field.join(': '))
   const block = text('byzantine-fields/v1', second, 'request-dropped', ...lines)
@@ -178,6 +177,24 @@ export function certify(log, request, { kind = 'app', status = 200, fields = [],
     `content ${Buffer.byteLength(body)} ${digest(body)}`,
     'state -',
   )
+  return { leaf, block, key, status, fields, body }
+}
+
+/** The answer to an unordered read, which leaves the log as it is. */
+export function signRead(log, request, answer) {
+  const { leaf, block, status, fields, body } = leafAndBlock(log, request, answer)
+  const { origin = ORIGIN, epoch = 0 } = log
+  const statement = bytes(text('byzantine-read/v1', origin, base64(sha256([0], leaf))))
+  const line = (key, i) => `signature ${i} ${base64(sign(null, statement, key.secret))}`
+  const head = ['byzantine-read/v1', `origin ${origin}`, `extra ${base64(leaf, '\n', block)}`]
+  const proof = text(...head, ...cosigners(origin, epoch).map(line).slice(1))
+  const field = ['byzantine-read-proof', `%"${proof.replaceAll('\n', '%0a')}"`]
+  return { status, fields: [...fields, field], body }
+}
+
+/** Appends an answer, whose fields are sorted, to the log. */
+export function certify(log, request, answer) {
+  const { leaf, block, key, status, fields, body } = leafAndBlock(log, request, answer)
   log.push(sha256([0], leaf))
   const proof = proofOfLast(log, base64(leaf, '\n', block))
   const link = `/.well-known/byzantine/proof/${key.toString('hex')}/${sha256(leaf).toString('hex')}`

@@ -22,6 +22,13 @@ export function legacyVectors() {
   return [...names.map((name) => read(`legacy/${name}`)), ...edges].map((text) => JSON.parse(text))
 }
 
+/** The vectors of unordered reads (§17). */
+export const readVectors = () =>
+  read('reads.jsonl')
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line))
+
 export const expected = ({ expect, certified }) => (expect === 'verified' ? certified : expect)
 
 /** What is certified, or the error's name. It uses nothing outside, so a browser can run it. */

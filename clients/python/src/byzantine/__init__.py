@@ -16,7 +16,7 @@ from ._request import OwnRequest
 from ._response import ReceivedResponse
 from ._transport import AsyncTransport
 from ._tree import Checkpoint
-from ._verify import Verified, VerifiedLegacy, verify, verify_saved
+from ._verify import Verified, VerifiedLegacy, VerifiedRead, verify, verify_read, verify_saved
 
 __all__ = [
     "AsyncTransport",
@@ -38,7 +38,9 @@ __all__ = [
     "VerificationError",
     "Verified",
     "VerifiedLegacy",
+    "VerifiedRead",
     "receipt",
     "verify",
+    "verify_read",
     "verify_saved",
 ]

@@ -33,6 +33,7 @@ class Transport(httpx.BaseTransport):
         wire: httpx.AsyncBaseTransport | None = None,
         epochs: Epochs | None = None,
         identity: Ed25519PrivateKey | None = None,
+        unordered_reads: bool = False,
     ) -> None:
         self._inner = AsyncTransport(
             servers,
@@ -42,6 +43,7 @@ class Transport(httpx.BaseTransport):
             wire=wire,
             epochs=epochs,
             identity=identity,
+            unordered_reads=unordered_reads,
         )
         self._lock = threading.Lock()
         self._worker: Worker | None = None

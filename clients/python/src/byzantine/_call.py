@@ -11,12 +11,13 @@ from ._errors import KeyTaken, NoAnswer, RequestRefused, VerificationError
 from ._gateways import Lie
 from ._policy import Policy
 from ._race import Refused, Unavailable
+from ._read import READ_FIELD, SAFE_METHODS, asks_for_read, has_read_proof
 from ._redirect import headers_of
 from ._refusal import STATUSES, Refusal
 from ._request import OwnRequest, parse_key, quote_key
 from ._response import ReceivedResponse
 from ._signing import Signer, expiring_key
-from ._verify import Verified, verify
+from ._verify import Verified, verify, verify_read
 from ._wire import to_fields, to_headers
 
 EXTENSION = "byzantine"
@@ -47,9 +48,15 @@ def receipt(response: httpx.Response) -> Receipt:
 
 
 class Call:
-    def __init__(self, request: httpx.Request, signer: Signer | None = None) -> None:
+    def __init__(
+        self, request: httpx.Request, signer: Signer | None = None, *, unordered: bool = False
+    ) -> None:
         headers = headers_of(request)
         given = headers.get("idempotency-key")
+        headers.pop(READ_FIELD, None)
+        # A caller's key may have been sent before, and asks for that response.
+        if unordered and given is None and signer is None and request.method in SAFE_METHODS:
+            headers[READ_FIELD] = "1"
         fresh = expiring_key() if signer else secrets.token_hex(16)
         key = fresh if given is None else parse_key(given)
         self.key = quote_key(key)
@@ -62,7 +69,10 @@ class Call:
     def judge(
         self, policy: Policy, server: str, response: ReceivedResponse, proof: str | None
     ) -> Receipt:
+        is_read = asks_for_read(self.request) and has_read_proof(response.headers)
         try:
+            if is_read:
+                return Receipt(server, self.request, verify_read(policy, response, self.request))
             verified = verify(policy, response, self.request, proof=proof)
         except VerificationError as error:
             if error.code == "E_NO_PROOF" and response.status >= 400:

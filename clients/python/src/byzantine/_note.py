@@ -46,18 +46,12 @@ class Note:
 
     def check(self, policy: Policy) -> tuple[int, ...]:
         """The replicas that signed, if they are exactly a quorum."""
-        if self.checkpoint.origin != policy.origin:
-            reason = f"the proof is for {self.checkpoint.origin}, the policy for {policy.origin}"
-            raise VerificationError("E_ORIGIN", f"{reason}; check the address and the policy")
+        check_origin(policy, self.checkpoint.origin)
         log, *others = self.signatures
         with failing_as("E_SIGNATURE"):
             self._check_log(policy.log, log)
             signers = [self._signer(policy, line) for line in others]
-        known = sorted({signer for signer in signers if signer is not None})
-        if signers != known or len(known) != policy.quorum:
-            reason = f"exactly {policy.quorum} replicas must sign, in ascending order"
-            raise VerificationError("E_QUORUM", f"{reason}; {known} did, in {len(others)} lines")
-        return tuple(known)
+        return check_quorum(policy, signers)
 
     def _check_log(self, key: VerifierKey, line: SignatureLine) -> None:
         valid = line.belongs_to(key) and key.verifies(line.signature, str(self.checkpoint))
@@ -71,3 +65,18 @@ class Note:
                 require(valid and time <= MAX_DECIMAL, f"replica {replica}'s signature is invalid")
                 return replica
         return None
+
+
+def check_origin(policy: Policy, origin: str) -> None:
+    if origin != policy.origin:
+        reason = f"the proof is for {origin}, the policy for {policy.origin}"
+        raise VerificationError("E_ORIGIN", f"{reason}; check the address and the policy")
+
+
+def check_quorum(policy: Policy, signers: list[int | None]) -> tuple[int, ...]:
+    """`signers` has `None` for each line of an unknown key."""
+    known = sorted({signer for signer in signers if signer is not None})
+    if signers != known or len(known) != policy.quorum:
+        reason = f"exactly {policy.quorum} replicas must sign, in ascending order"
+        raise VerificationError("E_QUORUM", f"{reason}; {known} did, in {len(signers)} lines")
+    return tuple(known)

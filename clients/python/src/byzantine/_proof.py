@@ -33,22 +33,28 @@ class Proof:
     def parse(cls, text: str) -> Self:
         require(len(text.encode()) <= MAX_PROOF_BYTES, f"the proof exceeds {MAX_PROOF_BYTES} bytes")
         extra, index, hashes, note = match(FORM, text, "a tlog-proof").groups()
-        leaf, parted, block = from_base64(extra).decode().partition("\n\n")
-        require(parted, "`extra` is not a leaf, an empty line and a field block")
+        leaf, block = split_extra(extra)
         path = tuple(map(digest, lines(hashes)))
-        return cls(leaf + "\n", block, decimal(index), path, Note.parse(note))
+        return cls(leaf, block, decimal(index), path, Note.parse(note))
 
 
-def from_header(headers: Fields) -> str:
-    found = values(headers, "byzantine-proof")
+def split_extra(extra: str) -> tuple[str, str]:
+    """The leaf and the field block."""
+    leaf, parted, block = from_base64(extra).decode().partition("\n\n")
+    require(parted, "`extra` is not a leaf, an empty line and a field block")
+    return leaf + "\n", block
+
+
+def from_header(headers: Fields, name: str = "Byzantine-Proof") -> str:
+    found = values(headers, name.lower())
     if not found:
         link = linked_path(headers)
         reason = f"fetch the proof from {link}" if link else "the response has no proof"
         raise VerificationError("E_NO_PROOF", reason)
-    require(len(found) == 1, "Byzantine-Proof is repeated")
-    require(len(found[0]) <= MAX_HEADER_BYTES, f"Byzantine-Proof exceeds {MAX_HEADER_BYTES} bytes")
+    require(len(found) == 1, f"{name} is repeated")
+    require(len(found[0]) <= MAX_HEADER_BYTES, f"{name} exceeds {MAX_HEADER_BYTES} bytes")
     text = unquote(found[0][2:-1])
-    require(to_header(text) == found[0], "Byzantine-Proof is not a canonical Display String")
+    require(to_header(text) == found[0], f"{name} is not a canonical Display String")
     return text
 
 

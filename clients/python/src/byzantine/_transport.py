@@ -16,19 +16,18 @@ from ._history import History
 from ._policy import Policy
 from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
+from ._read import SAFE_METHODS
 from ._redirect import prepare_next
 from ._refusal import agreed, is_final, size_refusal
 from ._response import ReceivedResponse
 from ._signing import Signer
 from ._text import require
 from ._tree import Checkpoint
-from ._verify import certified_length
+from ._verify import VerifiedRead, certified_length
 from ._wire import exchange, page
 
 # Seconds. Half of the shortest time for which a service may remember a key.
 DEADLINE = 30.0
-
-SAFE_METHODS = ("GET", "HEAD")
 
 # No limit on connections: a silent gateway could hold them all.
 LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
@@ -45,6 +44,8 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         wire: The underlying transport, for certificates, a proxy or HTTP/2.
         epochs: The reconfigurations that are known, and their file. Default: `Epochs(policy)`.
         identity: Signs every request. The service must have `http.clientSignatures` on.
+        unordered_reads: Asks for GET and HEAD requests to be answered without ordering, unless they
+            are signed or have your own key. Such a response is as current, but is in no log.
     """
 
     def __init__(
@@ -57,12 +58,14 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         wire: httpx.AsyncBaseTransport | None = None,
         epochs: Epochs | None = None,
         identity: Ed25519PrivateKey | None = None,
+        unordered_reads: bool = False,
     ) -> None:
         self._gateways = Gateways(servers)
         self._epochs = epochs or Epochs(policy)
         require(self._epochs.find(policy.origin) == policy, "`epochs` has another policy")
         self._signer = None if identity is None else Signer(identity, policy.origin)
         self._deadline = deadline
+        self._unordered_reads = unordered_reads
         self._wire = wire or httpx.AsyncHTTPTransport(limits=LIMITS)
         self._history = History(self._epochs, self._wire, seen)
 
@@ -101,10 +104,11 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _call(
         self, request: httpx.Request, servers: list[str], deadline: float
     ) -> httpx.Response:
-        call = Call(request, self._signer)
+        call = Call(request, self._signer, unordered=self._unordered_reads)
         receipt = await self._answer(call, servers, self._patience(request, len(servers)), deadline)
         winner_first = sorted(servers, key=lambda server: server != receipt.server)
-        await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
+        if not isinstance(receipt.verified, VerifiedRead):
+            await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
         response = call.response(receipt)
         prepare_next(request, response, self._is_own, signed=self._signer is not None)
         return response

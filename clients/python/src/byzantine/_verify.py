@@ -11,6 +11,7 @@ from ._leaf import LEGACY_START, Leaf
 from ._legacy import LegacyBlock, LegacyLeaf, check_legacy_request
 from ._policy import Policy
 from ._proof import Proof, from_header, link_to
+from ._read import READ_PROOF_FIELD, ReadProof, asks_for_read, has_read_proof
 from ._request import OwnRequest, check_key, check_request
 from ._response import ReceivedResponse, check_body, check_fields
 from ._text import require, sha256
@@ -44,6 +45,11 @@ class _Certified(Generic[AnyLeaf]):
 @dataclass(frozen=True)
 class Verified(_Certified[Leaf]):
     """The parts of a response that a quorum certified."""
+
+
+@dataclass(frozen=True)
+class VerifiedRead(Verified):
+    """An unordered read. It is in no log: `position` is -1, and `checkpoint` is the empty log."""
 
 
 @dataclass(frozen=True)
@@ -126,6 +132,38 @@ def verify_saved(
     )
 
 
+def verify_read(
+    policy: Policy,
+    response: ReceivedResponse,
+    request: OwnRequest | None,
+    *,
+    proof: str | None = None,
+    max_age_ms: int | None = None,
+    now_ms: int | None = None,
+) -> VerifiedRead:
+    """Like `verify`, for a response with `Byzantine-Read-Proof` (§17).
+
+    `request` must be a GET or HEAD with `Byzantine-Read: 1` and a key that was never sent before.
+    """
+    if request is None or not asks_for_read(request):
+        raise VerificationError("E_NO_PROOF", "no unordered read was asked for")
+    text, parsed = _unordered_proof(response, proof)
+    signers = parsed.check(policy)
+    with failing_as("E_LEAF"):
+        leaf = Leaf.parse(parsed.leaf)
+        require(leaf.service == policy.service, f"the leaf is for another service, {leaf.service}")
+    with failing_as("E_FIELDS"):
+        require(sha256(parsed.block) == leaf.fields, "the field block is not the certified one")
+        block = FieldBlock.parse(parsed.block)
+    freshness, unchecked = _check_asked(
+        request, response, leaf, lambda own, key: check_request(own, key, leaf.request, block)
+    )
+    body = _check_answered(response, leaf, link_to(leaf), block.fields)
+    _check_age(leaf, max_age_ms, now_ms)
+    empty = Checkpoint(policy.origin, 0, sha256(b""))
+    return VerifiedRead(leaf, block.fields, body, text, -1, empty, signers, freshness, unchecked)
+
+
 def certified_length(policy: Policy, response: ReceivedResponse, proof: str | None) -> int:
     """The length of the body that a quorum certified in a proof, whichever request it is for."""
     _, parsed = _read_proof(response, proof)
@@ -138,7 +176,15 @@ def certified_length(policy: Policy, response: ReceivedResponse, proof: str | No
 
 def claimed_origin(response: ReceivedResponse, proof: str | None) -> str:
     """The origin that a proof names. Nothing is verified."""
+    if proof is None and has_read_proof(response.headers):
+        return _unordered_proof(response, None)[1].origin
     return _read_proof(response, proof)[1].note.checkpoint.origin
+
+
+def _unordered_proof(response: ReceivedResponse, proof: str | None) -> tuple[str, ReadProof]:
+    with failing_as("E_PROOF_FORMAT"):
+        text = from_header(response.headers, READ_PROOF_FIELD) if proof is None else proof
+        return text, ReadProof.parse(text)
 
 
 def _read_proof(response: ReceivedResponse, proof: str | None) -> tuple[str, Proof]:

@@ -240,6 +240,7 @@ impl Replica {
             self.requests.committed(&self.cx, &whole.batch, with_leaf);
             self.run(execution);
             self.answers.start(&self.cx, Run { whole, items, leaf });
+            self.start_reads();
         }
         Ok(())
     }

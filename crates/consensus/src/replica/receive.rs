@@ -43,6 +43,8 @@ impl Replica {
             Event::Disconnected(member) => self.peers.disconnected(member),
             Event::ShuttingDown if self.cx.is_primary() => self.hand_over(),
             Event::ShuttingDown | Event::Renew => {}
+            Event::Read(request) => self.on_own_read(&request, world),
+            Event::WasRead(ticket, outcome) => self.reads.on_outcome(ticket, outcome),
             Event::Approve(text) => {
                 self.succession.approve(text);
                 self.announce_approval();
@@ -89,6 +91,8 @@ impl Replica {
             Frame::NewView(signed) if self.views.may_enter(cx, &signed)? => self.enter_view(signed),
             Frame::Status(status) => self.on_status(from, status),
             Frame::Approve(digest) => self.succession.on_approve(cx, from, digest),
+            Frame::Read(read) => self.on_read(from, &read, world)?,
+            Frame::ReadResult(result) => self.reads.on_result(from, result),
             Frame::Waiting(ids) => self.on_waiting(from, ids),
             Frame::Ask(ask) => self.on_ask(from, ask, world)?,
             Frame::Give(give) => self.on_give(from, give, world)?,
@@ -334,6 +338,6 @@ fn is_here(blob: Option<Blob>, holder: ReplicaId, world: &mut dyn World) -> bool
 }
 
 /// Rule 1: decodes a request, if it has a form that this service orders.
-fn admitted(bytes: &Bytes, world: &dyn World) -> Option<KnownRequest> {
+pub(super) fn admitted(bytes: &Bytes, world: &dyn World) -> Option<KnownRequest> {
     KnownRequest::parse(bytes).filter(|it| !it.extended || world.takes_extended_requests())
 }

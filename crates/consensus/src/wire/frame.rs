@@ -4,13 +4,14 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 
 use crate::limits::{
-    BATCH_REQUESTS, GIVE_BYTES, LIST_FRAME, NAMES, NEW_VIEW_FRAME, PROMISE_FRAME, SEQUENCES,
-    VIEW_CHANGE_FRAME, VOTE_FRAME,
+    BATCH_REQUESTS, GIVE_BYTES, LIST_FRAME, NAMES, NEW_VIEW_FRAME, PROMISE_FRAME, READ_BYTES,
+    SEQUENCES, VIEW_CHANGE_FRAME, VOTE_FRAME,
 };
 use crate::{
     Answer, Attestation, Batch, BatchId, Blob, CheckpointCertificate, Digest, KnownRequest,
-    NewView, Prepared, Promise, ReplicaId, RequestId, ResultVote, Results, Sequence, Signed,
-    Status, Suspicion, Suspicions, UnixMillis, ViewChange, Vote, at_most, request_id,
+    NewView, Prepared, Promise, Read, ReadResult, ReplicaId, RequestId, ResultVote, Results,
+    Sequence, Signed, Status, Suspicion, Suspicions, UnixMillis, ViewChange, Vote, at_most,
+    request_id,
 };
 
 /// The leaves of a whole window.
@@ -55,6 +56,10 @@ pub enum Frame {
     Blob(Bytes),
     /// The sender approves the successor whose text has this digest.
     Approve(Digest),
+    /// The sender's client wants a response without ordering.
+    Read(Read),
+    /// The sender's signature on that response, or its refusal.
+    ReadResult(ReadResult),
 }
 
 impl Frame {
@@ -67,7 +72,8 @@ impl Frame {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         // The first byte is the variant's place above. The link bounds kinds 12 to 15.
         let longest = match bytes.first()? {
-            0..=4 | 16 => VOTE_FRAME,
+            0..=4 | 16 | 18 => VOTE_FRAME,
+            17 => READ_BYTES + VOTE_FRAME,
             5..=7 => LIST_FRAME,
             8 => PROMISE_FRAME,
             9 => VIEW_CHANGE_FRAME,

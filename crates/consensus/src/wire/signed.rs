@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::{
-    Chain, Checkpoint, Configuration, Cosignature, Origin, SecretKey, Signature,
+    Chain, Checkpoint, Configuration, Cosignature, Origin, SecretKey, Signature, read_statement,
 };
 
 use crate::{Digest, Ending, Membership, Rejection, ReplicaId, Result, Sequence, ensure};
@@ -24,6 +24,8 @@ pub enum Subject {
     Message(Digest),
     /// For clients: a tree, and its agreed time in seconds. (C2SP tlog-cosignature)
     Checkpoint(TreeHead, u64),
+    /// For clients: the hash of the leaf of an unordered read.
+    Read(Digest),
 }
 
 /// The size and the root of a tree. (RFC 9162 §4.9)
@@ -218,6 +220,15 @@ impl Members {
         Cosignature::new(time_seconds, self.authority.sign(subject))
     }
 
+    /// Rule 52: signs the leaf of an unordered read with the authority's key.
+    pub fn sign_read(&self, leaf: Digest) -> Signature {
+        self.authority.sign(Subject::Read(leaf))
+    }
+
+    pub(crate) fn has_signed_read(&self, by: ReplicaId, leaf: Digest, it: &Signature) -> bool {
+        self.authority.verify(by, Subject::Read(leaf), it)
+    }
+
     pub(crate) fn check_cosigned(&self, by: ReplicaId, tree: TreeHead, it: &Cosignature) -> Result {
         let subject = Subject::Checkpoint(tree, it.time_seconds);
         let valid = self.authority.verify(by, subject, &it.signature);
@@ -255,6 +266,10 @@ impl Authority for Keys {
             Subject::Checkpoint(tree, time) => {
                 Cosignature::cosign(&self.cosigner, &self.checkpoint(tree), time).signature
             }
+            Subject::Read(leaf) => {
+                let statement = read_statement(self.membership.origin(), leaf);
+                self.cosigner.sign(statement.as_bytes())
+            }
         }
     }
 
@@ -263,6 +278,12 @@ impl Authority for Keys {
             Subject::Message(digest) => member.vote.verify_strict(digest.as_bytes(), signature),
             Subject::Checkpoint(tree, time) => {
                 Cosignature::new(time, *signature).verify(&member.cosigner, &self.checkpoint(tree))
+            }
+            Subject::Read(leaf) => {
+                let statement = read_statement(self.membership.origin(), leaf);
+                member
+                    .cosigner
+                    .verify_strict(statement.as_bytes(), signature)
             }
         });
         matches!(checked, Some(Ok(())))

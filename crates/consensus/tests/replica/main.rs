@@ -13,6 +13,7 @@ mod following;
 mod group;
 mod ordering;
 mod proofs;
+mod reads;
 mod reconfiguring;
 mod recorded;
 mod requests;

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use byzantine_consensus::limits::{
     BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, GATEWAY_BYTES, GIVE_BYTES, INLINE_BYTES, NAMES,
-    PROMISE_BYTES, PROMISE_FRAME, SEQUENCES, frame_bytes, operation_bytes,
+    PROMISE_BYTES, PROMISE_FRAME, READ_BYTES, SEQUENCES, frame_bytes, operation_bytes,
 };
 use byzantine_consensus::{
     Abstention, Answer, Ask, Attestation, Batch, Blob, Body, Certificate, CheckpointCertificate,
     Content, Entries, Entry, Evidence, Frame, Give, NewView, Prepared, Promise, PromisedAnswer,
-    Record, ReplicaId, Request, RequestId, Resolution, ResultVote, Results, Sequence, Signed,
-    Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
+    Read, ReadResult, Record, ReplicaId, Request, RequestId, Resolution, ResultVote, Results,
+    Sequence, Signed, Status, Submitted, Suspicion, Suspicions, UnixMillis, View, ViewChange, Vote,
 };
 use byzantine_proof::{
     Cosignature, MAX_CONFIGURATION_BYTES, MAX_MEMBERS, Reconfiguration, Signature,
@@ -256,6 +256,15 @@ impl Form {
             Frame::State(self.text(GIVE_BYTES)),
             Frame::Blob(self.text(BLOB_BYTES)),
             Frame::Approve(digest(9)),
+            Frame::Read(Read {
+                sequence: SEQUENCE,
+                request: self.text(READ_BYTES),
+            }),
+            Frame::ReadResult(ReadResult {
+                id: RequestId(digest(9)),
+                sequence: SEQUENCE,
+                signed: Some((digest(8), COSIGNATURE.signature)),
+            }),
         ];
         [
             &messages[..],

@@ -18,6 +18,7 @@ mod hostile;
 mod legacy;
 mod mutations;
 mod policies;
+mod reads;
 mod request_digests;
 mod saved_files;
 mod service;

@@ -5,8 +5,9 @@ use std::path::Path;
 
 use byzantine_consensus::limits::{
     BATCH_BYTES, BATCH_REQUESTS, BLOB_BYTES, BODY_BYTES as LONGEST_BODY, EXTENDED_FIELD_BYTES,
-    EXTENDED_REQUEST_BYTES, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME, PROMISE_FRAME,
-    REQUEST_BYTES, SEQUENCES, UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
+    EXTENDED_REQUEST_BYTES, GATEWAY_READS, GATEWAY_REQUESTS, HELD_BYTES, INLINE_BYTES, LIST_FRAME,
+    PROMISE_FRAME, READ_BYTES, READ_RESPONSE_BYTES, REQUEST_BYTES, SEQUENCES,
+    UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
 use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
 
@@ -155,9 +156,23 @@ fn page() -> String {
         + &streaming()
         + &backpressure()
         + &others()
+        + &reads()
         + &reconfiguration()
         + &evidence()
         + &directories()
+}
+
+fn reads() -> String {
+    format!(
+        "\n## Unordered reads\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | [unordered reads](../guides/unordered-reads.md) in progress at one gateway | {GATEWAY_READS} | further ones are ordered |\n\
+         | the request: method, target, header fields and key | {} KiB | it is ordered |\n\
+         | the response body | {} KiB | the request is ordered |\n\n\
+         If every gateway has that many reads of the largest size, each of four sidecars holds up to {:.0} MB more.\n",
+        READ_BYTES >> 10,
+        READ_RESPONSE_BYTES >> 10,
+        megabytes(REPLICAS * GATEWAY_READS * (READ_BYTES + READ_RESPONSE_BYTES)),
+    )
 }
 
 fn evidence() -> String {

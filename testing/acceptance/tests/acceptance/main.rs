@@ -25,6 +25,7 @@ mod projects;
 mod proxy;
 mod quirks;
 mod randomness;
+mod reads;
 mod reconfiguration;
 mod run_switch;
 mod saving;

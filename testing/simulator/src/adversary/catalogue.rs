@@ -7,6 +7,7 @@ use super::hoard_certificates::hoard_certificates;
 use super::near_valid::near_valid;
 use super::prepare_at_one::prepare_at_one;
 use super::spoiled_requests::spoiled_requests;
+use super::stale_reads::stale_reads;
 use super::unasked::unasked;
 use super::{
     Attack, answers, noise, proposals, requests, resolutions, successors, views, votes, withheld,
@@ -111,6 +112,7 @@ catalogue! {
     VaryContext "vary-context" requests::vary_context();
     ForgeClient "forge-client" forge_client();
     PrepareAtOne "prepare-at-one" prepare_at_one();
+    StaleReads "stale-reads" stale_reads();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

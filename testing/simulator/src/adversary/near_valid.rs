@@ -36,6 +36,13 @@ fn mutate(frame: &mut Frame, random: &mut Random) {
         (Frame::Promise(it), _) => shift(&mut it.body.sequence.0),
         (Frame::Status(it), 0) => shift(&mut it.view.0),
         (Frame::Status(it), _) => shift(&mut it.certified.0),
+        (Frame::Read(it), _) => shift(&mut it.sequence.0),
+        (Frame::ReadResult(it), 0) => shift(&mut it.sequence.0),
+        (Frame::ReadResult(it), _) => {
+            it.signed = it
+                .signed
+                .map(|(leaf, made)| (Digest::of(leaf.as_bytes()), made));
+        }
         (Frame::Approve(it), _) => *it = Digest::of(it.as_bytes()),
         _ => {}
     }

@@ -49,7 +49,7 @@ fn is_the_banks(settled: &SettledAnswer, bank: &Bank, odd_apps: bool) -> Result<
 }
 
 fn is_in_the_log(call: &Call, log: &[Rc<Settled>]) -> Result<(), Violation> {
-    let Some(returned) = &call.returned else {
+    let Some(returned) = call.returned.as_ref().filter(|it| it.read_at.is_none()) else {
         return Ok(());
     };
     let settled = log.get(log.partition_point(|it| it.size <= returned.position));

@@ -4,7 +4,8 @@
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
     BatchId, Blob, Certified, Digest, Dropped, Entries, Event, Execution, Found, Frame, Notice,
-    Outcome, Recipients, Record, ReplicaId, Request, RequestId, Sequence, Stopped, World,
+    Outcome, ReadCall, ReadEnd, Recipients, Record, ReplicaId, Request, RequestId, Sequence,
+    Stopped, World,
 };
 use byzantine_proof::ClientSignature;
 
@@ -28,6 +29,8 @@ pub struct Turn {
     pub started: Vec<BatchId>,
     pub notices: Vec<Notice>,
     pub replies: Vec<Reply>,
+    /// The unordered reads that ended, by the number of their call.
+    pub reads: Vec<(usize, ReadEnd)>,
     pub ended: Option<Ended>,
 }
 
@@ -183,6 +186,19 @@ impl World for Surroundings<'_> {
         kept.map_err(|broken| self.end(Ended::Broken(broken)))?;
         self.answer_from(first);
         Ok(())
+    }
+
+    fn serves_read(&self, request: &Request) -> bool {
+        request.target.starts_with("/balance/")
+    }
+
+    fn read(&mut self, call: ReadCall) {
+        self.node.executor.reads.push(call);
+    }
+
+    fn end_read(&mut self, id: RequestId, end: ReadEnd) {
+        let call = self.node.reading.remove(&id);
+        self.turn.reads.extend(call.map(|call| (call, end)));
     }
 
     fn tell(&mut self, notice: Notice) {

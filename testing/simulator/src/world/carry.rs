@@ -20,6 +20,7 @@ impl World {
         for reply in turn.replies.drain(..) {
             self.answer(slot, reply, delay);
         }
+        self.end_reads(slot, turn, delay);
         let speak = if self.lies(slot) {
             Self::speak_falsely
         } else {
@@ -92,6 +93,7 @@ impl World {
         });
         if self.lies(to) {
             self.heard.hear(&frame);
+            self.vouch(to, from, &frame);
         }
         let frame = Rc::unwrap_or_clone(frame);
         self.input(to, Event::Received { from, frame });
@@ -100,7 +102,8 @@ impl World {
     /// Sets the app to work, if there is something to run.
     pub(super) fn start_app(&mut self, slot: usize) {
         let place = &mut self.places[slot];
-        if !place.running && place.node.executor.has_work() {
+        let executor = &place.node.executor;
+        if !place.running && (executor.has_work() || !executor.reads.is_empty()) {
             place.running = true;
             let instance = place.node.instance;
             let time = self.random.between(20, self.plan.app_time);
@@ -109,8 +112,14 @@ impl World {
     }
 
     pub(super) fn run_app(&mut self, slot: usize) -> Result<(), Violation> {
+        for outcome in self.places[slot].node.executor.run_reads() {
+            self.input(slot, outcome);
+        }
         let place = &mut self.places[slot];
         place.running = false;
+        if !place.node.executor.has_work() {
+            return Ok(());
+        }
         if let Some(offer) = place.node.executor.due_offer() {
             let (id, sequence) = (place.node.id(), offer.sequence);
             if place.node.executor.run_tentatively(offer) {
@@ -178,6 +187,14 @@ impl World {
     }
 
     pub(super) fn submit(&mut self, call: usize, gateway: usize) {
+        if self.clients.calls[call].unordered {
+            self.read(call, gateway);
+        } else {
+            self.order(call, gateway);
+        }
+    }
+
+    pub(super) fn order(&mut self, call: usize, gateway: usize) {
         let (call, node) = (&self.clients.calls[call], &mut self.places[gateway].node);
         let (client, id, request) = (call.client, call.id, &call.request);
         self.trace.line(self.now, || {
@@ -221,6 +238,10 @@ impl World {
         self.trace.line(self.now, || {
             format!("c{client} <- {:.6}: {believed:?}", reply.id.0.to_string())
         });
+        self.after_reply(client, believed);
+    }
+
+    pub(super) fn after_reply(&mut self, client: usize, believed: Result<&'static str, Disbelief>) {
         match believed {
             Ok(kind) => {
                 self.trace.count(kind);

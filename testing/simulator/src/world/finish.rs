@@ -4,7 +4,9 @@ use byzantine_consensus::{Abstention, Replica, Standing};
 
 use super::disturb::DAY;
 use super::{HEALED_LIMIT, Happening, Report, World};
-use crate::check::{Violation, judged_rightly, linearizable, rebuild, stands_at, witness};
+use crate::check::{
+    Violation, judged_rightly, linearizable, place_reads, rebuild, stands_at, witness,
+};
 use crate::fault::Fault;
 use crate::node::{Node, wall_clock};
 use crate::plan::{MILLISECOND, SECOND};
@@ -209,6 +211,7 @@ impl World {
         if signed.forged > 0 {
             self.trace.count("forgery ordered");
         }
+        place_reads(&log, &mut self.clients.calls)?;
         let (bank, runs) = witness(&log, &self.clients.calls, self.checks.odd_apps)?;
         if runs.values().any(|places| places.len() > 1) {
             self.trace.count("ran anew");

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use byzantine_consensus::Frame;
 
-use crate::client::Reply;
+use crate::client::{ReadReply, Reply};
 
 #[derive(Debug)]
 pub(super) enum Happening {
@@ -19,6 +19,7 @@ pub(super) enum Happening {
     Submit { call: usize, gateway: usize },
     Timeout { call: usize },
     Reply(Box<Reply>),
+    ReadReply(Box<ReadReply>),
     Disturb,
     Administer,
     Heal,
@@ -50,6 +51,7 @@ impl Happening {
             Self::Disturb => [10, 0],
             Self::Heal => [11, 0],
             Self::Administer => [12, 0],
+            Self::ReadReply(reply) => [20, reply.call],
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use byzantine_consensus::{
     Answer, Disagreement, Event, Execution, ExecutionItem, Held, Judgement, Outcome, Place,
-    PromisedAnswer, Request, RequestId, Sequence, VerdictWriter,
+    PromisedAnswer, ReadCall, Request, RequestId, Sequence, VerdictWriter,
 };
 use byzantine_proof::{Digest, FieldBlock, LeafKind, RequestFields, ResponseLeaf};
 
@@ -26,6 +26,7 @@ pub struct App {
     /// When its last call ends.
     pub(super) clock: Duration,
     queue: VecDeque<Execution>,
+    pub(super) reads: Vec<ReadCall>,
     /// The last sequence that the present process gave it.
     given: Sequence,
 }
@@ -57,6 +58,7 @@ impl App {
     pub(super) fn disconnect(&mut self) {
         self.held = None;
         self.queue.clear();
+        self.reads.clear();
         self.given = Sequence(0);
     }
 
@@ -64,6 +66,10 @@ impl App {
     pub(super) fn run_next(&mut self, id: usize, now: Duration) -> Option<Event> {
         self.clock = self.clock.max(now);
         while !self.paused {
+            let calls = self.calls.len() as u64;
+            if let Some(due) = self.reads.iter().position(|it| it.calls <= calls) {
+                return Some(self.read(due));
+            }
             let execution = self.queue.pop_front()?;
             let (items, started) = (execution.items.iter(), self.clock);
             let mut outcomes = items.map(|it| self.outcome(id, it.place, it)).collect();
@@ -79,6 +85,15 @@ impl App {
             }
         }
         None
+    }
+
+    /// Answers a waiting read with the parity of the calls before it, unless it has executed more.
+    pub fn read(&mut self, position: usize) -> Event {
+        let call = self.reads.remove(position);
+        let content = (call.calls % 2 + u64::from(self.odd)).to_string();
+        let answer = answer(call.place, &call.request, LeafKind::App, 200, content);
+        let passed = call.calls < self.calls.len() as u64;
+        Event::WasRead(call.ticket, (!passed).then_some(answer))
     }
 
     fn outcome(&mut self, id: usize, place: Place, item: &ExecutionItem) -> Outcome {

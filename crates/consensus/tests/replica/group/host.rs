@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{
-    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Outcome, Recipients, Record,
-    Recovered, ReplicaId, Request, RequestId, Sequence, Stopped, World,
+    Blob, Certified, Digest, Entries, Execution, Found, Frame, Notice, Outcome, ReadCall, ReadEnd,
+    Recipients, Record, Recovered, ReplicaId, Request, RequestId, Sequence, Stopped, World,
 };
 
 use super::app::App;
@@ -28,6 +28,8 @@ pub struct Host {
     pub harmless: Option<&'static str>,
     /// What it gives as the outcomes of any certified sequence.
     pub remembered: Option<Vec<Outcome>>,
+    /// How its gateway's unordered reads have ended.
+    pub reads: Vec<ReadEnd>,
     /// How far its turn has got in time. Only a sync takes any.
     pub(super) clock: Duration,
     pub(super) outbox: Vec<(Duration, Recipients, Frame)>,
@@ -121,6 +123,18 @@ impl World for Host {
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
         self.ledger.append(certified, self.clock);
         Ok(())
+    }
+
+    fn serves_read(&self, request: &Request) -> bool {
+        request.target == "/parity"
+    }
+
+    fn read(&mut self, call: ReadCall) {
+        self.app.reads.push(call);
+    }
+
+    fn end_read(&mut self, _: RequestId, end: ReadEnd) {
+        self.reads.push(end);
     }
 
     fn tell(&mut self, notice: Notice) {

@@ -65,6 +65,7 @@ fn signature(by: ReplicaId, epoch: u8, subject: Subject) -> Signature {
     let digest = match subject {
         Subject::Message(digest) => digest,
         Subject::Checkpoint(tree, time) => checkpoint(tree, time),
+        Subject::Read(leaf) => Digest::tagged("read", &[leaf.as_bytes()]),
     };
     let mut bytes = [by.0; 64];
     bytes[..32].copy_from_slice(digest.as_bytes());

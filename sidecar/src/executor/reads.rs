@@ -1,0 +1,99 @@
+//! Runs unordered reads between batches, each when the app has executed exactly its calls.
+//!
+//! A read changes nothing, here or in the app. One that fails is reported without an answer, and
+//! its gateway orders it.
+
+use byzantine_consensus::limits::READ_RESPONSE_BYTES;
+use byzantine_consensus::{Outcome, ReadCall};
+use http_body_util::{Either, Full};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
+
+use super::Executor;
+use super::instance::Instance;
+use super::recovery::Readiness;
+use super::stamp::Stamp;
+use crate::message::response::{AppBody, Received};
+use crate::submission::reads::AppRead;
+
+/// The reads that the app has not been given yet. The core limits their number.
+#[derive(Default)]
+pub(super) struct ReadQueue {
+    arrivals: Option<mpsc::Receiver<AppRead>>,
+    waiting: Vec<AppRead>,
+}
+
+impl ReadQueue {
+    /// Waits for a read to arrive; `None` if none can. No read is lost if this is canceled.
+    pub(super) async fn arrival(&mut self) -> Option<()> {
+        let read = self.arrivals.as_mut()?.recv().await?;
+        self.waiting.push(read);
+        Some(())
+    }
+
+    fn take_all(&mut self) -> Vec<AppRead> {
+        if let Some(arrivals) = &mut self.arrivals {
+            let present = (0..arrivals.len()).map_while(|_| arrivals.try_recv().ok());
+            self.waiting.extend(present);
+        }
+        std::mem::take(&mut self.waiting)
+    }
+}
+
+impl Executor {
+    /// Lets the executor serve unordered reads.
+    #[must_use]
+    pub(crate) fn reading(mut self, arrivals: mpsc::Receiver<AppRead>) -> Self {
+        self.reads.arrivals = Some(arrivals);
+        self
+    }
+
+    /// Rules 50 and 51: runs the reads that are here and whose turn it is. Those that arrive
+    /// meanwhile wait, so that reads cannot starve batches.
+    pub(super) async fn serve_reads(&mut self) {
+        for read in self.reads.take_all() {
+            let (sequence, switching) = (read.call.place.sequence, self.switching.as_ref());
+            let is_own_version = switching.is_none_or(|it| it.roles().executes(sequence));
+            if !is_own_version || read.deadline <= Instant::now() {
+                read.report(None);
+                continue;
+            }
+            match self.recovery.readiness(&self.app, read.call.calls) {
+                Readiness::Behind => self.reads.waiting.push(read),
+                Readiness::Unusable => read.report(None),
+                Readiness::At(instance) => {
+                    let outcome = timeout_at(read.deadline, self.read(&read.call, &instance)).await;
+                    read.report(outcome.ok().flatten());
+                }
+            }
+        }
+    }
+
+    async fn read(&mut self, call: &ReadCall, instance: &Instance) -> Outcome {
+        let (place, request) = (call.place, &call.request);
+        let rules = self.app.client().use_rules_at(place.sequence);
+        let responder = &rules.responder;
+        let base = responder.admit(place, request).ok()?;
+        let site = (responder.rules(), rules.host.as_str());
+        let stamp = Stamp::of_read(call.ticket.id, place);
+        let outgoing = stamp.request(
+            self.app.inputs(),
+            site,
+            request,
+            Either::Left(Full::default()),
+        )?;
+        let (client, instances) = (self.app.client(), self.app.instances());
+        let response = client
+            .read(outgoing, (instances, instance), READ_RESPONSE_BYTES)
+            .await?;
+        // A small coded body can decode to a large one.
+        if response.body == AppBody::TooLarge || responder.codings(&response.headers).is_some() {
+            return None;
+        }
+        let received = Received {
+            response: self.interposed(response),
+            spooled: None,
+        };
+        Some(responder.answer_admitted(place, request, &base, received))
+    }
+}
