@@ -3,6 +3,7 @@
 mod load;
 mod machine;
 mod sample;
+mod stages;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -19,6 +20,10 @@ use crate::run::{Instance, Template, own_program_directory};
 use load::{Target, Throughput};
 use machine::Machine;
 use sample::Sample;
+use stages::{Breakdown, Totals};
+
+const NO_STAGES: &str = "No times by stage: the first replica did not order these requests, \
+                         restarted, or runs an older release.";
 
 /// Arguments of `byz bench`.
 #[derive(Debug, Args)]
@@ -26,6 +31,9 @@ use sample::Sample;
 The service must be running under `byz run`. Requests alternate between the service and a separate,
 unreplicated instance of its app, so both are measured under the same conditions. A request to the
 service counts once it has been ordered, executed, stored and signed by a quorum.
+
+The mean latency of one client is divided into ordering, the app and certification, as timed by the
+first replica. Other requests to its gateway during the run are included in these means.
 
 {i} in a request is replaced by a unique number.
 
@@ -71,7 +79,8 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
     let app = Instance::start(&template, 0, alone.path(), &[]).await?;
     let service = Target::service(record.gateways());
     let bare = Target::bare(app.port());
-    let results = measure(&arguments, &setup?, &request, &service, &bare).await;
+    let admin = record.admins().into_iter().next().unwrap_or_default();
+    let results = measure(&arguments, &setup?, &request, (&service, &admin), &bare).await;
     app.stop().await;
     let results = results?;
     match arguments.output {
@@ -85,6 +94,7 @@ struct Results {
     request: String,
     service: Sample,
     bare: Sample,
+    stages: Option<Breakdown>,
     many: Throughput,
     many_bare: Throughput,
     clients: u32,
@@ -95,7 +105,7 @@ async fn measure(
     arguments: &BenchArguments,
     setup: &[Exchange],
     request: &Exchange,
-    service: &Target,
+    (service, admin): (&Target, &str),
     bare: &Target,
 ) -> Result<Results, CliError> {
     for exchange in setup {
@@ -105,7 +115,11 @@ async fn measure(
     let (mut through, mut straight) = (Vec::new(), Vec::new());
     // The first ones open connections and fill caches.
     let warm_up = arguments.requests / 10;
+    let mut before = None;
     for number in 0..warm_up + arguments.requests {
+        if number == warm_up {
+            before = Totals::fetch(admin).await;
+        }
         let (ours, theirs) = (
             service.send(request, 0).await?,
             bare.send(request, 0).await?,
@@ -115,10 +129,13 @@ async fn measure(
             straight.push(theirs);
         }
     }
+    let through = Sample::new(through);
+    let totals = before.zip(Totals::fetch(admin).await);
     let duration: Duration = arguments.duration.into();
     Ok(Results {
         request: arguments.request.clone(),
-        service: Sample::new(through),
+        stages: totals.and_then(|(before, after)| Breakdown::between(before, after, &through)),
+        service: through,
         bare: Sample::new(straight),
         many: load::throughput(service, request, arguments.clients, duration).await,
         many_bare: load::throughput(bare, request, arguments.clients, duration).await,
@@ -139,7 +156,7 @@ impl Results {
              | one client | p50 ms | p99 ms | max ms |\n|---|---:|---:|---:|\n{}\n{}\n\n\
              p50 is {:.1} times that of the bare app.\n\n\
              | {} clients | requests/s | p50 ms | p99 ms | max ms | failed |\n\
-             |---|---:|---:|---:|---:|---:|\n{}\n{}\n\n{}",
+             |---|---:|---:|---:|---:|---:|\n{}\n{}\n\n{}\n\n{}",
             self.request,
             identity.replicas,
             identity.name,
@@ -152,6 +169,9 @@ impl Results {
             self.clients,
             throughput_row("through Byzantine", &self.many),
             throughput_row("the bare app, one at a time", &self.many_bare),
+            self.stages
+                .as_ref()
+                .map_or(NO_STAGES.to_owned(), Breakdown::markdown),
             self.machine,
         )
     }
@@ -165,6 +185,7 @@ impl Results {
                 "service": self.service.to_json(),
                 "bareApp": self.bare.to_json(),
                 "medianRatio": self.ratio(),
+                "stages": self.stages.as_ref().map(Breakdown::to_json),
             },
             "manyClients": {
                 "clients": self.clients,

@@ -18,6 +18,7 @@ mod queue;
 mod reads;
 mod rejoining;
 mod retention;
+mod stages;
 mod status;
 mod term;
 mod witness;
@@ -336,6 +337,7 @@ impl Driver {
             self.stopping = Some(Instant::now());
         }
         for (sequence, outcomes) in inputs.outcomes {
+            self.world.stages.finished(sequence, Instant::now());
             self.events.push(Event::Ran { sequence, outcomes });
         }
         for (peer, event) in inputs.peers {

@@ -22,6 +22,11 @@ impl Sample {
         self.per_mille(500)
     }
 
+    pub(super) fn mean(&self) -> Duration {
+        let count = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
+        self.0.iter().sum::<Duration>() / count.max(1)
+    }
+
     /// The smallest duration that so many of a thousand do not exceed; zero of nothing.
     fn per_mille(&self, share: usize) -> Duration {
         let place = (self.0.len() * share).div_ceil(1000).saturating_sub(1);

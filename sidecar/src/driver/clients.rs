@@ -4,6 +4,7 @@
 //! place. Both kinds are bounded.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use byzantine_consensus::limits::{GATEWAY_BYTES, GATEWAY_REQUESTS};
 use byzantine_consensus::{Answer, Blob, Dropped, Request, RequestId, Settled};
@@ -41,6 +42,7 @@ struct Pending {
     dispatched: Vec<oneshot::Sender<()>>,
     length: usize,
     stage: Stage,
+    submitted: Instant,
 }
 
 impl Pending {
@@ -101,6 +103,7 @@ impl Clients {
                 dispatched: vec![dispatched],
                 length,
                 stage: Stage::Waiting(request),
+                submitted: Instant::now(),
             };
             self.pending.insert(id, pending);
         } else {
@@ -173,6 +176,12 @@ impl Clients {
         awaited
             .map(|(it, position)| (it.request_id, it.answer.clone(), position))
             .collect()
+    }
+
+    /// When this gateway's requests in a sequence were submitted.
+    pub(super) fn submitted(&self, settled: &Settled) -> impl Iterator<Item = Instant> {
+        let answers = settled.answers.iter();
+        answers.filter_map(|it| Some(self.pending.get(&it.request_id)?.submitted))
     }
 
     /// Ends a request that makes no new leaf.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
@@ -18,6 +19,7 @@ use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
 use super::reads::Reads;
+use super::stages::Stages;
 use super::{Backlog, CallHistory, JournalLog, Offers, Term};
 use crate::config::Behavior;
 use crate::error::SidecarError;
@@ -61,6 +63,7 @@ pub(super) struct Surroundings {
     pub(super) clients: Clients,
     pub(super) reads: Reads,
     pub(super) notices: Notices,
+    pub(super) stages: Stages,
     pub(super) comparison: Comparison,
     pub(super) lacking: Lacking,
     /// The long bodies that each peer has just asked for.
@@ -87,6 +90,7 @@ impl Surroundings {
             clients: Clients::default(),
             reads: Reads::new(term.reads.take()),
             notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
+            stages: Stages::default(),
             comparison: Comparison::new(own, parts.ledger.sequence()),
             lacking: Lacking::default(),
             owed: BTreeMap::new(),
@@ -332,6 +336,7 @@ impl World for Surroundings {
             return Ok(());
         }
         self.backlog.last = sequence;
+        self.stages.started(sequence, Instant::now());
         self.parts.history.started(&execution);
         self.comparison.started(&execution);
         self.backlog.undelivered.push_back(execution);
@@ -362,6 +367,10 @@ impl World for Surroundings {
         for settled in &certified.sequences {
             let answers = settled.answers.iter().map(|it| &it.answer);
             self.comparison.certified(settled.sequence, answers);
+            let (now, submitted) = (Instant::now(), self.clients.submitted(settled));
+            for stages in self.stages.certified(settled.sequence, now, submitted) {
+                self.parts.telemetry.metrics().request_stages(stages);
+            }
         }
         self.report_comparison();
         self.answer(certified).map_err(|error| self.stop(error))

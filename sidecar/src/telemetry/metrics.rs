@@ -24,6 +24,9 @@ const SIZES: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 /// The phases of agreement, in order.
 pub(crate) const PHASES: [&str; 4] = ["prepare", "commit", "result", "attest"];
 
+/// The stages of a request, in order.
+const STAGES: [&str; 3] = ["ordering", "app", "certification"];
+
 /// The queues of `byzantine_queue_depth`.
 const QUEUES: [&str; 3] = ["waiting", "in_flight", "executions"];
 
@@ -51,6 +54,7 @@ pub struct Metrics {
     journal_fsync: Histogram,
     http_requests: HistogramVec,
     unordered_reads: IntCounterVec,
+    request_stages: [Histogram; 3],
     app_roundtrip: Histogram,
     tentative_executions: IntCounterVec,
     restart_point: HistogramVec,
@@ -68,7 +72,13 @@ impl Metrics {
     )]
     pub(super) fn new(membership: &Membership) -> prometheus::Result<Self> {
         let make = Maker(Registry::new_custom(Some("byzantine".to_owned()), None)?);
+        let stages = make.histograms(
+            "request_stage_seconds",
+            "Time that this gateway's ordered requests spend in each stage.",
+            "stage",
+        )?;
         let metrics = Self {
+            request_stages: STAGES.map(|stage| stages.with_label_values(&[stage])),
             configuration: make.gauge("configuration", "Number of reconfigurations so far.")?,
             quorum: make.gauge("quorum", "Number of replicas in a quorum (q).")?,
             fault_tolerance: make.gauge(
@@ -227,6 +237,13 @@ impl Metrics {
     pub(crate) fn unordered_read(&self, fallback: Option<Fallback>) {
         let outcome = fallback.map_or(SERVED, <&str>::from);
         self.unordered_reads.with_label_values(&[outcome]).inc();
+    }
+
+    /// A request of this gateway was certified after these [`STAGES`].
+    pub(crate) fn request_stages(&self, stages: [Duration; 3]) {
+        for (histogram, took) in self.request_stages.iter().zip(stages) {
+            histogram.observe(took.as_secs_f64());
+        }
     }
 
     /// The app answered, or did not in time.

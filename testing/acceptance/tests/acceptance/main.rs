@@ -32,6 +32,7 @@ mod saving;
 mod sidecars;
 mod signatures;
 mod single;
+mod stages;
 mod state;
 mod stopping;
 mod switching;

@@ -1,0 +1,40 @@
+//! `byz bench` says where a request's time goes.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use byzantine_acceptance::Launch;
+use byzantine_acceptance::programs::{byz, repository};
+use serde_json::Value;
+
+/// With a single provider, no other app can finish first, so the bounds hold at any speed.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_of_a_slow_app_is_reported_as_the_apps() {
+    let app = repository().join("testing/acceptance/apps/slow.py");
+    let launch = Launch::command(&["python3", &app.display().to_string()]);
+    let options = ["--no-project", "--faults", "0", "--determinism", "own"];
+    let mut service = launch.with_options(&options).prepare().await;
+    service.expect_replicas(1);
+    service.start().await;
+    let data = service.data().display().to_string();
+    let bench = |request, output| {
+        let size = "bench --requests 10 --clients 1 --duration 1ms".split(' ');
+        let ran = byz(size.chain(["--data", &data, "--request", request, "--output", output]));
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+        ran.output
+    };
+
+    let report: Value = serde_json::from_str(&bench("GET /40", "json")).unwrap();
+    let stages = &report["oneClient"]["stages"];
+    let [ordering, app, certification, total] = ["ordering", "app", "certification", "total"]
+        .map(|stage| stages[format!("{stage}Ms")].as_f64().unwrap());
+    assert_eq!(stages["count"], 10, "{stages}");
+    assert!(app >= 40.0, "{stages}");
+    assert!(ordering > 0.0 && certification > 0.0, "{stages}");
+    assert!(ordering + app + certification <= total, "{stages}");
+
+    let text = bench("GET /0", "text");
+    for row in ["| ordering | ", "| app | ", "| certification | "] {
+        assert!(text.contains(row), "{text}");
+    }
+    service.stop().await;
+}
