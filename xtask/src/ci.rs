@@ -49,6 +49,9 @@ const STEPS: &str = "
     launcher on musl: cargo test --locked --workspace --test launcher -- --ignored musl
     Go programs: cargo test --locked --workspace --test launcher -- --ignored go:: --skip dynamic
     Go servers: cargo xtask programs --go-requests 60 go go-headers
+    fan-out of the benchmark: env CGO_ENABLED=0 go -C testing/acceptance/apps/bench test ./fanout
+    benchmark runs: cargo xtask bench --programs target/debug --smoke --output target/tmp/bench
+    endurance runs: cargo xtask endurance --programs target/debug --smoke
     demo: cargo xtask demo
     demo of banks: cargo xtask demo banks
     demo of the index: cargo xtask demo index

@@ -3,6 +3,7 @@
 //! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
 mod audit;
+mod bench;
 mod bugs;
 mod checksum;
 mod ci;
@@ -43,6 +44,9 @@ Usage: cargo xtask TASK
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
   releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
                                  (--programs DIR: use its byz and wallet from there)
+  bench [OPTIONS] [CASE...]      benchmark: Byzantine beside the bare app, a fan-out proxy and etcd
+  endurance [OPTIONS]            benchmark: throughput, memory and restarts over 1,000,000 requests
+                                 (both take --programs DIR: use the programs from there)
   ingress [OPTIONS]              benchmark: thousands of connections from one address
   large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
   audit [OPTIONS]                benchmark: time and memory of an audit by replay as the log grows
@@ -78,6 +82,7 @@ fn main() -> ExitCode {
         Some("programs") => demo::programs(&rest),
         Some("abuse") => demo::abuse(&rest),
         Some("releases") => releases::run(&rest),
+        Some(name @ ("bench" | "endurance")) => bench::run(name, &rest),
         Some("ingress") => ingress::run(&rest),
         Some("large-bodies") => large_bodies::run(&rest),
         Some("audit") => audit::run(&rest),

@@ -19,6 +19,8 @@ const SEARCHES: &str = "
     byz as it is shipped: cargo build --locked --release --package byz
     packages build: cargo package --locked --allow-dirty --workspace {shipped}
     a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
+    speed: cargo xtask bench --output target/bench
+    endurance: cargo xtask endurance
     many connections: cargo xtask ingress
     large bodies: cargo xtask large-bodies
     signed writes: cargo xtask signatures

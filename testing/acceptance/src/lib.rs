@@ -25,6 +25,7 @@ pub mod installed;
 pub mod large_bodies;
 pub mod liar;
 pub mod load;
+pub mod measuring;
 pub mod message;
 pub mod metrics;
 pub mod network;

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use http::{Request, StatusCode, header};
+use http::{Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
+use hyper::body::Incoming;
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -70,7 +71,7 @@ pub struct Outcome {
 /// Open connections that send nothing.
 pub struct Idle(Vec<Sender>);
 
-enum Sender {
+pub(crate) enum Sender {
     Http1(http1::SendRequest<Full<Bytes>>),
     Http2(http2::SendRequest<Full<Bytes>>),
 }
@@ -189,14 +190,16 @@ async fn socket(gateway: SocketAddr) -> Result<TokioIo<TcpStream>, String> {
     Ok(TokioIo::new(stream))
 }
 
-async fn connect(gateway: SocketAddr) -> Result<Sender, String> {
+pub(crate) async fn connect(gateway: SocketAddr) -> Result<Sender, String> {
     let handshake = http1::handshake(socket(gateway).await?);
     let (sender, connection) = handshake.await.map_err(text)?;
     tokio::spawn(connection);
     Ok(Sender::Http1(sender))
 }
 
-async fn connect_http2(gateway: SocketAddr) -> Result<http2::SendRequest<Full<Bytes>>, String> {
+pub(crate) async fn connect_http2(
+    gateway: SocketAddr,
+) -> Result<http2::SendRequest<Full<Bytes>>, String> {
     let handshake = http2::handshake(TokioExecutor::new(), socket(gateway).await?);
     let (sender, connection) = handshake.await.map_err(text)?;
     tokio::spawn(connection);
@@ -204,10 +207,23 @@ async fn connect_http2(gateway: SocketAddr) -> Result<http2::SendRequest<Full<By
 }
 
 impl Sender {
-    fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         match self {
             Self::Http1(sender) => sender.is_closed(),
             Self::Http2(sender) => sender.is_closed(),
+        }
+    }
+
+    pub(crate) async fn request(
+        &mut self,
+        request: Request<Full<Bytes>>,
+    ) -> hyper::Result<Response<Incoming>> {
+        match self {
+            Self::Http1(sender) => {
+                sender.ready().await?;
+                sender.send_request(request).await
+            }
+            Self::Http2(sender) => sender.send_request(request).await,
         }
     }
 
@@ -215,14 +231,7 @@ impl Sender {
     async fn send(&mut self, gateway: SocketAddr, kind: Kind) -> Result<StatusCode, String> {
         let (request, expected) = request(gateway, kind);
         let exchange = async {
-            let response = match self {
-                Self::Http1(sender) => {
-                    sender.ready().await?;
-                    sender.send_request(request).await?
-                }
-                Self::Http2(sender) => sender.send_request(request).await?,
-            };
-            let (head, body) = response.into_parts();
+            let (head, body) = self.request(request).await?.into_parts();
             Ok::<_, hyper::Error>((head.status, body.collect().await?.to_bytes()))
         };
         let received = tokio::time::timeout(REQUEST_TIMEOUT, exchange).await;

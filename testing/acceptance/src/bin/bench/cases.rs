@@ -1,0 +1,179 @@
+//! The cases: each varies one dimension of a base case.
+
+/// Connections of an open loop. A request that finds none free waits, and the wait counts.
+const OPEN_CONNECTIONS: usize = 256;
+
+const BASE: Case = Case {
+    name: "clients-64",
+    label: "64",
+    section: Section::Clients,
+    clients: 64,
+    bytes: 100,
+    replicas: 4,
+    rate: None,
+};
+
+pub(crate) const ONE_CLIENT: &str = "clients-1";
+pub(crate) const MANY_CLIENTS: &str = "clients-200";
+
+pub(crate) const CASES: [Case; 14] = [
+    clients(ONE_CLIENT, "1", 1),
+    BASE,
+    clients(MANY_CLIENTS, "200", 200),
+    clients("clients-256", "256", 256),
+    clients("clients-1000", "1,000", 1000),
+    body("body-16", "16", 16 << 10),
+    body("body-256", "256", 256 << 10),
+    replicas("replicas-7", "7", 7),
+    replicas("replicas-10", "10", 10),
+    wallet("wallet-1", "1", 1),
+    wallet("wallet-64", "64", 64),
+    open("open-250", "250", 250),
+    open("open-1000", "1,000", 1000),
+    open("open-2000", "2,000", 2000),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Case {
+    pub(crate) name: &'static str,
+    /// Its value in the dimension that it varies.
+    pub(crate) label: &'static str,
+    pub(crate) section: Section,
+    pub(crate) clients: usize,
+    pub(crate) bytes: usize,
+    pub(crate) replicas: u8,
+    /// Requests per second of an open loop.
+    pub(crate) rate: Option<u32>,
+}
+
+/// The dimension that a case varies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Section {
+    Clients,
+    Body,
+    Replicas,
+    Wallet,
+    Open,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Bare,
+    FanOut,
+    Etcd,
+    Byzantine,
+}
+
+impl Kind {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Bare => "Bare app",
+            Self::FanOut => "Fan-out",
+            Self::Etcd => "etcd",
+            Self::Byzantine => "Byzantine",
+        }
+    }
+}
+
+impl Section {
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Clients,
+        Self::Body,
+        Self::Replicas,
+        Self::Wallet,
+        Self::Open,
+    ];
+
+    /// Only two systems have replicas to add, and etcd runs no app.
+    pub(crate) const fn systems(self) -> &'static [Kind] {
+        match self {
+            Self::Replicas => &[Kind::FanOut, Kind::Byzantine],
+            Self::Wallet => &[Kind::Bare, Kind::FanOut, Kind::Byzantine],
+            _ => &[Kind::Bare, Kind::FanOut, Kind::Etcd, Kind::Byzantine],
+        }
+    }
+
+    /// What a case is called in this section, if it belongs there.
+    pub(crate) fn label(self, case: &Case) -> Option<&'static str> {
+        match self {
+            Self::Body if case.name == BASE.name => Some("0.1"),
+            Self::Replicas if case.name == BASE.name => Some("4"),
+            _ => (case.section == self).then_some(case.label),
+        }
+    }
+}
+
+/// The cases with these names, where `body` stands for `body-16` and `body-256`. No name selects all.
+pub(crate) fn select(names: &[String]) -> Result<Vec<Case>, String> {
+    let matches =
+        |case: &Case, name: &str| case.name == name || case.name.split('-').next() == Some(name);
+    let is_unknown = |name: &&String| !CASES.iter().any(|case| matches(case, name));
+    if let Some(unknown) = names.iter().find(is_unknown) {
+        let known = CASES.map(|case| case.name).join(", ");
+        return Err(format!("there is no case {unknown:?}; choose from {known}"));
+    }
+    let is_wanted = |case: &Case| names.is_empty() || names.iter().any(|name| matches(case, name));
+    Ok(CASES.into_iter().filter(is_wanted).collect())
+}
+
+const fn clients(name: &'static str, label: &'static str, clients: usize) -> Case {
+    Case {
+        name,
+        label,
+        clients,
+        ..BASE
+    }
+}
+
+const fn body(name: &'static str, label: &'static str, bytes: usize) -> Case {
+    Case {
+        name,
+        label,
+        section: Section::Body,
+        bytes,
+        ..BASE
+    }
+}
+
+const fn replicas(name: &'static str, label: &'static str, replicas: u8) -> Case {
+    Case {
+        name,
+        label,
+        section: Section::Replicas,
+        replicas,
+        ..BASE
+    }
+}
+
+const fn wallet(name: &'static str, label: &'static str, count: usize) -> Case {
+    Case {
+        section: Section::Wallet,
+        ..clients(name, label, count)
+    }
+}
+
+const fn open(name: &'static str, label: &'static str, rate: u32) -> Case {
+    Case {
+        section: Section::Open,
+        rate: Some(rate),
+        ..clients(name, label, OPEN_CONNECTIONS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cases_are_selected_by_name_or_dimension() {
+        let selected = select(&["body", "clients-1"].map(String::from)).unwrap();
+        let names: Vec<_> = selected.iter().map(|case| case.name).collect();
+        assert_eq!(names, ["clients-1", "body-16", "body-256"]);
+        assert_eq!(select(&[]).unwrap(), CASES);
+        assert!(
+            select(&["clients-2".to_owned()])
+                .unwrap_err()
+                .contains("clients-200")
+        );
+    }
+}
