@@ -2,9 +2,8 @@
 
 use std::io;
 
-use sha2::{Digest as _, Sha256};
-
 use crate::digest::Digest;
+use crate::sha256::Sha256;
 use crate::verify_error::VerifyError;
 
 /// The length and SHA-256 of a body.
@@ -54,7 +53,7 @@ impl ContentHasher {
     pub fn finish(self) -> Content {
         Content {
             length: self.length,
-            digest: Digest::from_bytes(self.hasher.finalize().into()),
+            digest: Digest::from_bytes(self.hasher.finalize()),
         }
     }
 }

@@ -3,9 +3,8 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-use sha2::{Digest as _, Sha256};
-
 use crate::error::ProofError;
+use crate::sha256::Sha256;
 use crate::text::{base64_array, base64_encode};
 
 /// A SHA-256 digest.
@@ -15,7 +14,7 @@ pub struct Digest([u8; 32]);
 impl Digest {
     /// SHA-256 of `bytes`.
     pub fn of(bytes: &[u8]) -> Self {
-        Self(Sha256::digest(bytes).into())
+        Self::of_parts(&[bytes])
     }
 
     /// SHA-256 of `parts` behind one another.
@@ -24,7 +23,7 @@ impl Digest {
         for part in parts {
             hasher.update(part);
         }
-        Self(hasher.finalize().into())
+        Self(hasher.finalize())
     }
 
     /// SHA-256 of `tag` and `parts`, each behind its length as a big-endian `u64`. Two different
@@ -35,7 +34,7 @@ impl Digest {
             hasher.update((part.len() as u64).to_be_bytes());
             hasher.update(part);
         }
-        Self(hasher.finalize().into())
+        Self(hasher.finalize())
     }
 
     /// [`Digest::tagged`] of one part that comes in pieces, `length` bytes in all: it need not be in
@@ -53,7 +52,7 @@ impl Digest {
         for piece in pieces {
             hasher.update(piece);
         }
-        Self(hasher.finalize().into())
+        Self(hasher.finalize())
     }
 
     /// The first eight bytes, which tell nearly any two digests apart.

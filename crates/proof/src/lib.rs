@@ -40,6 +40,7 @@ mod request_target;
 mod saved_file;
 mod saved_response;
 mod service;
+mod sha256;
 mod text;
 mod tile;
 mod tlog_proof;

@@ -7,8 +7,8 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use byzantine_consensus::Blob;
+use byzantine_proof::ContentHasher;
 use hyper::body::{Body, Frame, SizeHint};
-use sha2::{Digest as _, Sha256};
 use tokio::task::JoinHandle;
 
 use crate::config::limits::CHUNK_BYTES;
@@ -29,7 +29,7 @@ struct Source {
     file: File,
     blob: Blob,
     remaining: u64,
-    hasher: Option<Sha256>,
+    hasher: Option<ContentHasher>,
 }
 
 impl BlobReader {
@@ -38,7 +38,7 @@ impl BlobReader {
             file,
             blob,
             remaining: blob.length,
-            hasher: Some(Sha256::new()),
+            hasher: Some(ContentHasher::default()),
         };
         Self {
             source: Some(source),
@@ -104,8 +104,7 @@ impl Source {
         self.remaining -= length as u64;
         if let Some(hasher) = &mut self.hasher {
             hasher.update(&chunk);
-            if self.remaining == 0 && hasher.clone().finalize()[..] != *self.blob.digest.as_bytes()
-            {
+            if self.remaining == 0 && hasher.clone().finish().digest != self.blob.digest {
                 let text = format!("the body {} is corrupt", self.blob.digest);
                 tracing::error!("{text}; check the disk");
                 return Err(io::Error::new(ErrorKind::InvalidData, text));

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use byzantine_consensus::Blob;
-use byzantine_proof::Digest;
-use sha2::{Digest as _, Sha256};
+use byzantine_proof::ContentHasher;
 
 use super::{BlobStore, Pinned};
 use crate::config::limits::CHUNK_BYTES;
@@ -22,7 +21,7 @@ pub(crate) struct PartFile {
     /// `None` once the file belongs to the store.
     path: Option<PathBuf>,
     file: File,
-    hasher: Sha256,
+    hasher: ContentHasher,
     length: u64,
     synced: u64,
 }
@@ -34,7 +33,7 @@ impl PartFile {
             store: Arc::clone(store),
             file: File::create_new(&path)?,
             path: Some(path),
-            hasher: Sha256::new(),
+            hasher: ContentHasher::default(),
             length: 0,
             synced: 0,
         })
@@ -54,7 +53,7 @@ impl PartFile {
     /// The name of what was written so far.
     pub(crate) fn blob(&self) -> Blob {
         Blob {
-            digest: Digest::from_bytes(self.hasher.clone().finalize().into()),
+            digest: self.hasher.clone().finish().digest,
             length: self.length,
         }
     }
