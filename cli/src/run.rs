@@ -5,6 +5,7 @@
 //! their standard input, a pipe from here, ends. See [`guard`] for what an app can do about that.
 
 mod app;
+mod aside;
 mod audited;
 mod backoff;
 mod changes;

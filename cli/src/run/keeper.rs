@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_adversary::Fault;
 use byzantine_proof::INITIAL_VERSION;
@@ -14,6 +14,7 @@ use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::app;
+use super::aside::{prune, put_data_aside};
 use super::backoff::Backoff;
 use super::child::{Echo, Ending, Launch, Process, in_words, was_killed};
 use super::console::summary;
@@ -199,9 +200,13 @@ impl Keeper {
         let now = wait_for_killing(self.phase.clone());
         process.stop(self.ending, self.stop_timeout, now).await;
         if let Some(app) = self.app.as_ref().filter(|_| without_data) {
-            let aside = app::put_data_aside(&app.data)?;
+            let aside = put_data_aside(&app.data, SystemTime::now())?;
             let text = format!("its data was moved to {}", aside.display());
             self.shared.console.announce(text).await;
+            if let Err(error) = block_in_place(|| prune(&app.data)) {
+                let text = format!("older data of {} remain: {error}", self.launch.what);
+                self.shared.console.warn(text).await;
+            }
         }
         Ok(())
     }
