@@ -19,6 +19,7 @@ mod listening;
 mod outcome_log;
 mod probe;
 mod reads;
+mod rebuild_backoff;
 mod recovery;
 mod replay;
 mod replay_check;
@@ -76,6 +77,8 @@ use snapshot_schedule::SnapshotSchedule;
 use stamp::ordinal;
 
 pub use caller::LATE_TIMEOUT;
+pub use rebuild_backoff::RebuildBackoff;
+pub use recovery::OUTVOTED_IN_MEMORY;
 pub use rerun::Rerun;
 pub(crate) use restart_points::RestartPoints;
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use byzantine_adversary::Fault;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::StateType;
+use byzantine_sidecar::executor::RebuildBackoff;
 use http::Uri;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -137,6 +138,7 @@ impl Keeper {
 
     async fn restart_until_stopped(&mut self) -> Result<(), CliError> {
         let mut phase = self.phase.clone();
+        let mut rebuilds = RebuildBackoff::default();
         loop {
             let mut session = tokio::select! {
                 biased;
@@ -154,7 +156,9 @@ impl Keeper {
                 Ok(process) => process,
                 Err(error) => return self.give_up(error.to_string(), error).await,
             };
-            let end = self.watch(&mut process, &mut echo, session.as_mut()).await;
+            let end = self
+                .watch(&mut process, &mut echo, session.as_mut(), &mut rebuilds)
+                .await;
             match end {
                 End::Phase => {
                     if !self.shared.has_given_up() {
@@ -257,6 +261,7 @@ impl Keeper {
         process: &mut Process,
         echo: &mut Echo,
         session: Option<&mut Session>,
+        rebuilds: &mut RebuildBackoff,
     ) -> End {
         let (mut phase, mut ready) = (self.phase.clone(), self.shared.ready.clone());
         let mut started = pin!(timeout(WITHHOLD_OUTPUT, async {
@@ -265,7 +270,7 @@ impl Keeper {
                 std::future::pending::<()>().await;
             }
         }));
-        let mut wanted = pin!(self.end_wanted(session));
+        let mut wanted = pin!(self.end_wanted(session, rebuilds));
         loop {
             tokio::select! {
                 status = process.ended() => return End::Crash(status),
@@ -306,11 +311,35 @@ impl Keeper {
     }
 
     /// Waits until the sidecar of an app wants it stopped or restarted.
-    async fn end_wanted(&self, session: Option<&mut Session>) -> End {
+    async fn end_wanted(
+        &self,
+        session: Option<&mut Session>,
+        rebuilds: &mut RebuildBackoff,
+    ) -> End {
         match (session, &self.app) {
             (Some(session), _) => End::Stop(session.stop_wanted().await),
-            (None, Some(app)) => End::Restart(wants_restart(&app.status).await),
+            (None, Some(app)) => End::Restart(self.restart_due(&app.status, rebuilds).await),
             (None, None) => std::future::pending().await,
+        }
+    }
+
+    /// Waits until a restart is wanted and due. Meanwhile the app keeps running, unused, and the
+    /// sidecar is asked again: it may no longer want one.
+    async fn restart_due(&self, status: &Uri, rebuilds: &mut RebuildBackoff) -> Wanted {
+        loop {
+            let wanted = wants_restart(status, rebuilds).await;
+            if !wanted.was_outvoted() {
+                return wanted;
+            }
+            let now = Instant::now();
+            if let Some(pause) = rebuilds.schedule(now).filter(|pause| !pause.is_zero()) {
+                let (what, pause) = (&self.launch.what, humantime::format_duration(pause));
+                let text = format!("{what} has diverged again; the next rebuild is in {pause}");
+                self.shared.console.announce(text).await;
+            }
+            if rebuilds.take_due(now) {
+                return wanted;
+            }
         }
     }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_proof::Membership;
+use byzantine_sidecar::executor::{OUTVOTED_IN_MEMORY, RebuildBackoff};
 use byzantine_sidecar::status::{AppStatus, Status};
 use http::Uri;
 use tokio::sync::watch;
@@ -39,10 +40,18 @@ pub(super) struct Wanted {
     pub(super) without_data: bool,
 }
 
-/// Resolves with the cause when a sidecar wants its app restarted.
+impl Wanted {
+    /// False if its state is only in doubt, as after a crash of its sidecar.
+    pub(super) fn was_outvoted(&self) -> bool {
+        self.without_data || self.why == OUTVOTED_IN_MEMORY
+    }
+}
+
+/// Resolves with the cause when a sidecar wants its app restarted, and tells `rebuilds` while the
+/// app is in use.
 ///
 /// The first second after a start is left out: the sidecar has not met the new process yet.
-pub(super) async fn wants_restart(status: &Uri) -> Wanted {
+pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -> Wanted {
     let client = HttpClient::new();
     let mut ticks = interval(PERIOD);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -54,6 +63,9 @@ pub(super) async fn wants_restart(status: &Uri) -> Wanted {
             continue;
         };
         let status: Option<Status> = document(&answer);
+        if status.as_ref().is_some_and(|status| status.app.healthy) {
+            rebuilds.agrees(Instant::now().into_std());
+        }
         // Another process of the same app would replay with the same result.
         let curable = |app: &AppStatus| app.diverged && !app.replay_mismatch;
         if let Some(app) = status.map(|status| status.app).filter(curable) {

@@ -21,6 +21,7 @@ use super::failure::{CallFailure, Setback};
 use super::health::Health;
 use super::instance::Instance;
 use super::probe::LONGEST_PAUSE;
+use super::rebuild_backoff::RebuildBackoff;
 use super::replay::{Replay, Replayer};
 use super::restart_points::RestartPoints;
 use super::snapshot_restore::restore;
@@ -30,6 +31,10 @@ use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
 
 pub(super) use reading::Readiness;
+
+/// The status detail of a `Memory` app that was outvoted. Its other restarts have other details.
+pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the one that the other \
+                                      replicas agreed on. Restart the app: it is rebuilt by replay.";
 
 /// How often an idle app that is up to date gets a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
@@ -45,6 +50,8 @@ pub(super) struct Recovery {
     snapshots: Arc<Snapshots>,
     /// Present for a `Directory` app.
     restart_points: Option<RestartPoints>,
+    /// For a `Directory` app; the others are restarted from outside.
+    rebuilds: RebuildBackoff,
     /// The batch being executed, or else the last one that was.
     executing: Sequence,
     /// The last call of the finished batches; the app is ready once it has executed that one.
@@ -70,6 +77,7 @@ impl Recovery {
             replayer,
             snapshots,
             restart_points: None,
+            rebuilds: RebuildBackoff::default(),
             executing: Sequence(0),
             due: 0,
             starting: true,
@@ -191,6 +199,7 @@ impl Recovery {
     /// `None` if this replica cannot know the call's answer.
     pub(super) async fn bring_to(&mut self, app: &mut Caller, ordinal: u64) -> Option<Instance> {
         self.settle_late_call(app).await;
+        self.end_pause_if_due();
         loop {
             let present = app.instances().recent();
             match &self.state {
@@ -476,6 +485,7 @@ impl Recovery {
             return;
         }
         self.settle_late_call(app).await;
+        self.end_pause_if_due();
         let present = app.instances().current();
         match &self.state {
             AppState::Invalid { instance }
@@ -510,15 +520,12 @@ impl Recovery {
                 if sequence >= self.rebuilt_from =>
             {
                 self.snapshots.give_up();
-                self.request_restart(
-                    app,
-                    instance.clone(),
-                    "A response of this app differed from the one that the other replicas \
-                     agreed on. Restart the app: it is rebuilt by replay.",
-                );
+                self.request_restart(app, instance.clone(), OUTVOTED_IN_MEMORY);
             }
-            (StateKind::Directory, AppState::Current { .. }) if sequence >= self.rebuilt_from => {
-                self.directory_diverged(app).await;
+            (StateKind::Directory, AppState::Current { instance, .. })
+                if sequence >= self.rebuilt_from =>
+            {
+                self.directory_diverged(app, instance.clone()).await;
             }
             (StateKind::Durable, _) => {
                 self.snapshots.give_up();

@@ -3,6 +3,8 @@
 //! Its files are trusted only between the start that the sidecar asked for and the next restart
 //! point. After anything unexpected they are restored from a snapshot, and the later calls replayed.
 
+use std::time::Instant;
+
 use byzantine_consensus::Sequence;
 
 use super::Recovery;
@@ -38,6 +40,9 @@ impl Recovery {
         self.replayer.start_over(&mut self.health);
         self.state.set_applied(instance, applied);
         self.replay_directory(app, end).await;
+        if self.applied().is_some() {
+            self.rebuilds.agrees(Instant::now());
+        }
     }
 
     /// Replays the calls before `end`, and passes the restart points between them.
@@ -97,17 +102,37 @@ impl Recovery {
     }
 
     /// This replica was outvoted. Nobody knows since when its files have been wrong.
-    pub(super) async fn directory_diverged(&mut self, app: &mut Caller) {
+    ///
+    /// Until the rebuild is due, the app gets no calls and this replica's answers are lost.
+    pub(super) async fn directory_diverged(&mut self, app: &mut Caller, instance: Instance) {
         let Some(points) = &self.restart_points else {
             return;
         };
         let detail = "A response of this app differed from the one that the other replicas \
                       agreed on. It is rebuilt from the last certified snapshot.";
-        tracing::warn!(detail, "rebuilding the app");
+        let pause = self.rebuilds.schedule(Instant::now()).unwrap_or_default();
+        if pause.is_zero() {
+            tracing::warn!(detail, "rebuilding the app");
+        } else {
+            let pause = humantime::format_duration(pause);
+            tracing::warn!(
+                detail,
+                "the app has diverged again; the next rebuild is in {pause}"
+            );
+        }
         self.health.rebuilding(detail);
         points.discard_uncertified().await;
         app.cancel_late_call();
-        self.forget_state();
+        self.state = AppState::Invalid { instance };
+        self.end_pause_if_due();
+    }
+
+    /// Lets the rebuild of an outvoted app begin, if its time has come.
+    pub(super) fn end_pause_if_due(&mut self) {
+        if matches!(self.state, AppState::Invalid { .. }) && self.rebuilds.take_due(Instant::now())
+        {
+            self.forget_state();
+        }
     }
 
     /// After a replay mismatch: whether an uncertified snapshot may be the cause, so that a replay

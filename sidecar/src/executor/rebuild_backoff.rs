@@ -1,0 +1,106 @@
+//! When an app that was outvoted is rebuilt. One that keeps diverging would otherwise replay its
+//! history without pause.
+
+use std::time::{Duration, Instant};
+
+/// The pause before the second rebuild; the first has none.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+
+const LONGEST_PAUSE: Duration = Duration::from_mins(5);
+
+/// After this long in agreement, the next rebuild counts as the first.
+const FORGET_AFTER: Duration = Duration::from_mins(10);
+
+/// The rebuilds of one replica's app, for whoever starts them.
+#[derive(Debug, Default)]
+pub struct RebuildBackoff {
+    next_pause: Duration,
+    /// When the rebuild that is waiting may begin.
+    due: Option<Instant>,
+    /// The end of the last rebuild: the time that a replay takes is not time in agreement.
+    agrees_since: Option<Instant>,
+}
+
+impl RebuildBackoff {
+    /// The app is up to date and in use, so no rebuild is waiting.
+    pub fn agrees(&mut self, now: Instant) {
+        self.due = None;
+        self.agrees_since = self.agrees_since.or(Some(now));
+    }
+
+    /// The app was outvoted. Returns the pause before its rebuild, or `None` if one is waiting
+    /// already.
+    pub fn schedule(&mut self, now: Instant) -> Option<Duration> {
+        if self.due.is_some() {
+            return None;
+        }
+        let since = self.agrees_since.take();
+        if since.is_some_and(|since| now.duration_since(since) >= FORGET_AFTER) {
+            self.next_pause = Duration::ZERO;
+        }
+        let pause = self.next_pause;
+        self.next_pause = (pause * 2).clamp(FIRST_PAUSE, LONGEST_PAUSE);
+        self.due = Some(now + pause);
+        Some(pause)
+    }
+
+    /// Whether the waiting rebuild is to begin now. True once for each.
+    pub fn take_due(&mut self, now: Instant) -> bool {
+        self.due.take_if(|due| *due <= now).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Diverges, and waits until the rebuild begins. Returns the pause in seconds.
+    fn rebuild(backoff: &mut RebuildBackoff, now: &mut Instant) -> u64 {
+        let pause = backoff.schedule(*now).unwrap();
+        *now += pause;
+        assert!(backoff.take_due(*now));
+        pause.as_secs()
+    }
+
+    #[test]
+    fn pauses_double_up_to_five_minutes() {
+        let (mut backoff, mut now) = (RebuildBackoff::default(), Instant::now());
+        for expected in [0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300, 300] {
+            assert_eq!(rebuild(&mut backoff, &mut now), expected);
+            backoff.agrees(now);
+        }
+    }
+
+    #[test]
+    fn asking_again_neither_hastens_nor_delays_a_rebuild() {
+        let (mut backoff, mut now) = (RebuildBackoff::default(), Instant::now());
+        rebuild(&mut backoff, &mut now);
+        assert_eq!(backoff.schedule(now), Some(FIRST_PAUSE));
+        assert_eq!(backoff.schedule(now + FIRST_PAUSE / 2), None);
+        assert!(!backoff.take_due(now + FIRST_PAUSE / 2));
+        assert!(backoff.take_due(now + FIRST_PAUSE));
+        assert!(!backoff.take_due(now + FIRST_PAUSE));
+    }
+
+    #[test]
+    fn a_repair_by_other_means_ends_the_wait() {
+        let (mut backoff, now) = (RebuildBackoff::default(), Instant::now());
+        backoff.schedule(now);
+        backoff.agrees(now);
+        assert!(!backoff.take_due(now + LONGEST_PAUSE));
+    }
+
+    #[test]
+    fn a_long_agreement_resets_the_pause_and_a_long_replay_does_not() {
+        let (mut backoff, mut now) = (RebuildBackoff::default(), Instant::now());
+        rebuild(&mut backoff, &mut now);
+        now += FORGET_AFTER;
+        backoff.agrees(now);
+        assert_eq!(rebuild(&mut backoff, &mut now), 1);
+        backoff.agrees(now);
+        now += FORGET_AFTER;
+        backoff.agrees(now);
+        assert_eq!(rebuild(&mut backoff, &mut now), 0);
+        assert_eq!(rebuild(&mut backoff, &mut now), 1);
+    }
+}
