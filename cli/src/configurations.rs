@@ -15,15 +15,7 @@ pub(crate) fn longest(
     findings: &mut Vec<String>,
 ) -> Chain {
     // No caller uses the settings, and the first proof replaces them.
-    let http = HttpSettings {
-        behavior: 1,
-        max_body_bytes: 1,
-        key_retention_ms: 0,
-        drop_request_headers: Vec::new(),
-        drop_response_headers: Vec::new(),
-        hosts: Vec::new(),
-        client_signatures: false,
-    };
+    let http = HttpSettings::placeholder();
     let (mut holder, mut longest) = (0, Chain::new(first.clone(), http.clone()));
     for replica in 0..replicas {
         let stored = Configurations::new(&ReplicaDirectory::of(directory, replica).keys());

@@ -135,15 +135,7 @@ impl Local {
 /// The verified history in a keys directory; `None` before the first change.
 pub(super) fn stored_chain(keys: &Path, first: Membership) -> Result<Option<Chain>, CliError> {
     // The first proof replaces these settings.
-    let unknown = HttpSettings {
-        behavior: 1,
-        max_body_bytes: 1,
-        key_retention_ms: 0,
-        drop_request_headers: Vec::new(),
-        drop_response_headers: Vec::new(),
-        hosts: Vec::new(),
-        client_signatures: false,
-    };
+    let unknown = HttpSettings::placeholder();
     let chain = Configurations::new(keys).load(first, unknown)?;
     Ok((chain.current().number() > 0).then_some(chain))
 }

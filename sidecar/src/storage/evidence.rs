@@ -127,15 +127,7 @@ mod tests {
         };
         let name = ServiceName::new("echo", "local", "test.example").unwrap();
         let membership = Membership::new(name, 0, 1, 3, (0..4).map(member).collect());
-        let http = HttpSettings {
-            behavior: 1,
-            max_body_bytes: 1,
-            key_retention_ms: 0,
-            drop_request_headers: Vec::new(),
-            drop_response_headers: Vec::new(),
-            hosts: Vec::new(),
-            client_signatures: false,
-        };
+        let http = HttpSettings::placeholder();
         Chain::new(membership.unwrap(), http)
     }
 

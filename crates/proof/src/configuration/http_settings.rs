@@ -30,6 +30,21 @@ pub struct HttpSettings {
 }
 
 impl HttpSettings {
+    /// Valid settings that stand in for unknown ones, as at the start of a chain whose first proof
+    /// replaces them. Not for serving requests.
+    #[must_use]
+    pub const fn placeholder() -> Self {
+        Self {
+            behavior: 1,
+            max_body_bytes: 1,
+            key_retention_ms: 0,
+            drop_request_headers: Vec::new(),
+            drop_response_headers: Vec::new(),
+            hosts: Vec::new(),
+            client_signatures: false,
+        }
+    }
+
     /// The same settings with header names in their only accepted form.
     #[must_use]
     pub fn normalized(mut self) -> Self {
