@@ -16,7 +16,7 @@ use serde_json::json;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::membership;
-use crate::output::{self, OutputFormat};
+use crate::output::{self, OutputFormat, counted};
 use replica::Audited;
 
 /// Sequences compared at a time.
@@ -169,8 +169,9 @@ fn report(
             return Ok(ExitCode::SUCCESS);
         }
         output::print(format_args!(
-            "the ledgers agree: {compared} sequences are identical, and {checkpoints} checkpoints \
-             are signed by a quorum"
+            "the ledgers agree: {} identical, and {} signed by a quorum",
+            counted(compared, "sequence is", "sequences are"),
+            counted(checkpoints, "checkpoint is", "checkpoints are")
         ));
         return Ok(ExitCode::SUCCESS);
     }

@@ -24,6 +24,11 @@ pub(crate) enum OutputFormat {
     Json,
 }
 
+/// A number with the words that follow it, in the singular or the plural.
+pub(crate) fn counted(count: u64, one: &str, many: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { many })
+}
+
 /// Prints text to standard output. A reader that went away (`| head`) ends the program quietly.
 pub(crate) fn print(text: impl Display) {
     print_bytes(format!("{}\n", printable(text)).as_bytes());
@@ -124,6 +129,12 @@ pub(crate) fn is_watched() -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_one_is_singular() {
+        let texts = [0, 1, 2].map(|count| counted(count, "call", "calls"));
+        assert_eq!(texts, ["0 calls", "1 call", "2 calls"]);
+    }
 
     #[test]
     fn nothing_steers_a_terminal() {

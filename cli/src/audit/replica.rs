@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::data::ReplicaDirectory;
 use crate::error::CliError;
+use crate::output::counted;
 
 /// Sequences read at a time.
 const STRIDE: usize = 256;
@@ -156,8 +157,9 @@ impl fmt::Display for Audited {
         let sequence = self.ledger.tip().sequence.0;
         write!(
             formatter,
-            "replica {}: up to sequence {sequence}, {size} leaves, root {}",
+            "replica {}: up to sequence {sequence}, {}, root {}",
             self.replica,
+            counted(size, "leaf", "leaves"),
             root.to_base64()
         )
     }

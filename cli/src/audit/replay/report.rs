@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::outcome::{Finding, Kind, Stop};
 use super::rerun::Counts;
-use crate::output::{self, OutputFormat};
+use crate::output::{self, OutputFormat, counted};
 
 /// As much as is known when an audit ends.
 #[derive(Default)]
@@ -86,19 +86,22 @@ impl Report {
         let (checked, counts) = (&self.checked, &self.counts);
         let mut lines = vec![
             format!(
-                "{name}: {} calls up to sequence {}, {size} leaves, root {}",
-                checked.calls,
+                "{name}: {} up to sequence {}, {}, root {}",
+                counted(checked.calls, "call", "calls"),
                 checked.sequence,
+                counted(size, "leaf", "leaves"),
                 root.to_base64()
             ),
             format!("settings, which nobody has signed: {}", stated(settings)),
-            format!("{} responses are equal", counts.equal),
+            counted(counts.equal, "response is equal", "responses are equal"),
         ];
         if let Some(first) = counts.first_lost {
-            let lost = counts.lost;
-            lines.push(format!(
-                "{lost} responses are a certified 502 and were not compared; the first is call {first}"
-            ));
+            let lost = counted(
+                counts.lost,
+                "response is a certified 502 and was not compared; it is",
+                "responses are a certified 502 and were not compared; the first is",
+            );
+            lines.push(format!("{lost} call {first}"));
         }
         lines
     }
@@ -140,7 +143,11 @@ fn stated(settings: &ReplaySettings) -> String {
     let mut text = format!("{:?} state, {determinism} determinism", settings.state.kind);
     // Writing to a String cannot fail.
     if let Some(calls) = settings.restart_every {
-        let _ = write!(text, ", a restart every {calls} calls");
+        let _ = write!(
+            text,
+            ", a restart every {}",
+            counted(calls, "call", "calls")
+        );
     }
     let health = Vec::from_iter(settings.health_path.clone());
     for (name, list) in [
