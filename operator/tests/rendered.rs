@@ -23,6 +23,8 @@ fn observed(manifest: &str) -> Observed {
     let resource = byzantine_resource::read(&text).unwrap();
     let mut service =
         ByzantineService::new(&resource.metadata.name, ByzantineServiceSpec(resource.spec));
+    // That release has no such setting, and its revisions must stay as they are without it.
+    service.spec.0.app.read_only_paths.clear();
     service.metadata.namespace = Some("bank".to_owned());
     service.metadata.uid = Some("11111111-2222-3333-4444-555555555555".to_owned());
     service.metadata.resource_version = Some("1".to_owned());
@@ -143,6 +145,20 @@ fn the_launcher_starts_a_command_only_when_it_is_asked_for() {
     assert!(launched["livenessProbe"].is_object());
     // The volume of a Durable app may be mounted below /tmp.
     assert!(!launched["env"].to_string().contains("BYZANTINE_SCRATCH"));
+}
+
+#[test]
+fn sidecars_get_read_only_paths_only_if_there_are_any() {
+    let is_rendered = |observed: &Observed| {
+        plan(observed).actions.iter().any(|action| match action {
+            Action::Apply { object, .. } => object.body.to_string().contains("readOnlyPaths"),
+            _ => false,
+        })
+    };
+    let mut observed = observed("examples/wallet/byzantineservice.yaml");
+    assert!(!is_rendered(&observed));
+    observed.service.spec.0.app.read_only_paths = vec!["/total".to_owned()];
+    assert!(is_rendered(&observed));
 }
 
 /// Argo CD would take it for a leftover of the application of that name, and remove it.
