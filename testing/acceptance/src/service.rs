@@ -110,6 +110,16 @@ impl Launch {
         }
     }
 
+    /// The wallet without `readOnlyPaths`, which the released `byz` refuses as an unknown field.
+    pub fn wallet_as_released() -> Self {
+        let mut launch = Self::wallet_with("");
+        launch.manifest = launch.manifest.take().map(|text| {
+            let lines = text.split_inclusive('\n');
+            lines.filter(|it| !it.contains("readOnlyPaths:")).collect()
+        });
+        launch
+    }
+
     /// Other stories may run meanwhile: for a service that runs for long and is not in a hurry.
     #[must_use]
     pub fn beside_others(self) -> Self {

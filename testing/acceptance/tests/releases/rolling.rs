@@ -54,7 +54,7 @@ async fn an_app_with_provided_determinism_is_upgraded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_durable_wallet_is_upgraded() {
-    let mut upgrade = Upgrade::start(Launch::wallet(), released_wallet()).await;
+    let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
     let client = upgrade.service.following(None);
     let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
@@ -77,7 +77,7 @@ async fn the_durable_wallet_is_upgraded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_that_has_lost_a_replica_is_upgraded_and_replaces_it() {
-    let mut upgrade = Upgrade::start(Launch::wallet(), released_wallet()).await;
+    let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
     let client = upgrade.service.following(None);
     let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
