@@ -147,6 +147,14 @@ impl AppClient {
         }
     }
 
+    /// The same without any request.
+    pub(super) async fn identify_library(&self, instance: &Instance) {
+        if !self.skips_leftovers(instance) {
+            let skipped = unread_body::is_known_library(&self.address).await;
+            *lock(&self.skipping) = skipped.then(|| instance.clone());
+        }
+    }
+
     /// Whether the app is asked to close the connection behind this body.
     fn is_last(&self, body: &CallBody, instance: &Instance) -> bool {
         match body.size_hint().exact() {

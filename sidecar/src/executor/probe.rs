@@ -113,6 +113,9 @@ impl Prober {
         if self.uses_http {
             let path = self.health_path.as_deref().unwrap_or("/");
             self.client.try_leftovers(instance, path).await;
+        } else if !matches!(instance, Instance::Supervised(_)) {
+            // A `Directory` app might log the invalid byte among its state.
+            self.client.identify_library(instance).await;
         }
     }
 

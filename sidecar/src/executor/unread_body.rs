@@ -2,7 +2,8 @@
 //!
 //! Most servers read on by themselves when an answer is out. One that does not would execute what a
 //! client wrote there, in nobody's order. Each start of the app is tried once, with a body that its
-//! health path has no use for and that is itself a request.
+//! health path has no use for and that is itself a request. An app that must get no request
+//! outside the agreed order is not tried; its HTTP library may be known to discard such bodies.
 
 use std::io;
 use std::time::Duration;
@@ -19,6 +20,31 @@ const LATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the answers may come to.
 const MAX_BYTES: u64 = 128 * 1024;
+
+/// Cannot begin a request, so no handler runs. It is a space in Latin-1, which Python's
+/// `http.server` ignores without a log line.
+const INVALID_BYTE: u8 = 0xa0;
+
+/// The complete responses to it from Go's `net/http` and from Node.js. Both discard an unread body.
+const KNOWN_REJECTIONS: [&str; 2] = [
+    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
+     Connection: close\r\n\r\n400 Bad Request",
+    "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n",
+];
+
+/// Whether the app's HTTP library is one that discards unread bodies.
+pub(super) async fn is_known_library(address: &str) -> bool {
+    let rejection = async {
+        let mut stream = connect(address).await?;
+        stream.write_u8(INVALID_BYTE).await?;
+        stream.shutdown().await?;
+        let mut response = String::new();
+        stream.take(MAX_BYTES).read_to_string(&mut response).await?;
+        io::Result::Ok(response)
+    };
+    let rejection = tokio::time::timeout(LATE_TIMEOUT, rejection).await;
+    matches!(rejection, Ok(Ok(response)) if KNOWN_REJECTIONS.contains(&response.as_str()))
+}
 
 /// Whether it certainly does not, and goes on with the same connection.
 pub(super) async fn are_skipped(address: &str, host: &str, path: &str) -> bool {
