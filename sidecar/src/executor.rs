@@ -14,6 +14,7 @@ pub mod determinism;
 mod failure;
 mod health;
 mod history_notice;
+mod idle_record;
 mod instance;
 mod listening;
 mod outcome_log;
@@ -55,7 +56,7 @@ use crate::runtime::interposer::Interposer;
 use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::RoomWatch;
 use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::REPLAY_MISMATCH;
+use crate::storage::versions::{IDLE_RECORD, REPLAY_MISMATCH};
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
 
@@ -65,6 +66,7 @@ use determinism::Inputs;
 use failure::CallFailure;
 use health::Health;
 use history_notice::HistoryNotice;
+use idle_record::IdleRecord;
 use instance::{Instance, Instances};
 pub(crate) use listening::listening_in_pod;
 use outcome_log::OutcomeLog;
@@ -153,6 +155,7 @@ impl Executor {
             Behavior::V2 => ReplayCheck::Strict,
         };
         let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
+        let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
         let replayer = Replayer::new(
             parts.history,
             (Arc::clone(&parts.blobs), Arc::clone(&parts.snapshots)),
@@ -181,7 +184,7 @@ impl Executor {
             port: parts.port,
             reads: ReadQueue::default(),
             app,
-            recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots)),
+            recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots), idle),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 parts.room,
@@ -285,6 +288,9 @@ impl Executor {
                 self.recovery.catch_up(&mut self.app).await;
             }
             self.serve_reads().await;
+            if is_idle {
+                self.recovery.begin_idle(&self.app)?;
+            }
             tokio::select! {
                 Some(()) = self.reads.arrival() => {}
                 execution = self.port.executions.recv() => {
@@ -297,7 +303,10 @@ impl Executor {
                 Some(offer) = Tentative::offered(self.tentative.as_mut()), if is_idle => {
                     self.execute_tentatively(offer).await;
                 }
-                Ok(()) = self.port.diverged.changed() => self.note_divergence().await,
+                Ok(()) = self.port.diverged.changed() => {
+                    self.recovery.end_idle()?;
+                    self.note_divergence().await;
+                }
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
                     self.recovery.check_app(&mut self.app).await;
@@ -311,6 +320,7 @@ impl Executor {
     /// Runs a batch and reports it; false when the driver has stopped. What was recorded before a
     /// restart is not reported again: it is replayed if the app's state lacks it.
     async fn take(&mut self, execution: Execution, log: &mut OutcomeLog) -> io::Result<bool> {
+        self.recovery.end_idle()?;
         if self.passes_over(&execution).await {
             return Ok(true);
         }

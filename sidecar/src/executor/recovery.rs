@@ -7,6 +7,7 @@
 
 mod directory;
 mod reading;
+mod resuming;
 mod version;
 
 use std::ops::Range;
@@ -19,6 +20,7 @@ use super::app_state::AppState;
 use super::caller::Caller;
 use super::failure::{CallFailure, Setback};
 use super::health::Health;
+use super::idle_record::IdleRecord;
 use super::instance::Instance;
 use super::probe::LONGEST_PAUSE;
 use super::rebuild_backoff::RebuildBackoff;
@@ -48,6 +50,7 @@ pub(super) struct Recovery {
     health: Health,
     replayer: Replayer,
     snapshots: Arc<Snapshots>,
+    idle: IdleRecord,
     /// Present for a `Directory` app.
     restart_points: Option<RestartPoints>,
     /// For a `Directory` app; the others are restarted from outside.
@@ -70,12 +73,18 @@ pub(super) struct Recovery {
 }
 
 impl Recovery {
-    pub(super) fn new(health: Health, replayer: Replayer, snapshots: Arc<Snapshots>) -> Self {
+    pub(super) fn new(
+        health: Health,
+        replayer: Replayer,
+        snapshots: Arc<Snapshots>,
+        idle: IdleRecord,
+    ) -> Self {
         Self {
             state: AppState::Unknown,
             health,
             replayer,
             snapshots,
+            idle,
             restart_points: None,
             rebuilds: RebuildBackoff::default(),
             executing: Sequence(0),
@@ -300,6 +309,9 @@ impl Recovery {
     }
 
     async fn reconcile_memory(&mut self, app: &mut Caller, instance: Instance, end: u64) {
+        if self.is_unknown() && self.resume(&instance) {
+            return;
+        }
         let used = match &self.state {
             AppState::Doubtful { instance: old } | AppState::Invalid { instance: old } => {
                 *old == instance

@@ -113,8 +113,12 @@ impl Executor {
                     served = self.serve(first.take(), log) => return served,
                     () = roles.clone().until(|it| !it.executes()) => self.recovery.forget_state(),
                 }
-            } else if !self.stand_aside(&role, &mut first).await {
-                return Ok(());
+                self.recovery.end_idle()?;
+            } else {
+                self.recovery.end_idle()?;
+                if !self.stand_aside(&role, &mut first).await {
+                    return Ok(());
+                }
             }
         }
     }

@@ -21,6 +21,9 @@ use crate::runtime::tasks::lock;
 /// The file that names the app instance that was used last.
 pub(crate) const INSTANCE_RECORD: &str = "app-instance";
 
+/// The last call of a `Memory` app, while it is idle.
+pub(crate) const IDLE_RECORD: &str = "app-idle";
+
 /// The outcomes of the batch that is being executed.
 pub(crate) const OUTCOMES: &str = "outcomes";
 
@@ -104,7 +107,13 @@ impl Versions {
         let mut open = lock(&self.open);
         if ![current, previous].contains(&INITIAL_VERSION) {
             let stores = [SNAPSHOTS, HANDOVER, directory_snapshots::STORE];
-            let files = [INSTANCE_RECORD, OUTCOMES, LEFT_OUT, REPLAY_MISMATCH];
+            let files = [
+                INSTANCE_RECORD,
+                IDLE_RECORD,
+                OUTCOMES,
+                LEFT_OUT,
+                REPLAY_MISMATCH,
+            ];
             unused.extend(stores.iter().chain(&files).map(|it| self.data.join(it)));
             open.remove(&self.data);
         }

@@ -73,10 +73,40 @@ async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
 }
 
 #[tokio::test]
-async fn an_instance_used_before_the_sidecar_restarted_is_not_used_again() {
+async fn an_idle_instance_is_used_again_after_the_sidecar_restarted() {
+    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let _app = bench.start_app(&state).await;
+    for count in 1..=3 {
+        assert_eq!(bench.run(&["POST /a"]).await, [format!("200 {count}")]);
+        bench.restart_executor();
+        bench.until(|health| health.healthy).await;
+    }
+    assert_eq!(state.lock().unwrap().ordinals, [1, 2, 3]);
+}
+
+#[tokio::test]
+async fn an_outvoted_instance_is_not_used_again_after_the_sidecar_restarted() {
+    let (mut bench, state) = (Bench::new(StateKind::Memory).await, Shared::default());
+    let _app = bench.start_app(&state).await;
+    bench.run(&["POST /a"]).await;
+    bench.diverged.send(Some(Sequence(1))).unwrap();
+    bench.until(|health| health.diverged.is_some()).await;
+    bench.restart_executor();
+    bench.until(|health| health.diverged.is_some()).await;
+    assert_eq!(bench.run(&["POST /b"]).await, ["lost"]);
+}
+
+#[tokio::test]
+async fn an_instance_that_was_busy_when_the_sidecar_restarted_is_not_used_again() {
     let (mut bench, first) = (Bench::new(StateKind::Memory).await, Shared::default());
     let app = bench.start_app(&first).await;
-    bench.run(&["POST /a"]).await;
+    bench.run(&["GET /"]).await;
+    first.lock().unwrap().stall_at = Some(2);
+    let stalling = bench.batch(&["POST /a"]);
+    bench.send(stalling).await;
+    while !first.lock().unwrap().stalled {
+        tokio::task::yield_now().await;
+    }
     bench.restart_executor();
     bench.until(|health| health.diverged.is_some()).await;
     assert_eq!(bench.run(&["POST /b"]).await, ["lost"]);
