@@ -405,8 +405,9 @@ impl Stores {
         let owner = (ReplicaId(config.replica), is_only_copy);
         let telemetry = Arc::new(Telemetry::new(membership)?);
         let room = Arc::new(RoomWatch::new(config.data.clone()));
-        let mut ledger = quarantine::ledger(&config.data, membership, owner)?;
-        if room.measure(0) != Room::Enough {
+        let compacts = room.measure(0) != Room::Enough;
+        let mut ledger = quarantine::ledger(&config.data, membership, owner, compacts)?;
+        if compacts {
             ledger.compact()?;
         }
         let (ledger, path) = (Arc::new(ledger), config.data.join("blobs"));

@@ -33,6 +33,9 @@ pub enum LedgerError {
     #[error("the ledger {} is corrupt ({what}); move {} away and start again: the replica \
              then fetches the ledger from the others", path.display(), directory(path))]
     Damaged { path: PathBuf, what: &'static str },
+    #[error("the ledger {} failed its integrity check; start again: the replica then moves it \
+             aside and fetches it from the others. Check its disk", path.display())]
+    FailedCheck { path: PathBuf },
     #[error(
         "the bodies of sequence {asked} were pruned, and are available from {first} on; \
          earlier state is in a snapshot of the app"

@@ -8,8 +8,10 @@
 mod configuration;
 mod entry;
 mod forks;
+mod frozen;
 mod history;
 mod index;
+mod integrity;
 mod open;
 mod prune;
 mod read;
@@ -46,6 +48,7 @@ pub struct Ledger {
     /// Before the database, so that the tables which it holds open are closed first.
     tail: Mutex<Tail>,
     database: Database,
+    verdict: integrity::Verdict,
     /// The members of epoch 0.
     membership: Arc<Membership>,
     /// The later ones, once it has been told of them.

@@ -22,14 +22,26 @@ const LOG_TARGET: &str = "byzantine_sidecar::set_aside";
 /// Where the last one that rotted lies, so that the cause can be found.
 const ASIDE: &str = "damaged";
 
+/// A ledger up to this length is checked before the replica starts, which takes about 50 ms.
+const CHECKED_FIRST_BYTES: u64 = 64 << 20;
+
 /// Opens the ledger in `data`; an empty one in place of one that has rotted, unless it is the only
 /// copy.
 pub(crate) fn ledger(
     data: &Path,
     membership: &Arc<Membership>,
     (replica, is_only_copy): (ReplicaId, bool),
+    compacts: bool,
 ) -> Result<Ledger, SidecarError> {
-    let open = || Ledger::open(&data.join(LEDGER), Arc::clone(membership), replica);
+    // The only copy is never written to before it is checked, and compaction moves every page.
+    let checks_first = is_only_copy || compacts;
+    let foreground = if checks_first {
+        u64::MAX
+    } else {
+        CHECKED_FIRST_BYTES
+    };
+    let file = data.join(LEDGER);
+    let open = || Ledger::open_checking(&file, Arc::clone(membership), replica, foreground);
     match open() {
         Err(LedgerError::Damaged { path, what }) if is_only_copy => {
             let what = format!("the ledger is corrupt, since {what}");

@@ -1,7 +1,5 @@
 //! Opening: the file must be this replica's and agree with itself.
 
-use std::io::ErrorKind;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -9,29 +7,35 @@ use std::sync::{Arc, Mutex};
 use byzantine_consensus::LedgerState;
 use byzantine_proof::tree::Frontier;
 use byzantine_proof::{Membership, ReplicaId};
-use redb::{
-    Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
-    StorageError,
-};
+use redb::{ReadTransaction, ReadableDatabase as _, ReadableTable as _};
 
 use super::Ledger;
 use super::entry::StoredEntry;
 use super::table::{ENTRIES, FACTS, FIRST_BODIES};
 use super::tail::{Tail, edge};
-use super::{LedgerError, Result};
-use crate::config::limits::LEDGER_BYTES;
+use super::{LedgerError, Result, integrity};
 
 const FORMAT: &str = "byzantine-ledger/7";
 
 impl Ledger {
     /// Opens the ledger of `replica`, or makes an empty one.
     pub fn open(path: &Path, membership: Arc<Membership>, replica: ReplicaId) -> Result<Self> {
-        let mut builder = Database::builder();
-        builder.set_cache_size(LEDGER_BYTES);
-        let database = opened(path, &builder)?;
+        Self::open_checking(path, membership, replica, u64::MAX)
+    }
+
+    /// The same, but a file of more than `foreground_bytes` is checked in the background. If it is
+    /// corrupt, [`Self::shorten_tail`] fails from then on.
+    pub(crate) fn open_checking(
+        path: &Path,
+        membership: Arc<Membership>,
+        replica: ReplicaId,
+        foreground_bytes: u64,
+    ) -> Result<Self> {
+        let (database, verdict) = integrity::open(path, foreground_bytes)?;
         let ledger = Self {
             path: path.to_owned(),
             database,
+            verdict,
             membership,
             chain: Mutex::default(),
             bodies: AtomicU64::new(0),
@@ -127,51 +131,6 @@ impl Ledger {
         let number = <[u8; 8]>::try_from(bytes.value());
         let number = number.map_err(|_| self.damaged("its metadata cannot be read"))?;
         Ok(Some(u64::from_be_bytes(number)))
-    }
-}
-
-/// Opens the file and compares every page with its checksum. The store does that by itself only
-/// after a crash, and would take what has rotted since for what was written; and where the rot is
-/// in its own tables, it panics.
-fn opened(path: &Path, builder: &redb::Builder) -> Result<Database> {
-    let rotten = || {
-        let (path, what) = (path.to_owned(), "its pages fail their checksums");
-        LedgerError::Damaged { path, what }
-    };
-    let open = || {
-        let mut database = builder.create(path)?;
-        Ok((database.check_integrity()?, database))
-    };
-    match catch_unwind(AssertUnwindSafe(open)) {
-        Ok(Ok((true, database))) => Ok(database),
-        // What the store made of the file is not what was promised to be kept.
-        Ok(Ok((false, _))) | Err(_) => Err(rotten()),
-        Ok(Err(error)) if is_rot(&error) => Err(rotten()),
-        Ok(Err(error)) => Err(unopenable(path, error)),
-    }
-}
-
-fn is_rot(error: &DatabaseError) -> bool {
-    match error {
-        DatabaseError::Storage(StorageError::Corrupted(_)) => true,
-        DatabaseError::Storage(StorageError::Io(error)) => {
-            matches!(
-                error.kind(),
-                ErrorKind::InvalidData | ErrorKind::UnexpectedEof
-            )
-        }
-        _ => false,
-    }
-}
-
-fn unopenable(path: &Path, error: DatabaseError) -> LedgerError {
-    let path = path.to_owned();
-    match error {
-        DatabaseError::DatabaseAlreadyOpen => LedgerError::InUse { path },
-        source => LedgerError::Unopenable {
-            path,
-            source: Box::new(source),
-        },
     }
 }
 

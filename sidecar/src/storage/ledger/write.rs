@@ -36,6 +36,11 @@ impl Ledger {
 
     /// Writes the tail if it is long. The driver calls this once its clients are answered.
     pub fn shorten_tail(&self) -> Result<()> {
+        if self.verdict.has_failed() {
+            return Err(LedgerError::FailedCheck {
+                path: self.path.clone(),
+            });
+        }
         let mut tail = lock(&self.tail);
         if tail.bytes < TAIL_BYTES {
             return Ok(());
