@@ -55,7 +55,7 @@ const STEPS: &str = "
     demo: cargo xtask demo
     demo of banks: cargo xtask demo banks
     demo of the index: cargo xtask demo index
-    third-party servers: cargo xtask programs fastapi-sql pypiserver mcp-python
+    third-party servers: cargo xtask programs fastapi-sql
     acceptance: cargo xtask acceptance
     abuse: cargo xtask abuse
     documented commands after installation: python3 -B testing/manual/run.py \
