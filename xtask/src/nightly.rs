@@ -14,7 +14,8 @@ const SEARCHES: &str = "
     models: cargo xtask models
     reconciles: env BYZANTINE_RECONCILES=100000 cargo test --workspace --test scripted
     schedules of banks: env BYZANTINE_SCHEDULES=300 cargo test --workspace --test banks schedules::
-    faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes::
+    faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes:: \
+     --include-ignored
     HTTP against a bare app: env BYZANTINE_FULL=1 cargo xtask acceptance differential::
     byz as it is shipped: cargo build --locked --release --package byz
     packages build: cargo package --locked --allow-dirty --workspace {shipped}

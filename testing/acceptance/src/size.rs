@@ -1,5 +1,5 @@
 //! How much the stories do. The defaults finish in minutes on two cores; the full measure is
-//! `BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults`.
+//! `BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults --include-ignored`.
 
 /// Set to the number of payments in a story.
 pub const PAYMENTS_VARIABLE: &str = "BYZANTINE_PAYMENTS";

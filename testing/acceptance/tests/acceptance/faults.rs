@@ -1,7 +1,8 @@
 //! One replica of four is faulty, as the first primary or as a backup, while payments go through
 //! all gateways: every payment is made exactly once, and nobody but the faulty one is blamed.
 //!
-//! The full measure: `BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults`.
+//! The short form has each fault in one of the two roles. The full measure:
+//! `BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults --include-ignored`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,6 +27,7 @@ async fn a_primary_that_crashes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_backup_that_crashes() {
     survive(Fault::Crash, BACKUP).await;
 }
@@ -36,6 +38,7 @@ async fn a_primary_that_is_mute() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_backup_that_is_mute() {
     survive(Fault::Mute, BACKUP).await;
 }
@@ -46,6 +49,7 @@ async fn a_primary_that_is_slow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_backup_that_is_slow() {
     survive(Fault::Slow, BACKUP).await;
 }
@@ -56,11 +60,13 @@ async fn a_primary_that_equivocates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_backup_that_equivocates() {
     survive(Fault::Equivocate, BACKUP).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_primary_whose_app_answers_wrongly() {
     survive(Fault::WrongAnswer, PRIMARY).await;
 }
@@ -71,6 +77,7 @@ async fn a_backup_whose_app_answers_wrongly() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_primary_that_lies_to_clients() {
     survive(Fault::LyingGateway, PRIMARY).await;
 }
@@ -86,6 +93,7 @@ async fn a_primary_that_corrupts_votes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn a_backup_that_corrupts_votes() {
     survive(Fault::CorruptVotes, BACKUP).await;
 }
