@@ -28,6 +28,7 @@ const SEARCHES: &str = "
     tentative execution: cargo xtask tentative
     unordered reads: cargo xtask reads
     kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
+    disk use under steady load: cargo xtask acceptance state:: --ignored
     refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
     audit of a long log: cargo xtask audit
     regret of the agent: python3 -B examples/index/python/regret.py

@@ -44,7 +44,8 @@ const FORGOTTEN: Duration = Duration::from_mins(4);
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_data_and_a_lost_ledger_come_back_whatever_a_liar_offers() {
     let launch = Launch::wallet_with(SPEC).with_fault(LIAR, Fault::FalseSnapshot);
-    let (mut service, mut wallet) = forgetful(launch).await;
+    // Most of its time it waits for bodies to grow old.
+    let (mut service, mut wallet) = forgetful(launch.beside_others()).await;
     an_app_loses_its_data(&mut service, &mut wallet).await;
     a_replica_loses_all_but_its_keys(&mut service, &mut wallet).await;
     no_app_answers_wrongly(&service).await;
@@ -101,7 +102,9 @@ async fn a_replica_loses_all_but_its_keys(service: &mut Service, wallet: &mut Wa
     wallet.check("ledger").await;
 }
 
+/// The short form is the abuse test of a full disk, which goes on only if pruning frees space.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn disks_hold_no_more_than_what_proofs_stand_on() {
     // Most of its time it waits for bodies to grow old.
     let mut service = Launch::wallet_with(SPEC).beside_others().start().await;
