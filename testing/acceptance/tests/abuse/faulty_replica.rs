@@ -1,6 +1,7 @@
 //! One faulty replica sends the longest messages that it can.
 //!
-//! The full measure: `BYZANTINE_SECONDS=300 cargo xtask abuse faulty`.
+//! The full measure also compares the throughput with and without it, and needs an idle machine:
+//! `BYZANTINE_SECONDS=300 cargo xtask abuse faulty`.
 
 mod longest;
 
@@ -25,6 +26,9 @@ const BYTES_A_MILLISECOND: usize = 20_000;
 
 /// Clients that work meanwhile.
 const CLIENTS: usize = 16;
+
+/// Long enough to know the throughput.
+const WINDOW: Duration = Duration::from_mins(1);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_result_with_millions_of_leaves_takes_no_memory() {
@@ -52,10 +56,13 @@ async fn the_longest_messages_of_every_kind_stop_nobody() {
     let time = seconds(10);
     let mut service = target().start().await;
     service.pause(LIAR);
-    // A minute is enough to know what it does without them.
-    let usual = time.min(Duration::from_mins(1));
     let a_second = |answers: usize, time: Duration| answers as u128 * 1000 / time.as_millis();
-    let without = a_second(answers(&service, usual).await, usual);
+    // Shorter windows differ more by what else the machine does than by the attack.
+    let without = if time >= WINDOW {
+        Some(a_second(answers(&service, WINDOW).await, WINDOW))
+    } else {
+        None
+    };
     let liar = Liar::in_place_of(&service, LIAR).await;
     let end = Instant::now() + time;
     let lies = async {
@@ -73,14 +80,16 @@ async fn the_longest_messages_of_every_kind_stop_nobody() {
         }
         unreachable!("time passes")
     };
-    let ((sent, rounds), with) = tokio::join!(lies, answers(&service, time));
-    let (with, most) = (a_second(with, time), others_memory(&service));
-    println!(
-        "{sent} bytes in {rounds} rounds; {with} answers a second, {without} without them; at most \
-         {most} bytes of memory"
-    );
+    let ((sent, rounds), answered) = tokio::join!(lies, answers(&service, time));
+    let (with, most) = (a_second(answered, time), others_memory(&service));
+    println!("{sent} bytes in {rounds} rounds; {with} answers a second; at most {most} bytes");
     assert!(most < SIDECAR_BYTES, "a sidecar uses {most} bytes");
-    assert!(2 * with >= without, "{with} answers instead of {without}");
+    // A service that stood still during the attack would answer each client once, afterwards.
+    assert!(answered > 2 * CLIENTS, "only {answered} answers");
+    if let Some(without) = without {
+        println!("{without} answers a second without the attack");
+        assert!(2 * with >= without, "{with} answers instead of {without}");
+    }
     service.resume(LIAR);
     service.stop().await;
 }
