@@ -12,17 +12,8 @@ use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Cluster, Namespace, Service};
 use serde_json::{Value, json};
 
-/// Both at once, because each spends most of its time waiting for pods.
-#[test]
-fn s11_json_server_from_npm_and_httpbin_from_pypi_answer_alike() {
-    std::thread::scope(|scope| {
-        scope.spawn(json_server);
-        scope.spawn(httpbin);
-    });
-}
-
-#[tokio::main]
-async fn json_server() {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn s11_json_server_from_npm_answers_alike() {
     let note = |key| Call::post("/notes", &json!({"text": "tea"}), key);
     let namespace = Namespace::new("json-server");
     let service = answers_alike(&namespace, note).await;
@@ -30,8 +21,8 @@ async fn json_server() {
     a_changed_app_stays_unready(&service).await;
 }
 
-#[tokio::main]
-async fn httpbin() {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn s11_long_httpbin_from_pypi_answers_alike() {
     answers_alike(&Namespace::new("httpbin"), |key| Call::get("/uuid", key)).await;
 }
 

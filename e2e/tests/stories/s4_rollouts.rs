@@ -13,7 +13,17 @@ const NEXT: &str = "next";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s4_rollouts_never_spend_the_fault_budget() {
-    let namespace = Namespace::new("e2e-rollouts");
+    roll_out("e2e-rollouts", |_| {}).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn s4_long_resources_and_the_app_roll_like_the_sidecar() {
+    roll_out("e2e-rollouts-long", resources_and_the_app_roll).await;
+}
+
+/// Rolls the sidecar, `more`, a broken image and the operator while a customer shops.
+async fn roll_out(namespace: &str, more: fn(&Service)) {
+    let namespace = Namespace::new(namespace);
     let mut manifest = wallet(namespace.name(), "shop");
     manifest["spec"]["sidecar"] = json!({});
     let service = Service::apply(namespace.cluster(), &manifest);
@@ -26,23 +36,27 @@ async fn s4_rollouts_never_spend_the_fault_budget() {
         "sidecar image",
         &json!({"sidecar": {"image": "registry.invalid/byzantine/sidecar-test:dev"}}),
     );
+    more(&service);
+    a_broken_image_stops(&service);
+    the_operator_itself(&namespace, &service);
+
+    customer.satisfied().await;
+}
+
+fn resources_and_the_app_roll(service: &Service) {
     let resources = json!({"requests": {"cpu": "20m", "memory": "32Mi"}});
     rolls(
-        &service,
+        service,
         "resources",
         &json!({"app": {"resources": resources}}),
     );
     service.patch(&json!({"spec": {"rollout": {"app": "Rolling"}}}));
     let environment = json!([{"name": "RELEASE", "value": NEXT}]);
     rolls(
-        &service,
+        service,
         "app under Rolling",
         &json!({"app": {"env": environment}}),
     );
-    a_broken_image_stops(&service);
-    the_operator_itself(&namespace, &service);
-
-    customer.satisfied().await;
 }
 
 /// Changes the spec and watches every pod until all are new: never two away, the primary last.
