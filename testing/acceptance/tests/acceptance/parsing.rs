@@ -49,7 +49,8 @@ async fn what_is_accepted_is_read_alike_by_three_backends() {
         };
         let mut service = launch.start().await;
         outcomes.push((backend, replay(&service, &corpus)));
-        rude::clients_do_no_harm(&service).await;
+        // Half a head reaches no backend, so one wait for its timeout covers all of them.
+        rude::clients_do_no_harm(&service, outcomes.len() == 1).await;
         still_answers(&service).await;
         service.stop().await;
         ledgers_are_equal(&service);

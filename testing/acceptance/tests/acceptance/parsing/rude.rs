@@ -19,7 +19,8 @@ const RESETS: usize = 300;
 /// Longer than a gateway waits for a head.
 const READ_TIMEOUT: Duration = Duration::from_mins(1);
 
-pub(crate) async fn clients_do_no_harm(service: &Service) {
+/// With `await_timeout`, also waits until the gateway gives up on the stalled connections.
+pub(crate) async fn clients_do_no_harm(service: &Service, await_timeout: bool) {
     let address = service.gateway_address(0);
     let stalled: Vec<TcpStream> = (0..50).map(|_| stalled(address)).collect();
     byte_by_byte(address);
@@ -27,6 +28,9 @@ pub(crate) async fn clients_do_no_harm(service: &Service) {
         reset(address).await;
     }
     reset_streams(address).await;
+    if !await_timeout {
+        return;
+    }
     let answered = tokio::task::spawn_blocking(|| stalled.into_iter().map(answer_to).collect());
     let answers: Vec<Vec<u8>> = answered.await.expect("reading does not panic");
     for answer in answers {
