@@ -67,6 +67,11 @@ use clap::CommandFactory as _;
 use crate::arguments::{Arguments, Command};
 use crate::error::CliError;
 
+/// A loaded sidecar spends a tenth of its time in glibc's allocator, and more in musl's.
+#[cfg(target_os = "linux")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let arguments = Arguments::from_command_line();
     match dispatch(arguments.command) {

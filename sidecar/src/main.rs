@@ -18,6 +18,10 @@ struct Command {
     fingerprint: bool,
 }
 
+/// A loaded sidecar spends a tenth of its time in glibc's allocator, and more in musl's.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     if let Some(code) = program::run_volume_tool().or_else(copy::run_if_asked) {
         return code;
