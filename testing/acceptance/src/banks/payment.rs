@@ -1,5 +1,6 @@
 //! One order from its payer to its outcome and back, carried by couriers that misbehave.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
@@ -22,6 +23,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The most receipts that the couriers keep to deliver again later.
 const KEPT_RECEIPTS: usize = 200;
+
+/// The most orders that are left to `bank courier`. Their escrow must not use up the wallets' money.
+const LEFT_ORDERS: usize = 40;
 
 /// What happens to an order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +63,8 @@ pub struct Couriers<'a> {
     ledgers: &'a Ledgers,
     /// Earlier receipts, each with the bank that it was for.
     kept: Mutex<Vec<(usize, Receipt)>>,
+    /// The orders that are left to `bank courier`, each with the banks that it has reached.
+    left: Mutex<VecDeque<(Order, Vec<usize>)>>,
     /// How long the latest order through three banks took to reach the last, in milliseconds.
     trip_ms: AtomicU64,
 }
@@ -121,6 +127,7 @@ impl<'a> Couriers<'a> {
         Self {
             ledgers,
             kept: Mutex::default(),
+            left: Mutex::default(),
             trip_ms: AtomicU64::default(),
         }
     }
@@ -156,12 +163,35 @@ impl<'a> Couriers<'a> {
             }
             self.decide(payment, &order, random).await;
         }
-        if !matches!(payment.plan, Plan::AcceptAndLeave | Plan::Leave) {
-            for hop in route[..=reached].windows(2).rev() {
-                self.carry(&order, hop[1], hop[0], random).await;
-            }
+        if matches!(payment.plan, Plan::AcceptAndLeave | Plan::Leave) {
+            self.leave(order, &route[..=reached], random).await;
+        } else {
+            self.carry_back(&order, &route[..=reached], random).await;
         }
         true
+    }
+
+    async fn carry_back(&self, order: &Order, route: &[usize], random: &mut Rng) {
+        for hop in route.windows(2).rev() {
+            self.carry(order, hop[1], hop[0], random).await;
+        }
+    }
+
+    /// Leaves an order to `bank courier`, and settles the oldest such order if there are too many.
+    async fn leave(&self, order: Order, route: &[usize], random: &mut Rng) {
+        let mut left = self.left.lock().await;
+        left.push_back((order, route.to_vec()));
+        let oldest = (left.len() > LEFT_ORDERS).then(|| left.pop_front());
+        drop(left);
+        let Some((order, route)) = oldest.flatten() else {
+            return;
+        };
+        let last = *route.last().expect("a route is not empty");
+        if self.receipt(&order, last).await.order.state == State::Pending {
+            self.expire(&order, last).await;
+        }
+        self.carry_back(&order, &route, random).await;
+        self.ledgers.count("orders settled much later");
     }
 
     /// Brings about the outcome at the last bank.
