@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use byzantine_consensus::{Certified, LedgerState, Settled};
+use byzantine_consensus::{Answer, Blob, Certified, LedgerState, Request, Settled, SettledAnswer};
 use byzantine_proof::tree::{Node, leaf_hash};
 use redb::{Durability, WriteTransaction};
 
@@ -129,19 +129,28 @@ fn write_bodies(write: &WriteTransaction, sequences: &[Settled]) -> Result<()> {
     let mut answers = write.open_table(ANSWERS)?;
     let mut blobs = write.open_table(BLOBS)?;
     for settled in sequences.iter().filter(|it| !it.requests.is_empty()) {
-        let (sequence, entry) = (settled.sequence.0, settled.entry());
-        requests.insert(sequence, &encode(&entry.requests)[..])?;
-        for (index, answer) in (0..).zip(&entry.answers) {
+        let sequence = settled.sequence.0;
+        requests.insert(sequence, &encode(&settled.requests)[..])?;
+        for (index, SettledAnswer { answer, .. }) in (0..).zip(&settled.answers) {
             answers.insert(
                 (sequence, index),
                 &encode(&(&answer.fields, &answer.content))[..],
             )?;
         }
-        for blob in entry.blobs() {
+        for blob in long_bodies(settled) {
             blobs.insert(blob.digest.as_bytes(), sequence)?;
         }
     }
     Ok(())
+}
+
+/// The same as `Entry::blobs`, without hashing each request and parsing each leaf again.
+fn long_bodies(settled: &Settled) -> impl Iterator<Item = Blob> {
+    let requests = settled.requests.iter().filter_map(|it| Request::decode(it));
+    let answers = settled.answers.iter().map(|it| &it.answer);
+    let apart = answers.filter(|answer| answer.content.is_empty());
+    let requests = requests.filter_map(|request| request.body.blob());
+    requests.chain(apart.filter_map(Answer::blob))
 }
 
 fn encode(value: &impl borsh::BorshSerialize) -> Vec<u8> {
