@@ -368,6 +368,8 @@ impl Executor {
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);
         }
+        // In one go: between two calls, the app's work has emptied the processor's caches.
+        let mut admitted = self.admit_all(&execution.items);
         while let Some(item) = execution.items.get(outcomes.len()) {
             let rest = &execution.items[outcomes.len()..];
             let together = self.app.concurrent(rest);
@@ -375,7 +377,8 @@ impl Executor {
             let next = if together > 1 && !has_results {
                 self.perform_together(&execution, &rest[..together]).await
             } else {
-                vec![self.perform(&execution, item).await]
+                let base = admitted[outcomes.len()].take();
+                vec![self.perform(&execution, item, base).await]
             };
             for outcome in next {
                 let outcome = self.set_apart(outcome)?;
@@ -407,8 +410,22 @@ impl Executor {
         checked.collect()
     }
 
-    /// Runs one item.
-    async fn perform(&mut self, execution: &Execution, item: &ExecutionItem) -> Outcome {
+    /// The signature base of each item that the app may get.
+    fn admit_all(&self, items: &[ExecutionItem]) -> Vec<Option<RequestBase>> {
+        let admit = |item: &ExecutionItem| {
+            let responder = &self.app.rules(item.place).responder;
+            responder.rules().check(&item.request).ok()
+        };
+        items.iter().map(admit).collect()
+    }
+
+    /// Runs one item; `base` is its signature base, if that is known.
+    async fn perform(
+        &mut self,
+        execution: &Execution,
+        item: &ExecutionItem,
+        base: Option<RequestBase>,
+    ) -> Outcome {
         let place = item.place;
         let ordinal = match item.judgement {
             Judgement::Call(ordinal) => ordinal,
@@ -423,7 +440,8 @@ impl Executor {
                 return Some(self.app.rules(place).responder.late(place, &item.request));
             }
         };
-        let base = match self.app.rules(place).responder.admit(place, &item.request) {
+        let admit = || self.app.rules(place).responder.admit(place, &item.request);
+        let base = match base.map_or_else(admit, Ok) {
             Ok(base) => base,
             Err(answer) => {
                 self.recovery.skip(ordinal);
@@ -525,7 +543,7 @@ impl Executor {
             };
             outcomes.push(match concluded {
                 Some(outcome) => outcome,
-                None => self.perform(execution, item).await,
+                None => self.perform(execution, item, None).await,
             });
         }
         outcomes

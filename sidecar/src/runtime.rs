@@ -10,3 +10,4 @@ pub(crate) mod resolver;
 pub mod shutdown;
 pub(crate) mod tasks;
 pub mod unix_socket;
+pub(crate) mod worker;

@@ -41,6 +41,7 @@ use crate::runtime::interposer::Interposer;
 use crate::runtime::listeners::{self, Listeners, bind};
 use crate::runtime::process;
 use crate::runtime::shutdown::Signals;
+use crate::runtime::worker::Worker;
 use crate::storage::blobs::BlobStore;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
@@ -212,6 +213,7 @@ struct Running {
     fronts: watch::Sender<Arc<Front>>,
     admins: watch::Sender<Arc<ConfiguredAdmin>>,
     executor: tokio::task::JoinHandle<()>,
+    _executor_thread: Worker,
     admin: tokio::task::JoinHandle<()>,
     _switch: JoinSet<()>,
 }
@@ -299,6 +301,7 @@ impl Foundation {
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&self.stores)?)
             .checking_replays(self.config.replay);
+        let executor_thread = Worker::start("executor")?;
         let inheritance = Inheritance {
             outcomes,
             stop,
@@ -313,7 +316,8 @@ impl Foundation {
                 .watching(shared.health.clone()),
             http: listeners.http,
             stop_driver,
-            executor: tokio::spawn(executor.run()),
+            executor: executor_thread.spawn(executor.run()),
+            _executor_thread: executor_thread,
             admin: tokio::spawn(ConfiguredAdmin::serve(admins.subscribe(), listeners.admin)),
             shared,
             term,
@@ -462,7 +466,11 @@ impl Running {
             }
             _ = &mut executor => Err(SidecarError::ExecutorLost),
         };
-        executor.abort();
+        if !executor.is_finished() {
+            executor.abort();
+            // It must not outlive its thread's runtime.
+            let _ = executor.await;
+        }
         self.admin.abort();
         ended
     }

@@ -2,6 +2,7 @@
 //!
 //! A connection belongs to one instance of the app; a call says whether it may have been executed.
 
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -182,12 +183,13 @@ impl AppClient {
             }
             whole @ Either::Left(_) => whole,
         });
-        let exchange = self.exchange(request, (instances, instance), &call);
+        // Pinned here and boxed on its rare paths, so that each call copies little of this future.
+        let exchange = pin!(self.exchange(request, (instances, instance), &call));
         let result = call.progress.within(limit, exchange).await;
         match result.map_err(|_| CallFailure::TimedOut)? {
             Err(CallFailure::Broken(_))
                 if self.behavior() >= Behavior::V2
-                    && self.survives(instances, instance, EXIT_GRACE).await =>
+                    && Box::pin(self.survives(instances, instance, EXIT_GRACE)).await =>
             {
                 Err(CallFailure::Dropped)
             }
@@ -279,7 +281,7 @@ impl AppClient {
             let (mut connection, kept) = self.connection(instances, instance).await?;
             match connection.try_send_request(request).await {
                 Ok(response) if self.behavior() >= Behavior::V2 && is_event_stream(&response) => {
-                    return self.read_stream(response, is_get, call).await;
+                    return Box::pin(self.read_stream(response, is_get, call)).await;
                 }
                 Ok(response) => {
                     let response = receive(response, &self.rules().responder, call).await?;
@@ -328,7 +330,7 @@ impl AppClient {
                 return Ok((idle.connection, true));
             }
         }
-        let connection = self.connect().await?;
+        let connection = Box::pin(self.connect()).await?;
         // The number is written before a process starts, so the one that accepted is this instance.
         if instances.current().as_ref() == Some(instance) {
             Ok((connection, false))

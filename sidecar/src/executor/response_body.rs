@@ -108,14 +108,18 @@ async fn collect(
         }
         let spool = spool.get_or_insert_with(|| Spool::new(&call.blobs));
         for bytes in [&std::mem::take(&mut content)[..], &data] {
-            spool.write(bytes).await.map_err(CallFailure::Unstored)?;
+            Box::pin(spool.write(bytes))
+                .await
+                .map_err(CallFailure::Unstored)?;
             call.advance(bytes.len());
         }
     }
     let Some(spool) = spool else {
         return Ok(Collected::Memory(content.freeze()));
     };
-    let file = spool.into_file().await.map_err(CallFailure::Unstored)?;
+    let file = Box::pin(spool.into_file())
+        .await
+        .map_err(CallFailure::Unstored)?;
     Ok(Collected::File(Box::new(file)))
 }
 
