@@ -112,6 +112,8 @@ fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
         byzantine_determinism::expect_start(page.as_ref())
             .map_err(|source| CliError::Runtime { source })?;
     }
+    // Our allocator has turned huge pages off, which the app would inherit. It also runs without them.
+    let _ = nix::sys::prctl::set_thp_disable(false);
     let what = arguments.command[0].to_string_lossy().into_owned();
     command
         .spawn()

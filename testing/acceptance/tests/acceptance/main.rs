@@ -17,6 +17,7 @@ mod failover;
 mod faults;
 mod flips;
 mod ingress;
+mod kept_app;
 mod keys;
 mod large_bodies;
 mod nondeterminism;
