@@ -26,7 +26,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 19] = [
+pub const DECODERS: [(&str, Check); 20] = [
     ("configuration", configuration::check),
     ("copied", copied::check),
     ("evidence", evidence::check),
