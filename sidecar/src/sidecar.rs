@@ -212,8 +212,7 @@ struct Running {
     term: Term,
     fronts: watch::Sender<Arc<Front>>,
     admins: watch::Sender<Arc<ConfiguredAdmin>>,
-    executor: tokio::task::JoinHandle<()>,
-    _executor_thread: Worker,
+    executor: Worker,
     admin: tokio::task::JoinHandle<()>,
     _switch: JoinSet<()>,
 }
@@ -301,7 +300,6 @@ impl Foundation {
             .with_last_call(tip.ordinal)
             .with_restart_points(self.restart_points(&self.stores)?)
             .checking_replays(self.config.replay);
-        let executor_thread = Worker::start("executor")?;
         let inheritance = Inheritance {
             outcomes,
             stop,
@@ -316,8 +314,7 @@ impl Foundation {
                 .watching(shared.health.clone()),
             http: listeners.http,
             stop_driver,
-            executor: executor_thread.spawn(executor.run()),
-            _executor_thread: executor_thread,
+            executor: Worker::spawn("executor", executor.run())?,
             admin: tokio::spawn(ConfiguredAdmin::serve(admins.subscribe(), listeners.admin)),
             shared,
             term,
@@ -464,13 +461,9 @@ impl Running {
                 drop(self.stop_driver);
                 drivers.await
             }
-            _ = &mut executor => Err(SidecarError::ExecutorLost),
+            () = executor.ended() => Err(SidecarError::ExecutorLost),
         };
-        if !executor.is_finished() {
-            executor.abort();
-            // It must not outlive its thread's runtime.
-            let _ = executor.await;
-        }
+        executor.stop().await;
         self.admin.abort();
         ended
     }

@@ -88,7 +88,7 @@ async fn an_idle_app_outlives_a_kill_of_its_sidecar() {
     let launch = launch("node", NODE, directory.path());
     let mut service = launch.with_options(&["--no-project"]).start().await;
     service.client().call(&call(1), 2).await;
-    let record = service.replica_directory(2).join("data/app-idle");
+    let record = service.replica_directory(2).join("ledger/app-idle");
     let is_idle = async || {
         (std::fs::read(&record)
             .ok()?
@@ -97,14 +97,14 @@ async fn an_idle_app_outlives_a_kill_of_its_sidecar() {
     };
     within(Duration::from_mins(1), "the app is idle", is_idle).await;
     let app = service.pid(2, Part::App);
+    let killed = service.pid(2, Part::Sidecar);
     service.kill(2, Part::Sidecar);
-    let resumed = async || {
+    let successor = async || {
         service
-            .logs()
-            .contains("continuing with the running app")
-            .then_some(())
+            .pid(2, Part::Sidecar)
+            .filter(|it| Some(*it) != killed)
     };
-    within(Duration::from_mins(1), "the sidecar is back", resumed).await;
+    within(Duration::from_mins(1), "the sidecar is back", successor).await;
     service.ready(2).await;
     // The quorum now needs its response.
     service.pause(3);
