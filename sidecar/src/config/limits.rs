@@ -92,7 +92,7 @@ pub(crate) const LINK_BYTES: usize = 3 << 20;
 pub(crate) const OFFERED_BYTES: usize = LINK_BYTES / 2;
 
 /// What the ledger gathers in memory before it writes to its file.
-pub(crate) const TAIL_BYTES: usize = 4 << 20;
+pub(crate) const TAIL_BYTES: usize = 1 << 20;
 
 /// What may wait for one sync of the journal.
 pub(crate) const JOURNAL_BYTES: u32 = 6 << 20;

@@ -19,6 +19,7 @@ mod serve;
 mod table;
 mod tail;
 mod write;
+mod writeback;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,6 +50,7 @@ pub struct Ledger {
     tail: Mutex<Tail>,
     database: Database,
     verdict: integrity::Verdict,
+    writeback: writeback::Writeback,
     /// The members of epoch 0.
     membership: Arc<Membership>,
     /// The later ones, once it has been told of them.

@@ -13,6 +13,7 @@ use super::Ledger;
 use super::entry::StoredEntry;
 use super::table::{ENTRIES, FACTS, FIRST_BODIES};
 use super::tail::{Tail, edge};
+use super::writeback::Writeback;
 use super::{LedgerError, Result, integrity};
 
 const FORMAT: &str = "byzantine-ledger/7";
@@ -36,6 +37,7 @@ impl Ledger {
             path: path.to_owned(),
             database,
             verdict,
+            writeback: Writeback::start(path).map_err(redb::StorageError::Io)?,
             membership,
             chain: Mutex::default(),
             bodies: AtomicU64::new(0),

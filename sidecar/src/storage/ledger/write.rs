@@ -45,7 +45,9 @@ impl Ledger {
         if tail.bytes < TAIL_BYTES {
             return Ok(());
         }
-        self.flush(&mut tail)
+        self.flush(&mut tail)?;
+        self.writeback.request();
+        Ok(())
     }
 
     /// Returns once everything appended so far is on disk. Only then may the journal be renewed.
