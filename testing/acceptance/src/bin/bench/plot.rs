@@ -68,7 +68,7 @@ impl Plot<'_> {
         chart
             .configure_mesh()
             .disable_x_mesh()
-            .max_light_lines(0)
+            .light_line_style(TRANSPARENT)
             .y_labels(8)
             .label_style((FONT, 15))
             .x_label_formatter(&|case| label(case).unwrap_or_default().to_owned())
