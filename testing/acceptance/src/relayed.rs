@@ -48,7 +48,11 @@ impl Relayed {
                 config["peers"][usize::from(to)] = json!(relay.address());
                 relays.insert((from, to), relay);
             }
-            let file = service.replica_directory(from).join("sidecar.json");
+            let directory = service.replica_directory(from);
+            // The stop began a view change, and a replica that had joined it would sit out that view.
+            std::fs::remove_dir_all(directory.join("ledger")).expect("it has a data directory");
+            let _ = std::fs::remove_file(directory.join("keys/has-voted"));
+            let file = directory.join("sidecar.json");
             std::fs::write(file, config.to_string()).expect("its files can be written");
             apps.push(app);
         }

@@ -5,7 +5,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use byzantine_acceptance::eventually::within;
-use byzantine_acceptance::{Call, Launch, Part};
+use byzantine_acceptance::service::Part;
+use byzantine_acceptance::{Call, Launch};
 use serde_json::json;
 
 /// Responds without reading the body, with the `Connection` header that it got and its call count.
@@ -54,8 +55,8 @@ fn call(number: u32) -> Call {
 
 fn launch(interpreter: &str, source: &str, directory: &Path) -> Launch {
     let script = directory.join("app");
-    std::fs::write(&script, source).unwrap();
-    Launch::command(&[interpreter, script.to_str().unwrap()])
+    std::fs::write(&script, source).expect("a temporary file can be written");
+    Launch::command(&[interpreter, &script.to_string_lossy()])
 }
 
 async fn sees(launch: Launch, connection: &str) {

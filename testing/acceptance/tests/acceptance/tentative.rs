@@ -73,8 +73,17 @@ fn post(target: &str) -> Call {
 
 /// The verified response of one gateway.
 async fn ask(client: Arc<Client>, call: Call, gateway: u8) -> Value {
-    let once = async || client.once(&call, gateway.into()).await.ok();
-    let verified = eventually("the gateway responds", once).await;
+    // Without `eventually`, whose future cannot be spawned.
+    let attempts = async {
+        loop {
+            match client.once(&call, gateway.into()).await {
+                Ok(verified) => return verified,
+                Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
+            }
+        }
+    };
+    let verified = tokio::time::timeout(Duration::from_mins(2), attempts).await;
+    let verified = verified.expect("the gateway responds");
     serde_json::from_slice(&verified.body).expect("the app responds with JSON")
 }
 
@@ -92,7 +101,7 @@ async fn replaced_batch_is_discarded(options: &[&str], call: Call) {
     assert!(!stalled.client.is_finished());
 
     relayed.keep_links(|_, _| true);
-    let response = stalled.client.await.unwrap();
+    let response = stalled.client.await.expect("the client does not panic");
     assert_eq!(response["ordinal"], "3");
     assert_ne!(response["seed"], stalled.tentative["seed"]);
     let calls = async || relayed.app(early).responses("/early");
