@@ -255,6 +255,20 @@ spec:
                     x-kubernetes-validations:
                     - message: 'app.port: the sidecar listens on 15080, 15081 and 15082 in the same pod; use another port, such as 8080'
                       rule: '!(self in [15080, 15081, 15082])'
+                  readOnlyPaths:
+                    description: |-
+                      Paths under which GET and HEAD requests change no state; each covers the paths below it.
+                      Clients may ask for these to be answered without ordering, and the app then receives
+                      `Byzantine-Ordinal: 0` and must store nothing. Requires `Own` determinism.
+                    items:
+                      maxLength: 1024
+                      type: string
+                      x-kubernetes-validations:
+                      - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
+                        rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   resources:
                     description: Compute resources of the app container.
                     properties:
@@ -407,6 +421,12 @@ spec:
                       rule: self.type != 'None' || !has(self.snapshotPath)
                     - message: 'app.state.replay: a stateless app is never replayed; remove it, or choose Memory'
                       rule: self.type != 'None' || !has(self.replay)
+                  tentativeExecution:
+                    description: |-
+                      Whether the app may receive requests before they commit, which lowers latency. It can then
+                      receive requests that never commit, so it must have no outside effects. Requires `None`
+                      state and `Own` determinism.
+                    type: boolean
                   timeout:
                     default: 30s
                     description: How long a replica waits for its app to respond to one request.
@@ -423,6 +443,12 @@ spec:
                   rule: has(self.determinism) == has(oldSelf.determinism) && (!has(self.determinism) || self.determinism == oldSelf.determinism)
                 - message: 'app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or set `determinism: Own`'
                   rule: '!self.concurrentReads || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type in [''None'', ''Durable''])'
+                - message: 'app.readOnlyPaths: with Provided determinism, a read can use up random numbers that the app drew in advance, and no replay would repeat that; remove it, or set `determinism: Own`'
+                  rule: '!has(self.readOnlyPaths) || size(self.readOnlyPaths) == 0 || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type in [''None'', ''Durable''])'
+                - message: 'app.tentativeExecution: an app with state cannot undo a call that does not commit; remove it, or set `state.type: None`'
+                  rule: '!has(self.tentativeExecution) || !self.tentativeExecution || self.state.type == ''None'''
+                - message: 'app.tentativeExecution: with Provided determinism, a discarded call can use up random numbers on one replica alone; remove it, or set `determinism: Own`'
+                  rule: '!has(self.tentativeExecution) || !self.tentativeExecution || !has(self.determinism) || self.determinism == ''Own'''
                 - message: app.launcher is immutable because a replay must reproduce the original time and random numbers; create a new service
                   rule: self.state.type == 'Directory' || (has(self.launcher) && self.launcher) == (has(oldSelf.launcher) && oldSelf.launcher)
                 - message: 'app.launcher: with Own determinism, the launcher has no effect; remove it, or set `determinism: Provided`'
@@ -1745,6 +1771,8 @@ spec:
               rule: '!has(self.overrides) || self.overrides.all(o, o.ordinal < (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1))'
             - message: 'overrides: an incarnation cannot be decreased because earlier volumes were abandoned; restore the previous value, or increase it'
               rule: '!has(oldSelf.overrides) || oldSelf.overrides.all(o, o.incarnation <= 1 || o.ordinal >= (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) || (has(self.overrides) && self.overrides.exists(m, m.ordinal == o.ordinal && m.incarnation >= o.incarnation)))'
+            - message: 'consensus.replyQuorum: with app.readOnlyPaths, a proof needs more than (n+f)/2 signers, or a read could miss a finished write; omit it, or remove app.readOnlyPaths'
+              rule: '!has(self.app.readOnlyPaths) || size(self.app.readOnlyPaths) == 0 || !has(self.consensus) || !has(self.consensus.replyQuorum) || 2 * self.consensus.replyQuorum > (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) + self.faultTolerance'
             - message: 'app.command: the launcher replaces the image''s entrypoint and must know what to start; set app.command to the image''s ENTRYPOINT, and app.args to its CMD'
               rule: (self.app.state.type != 'Directory' && !(has(self.app.launcher) && self.app.launcher)) || (has(self.app.command) && size(self.app.command) > 0) || has(self.workloadRef) || has(self.template.spec)
             - message: 'app.image: the app needs an image; set it, or supply a pod template with template.spec or workloadRef'
