@@ -115,7 +115,7 @@ pub struct ExecutorParts {
     /// A file of the executor's own, in the sidecar's data directory: which start of the app was
     /// used last.
     pub instance_record: PathBuf,
-    /// Another one: the outcomes of the batch that is being executed.
+    /// Another one: the outcomes of batches that are not certified yet.
     pub outcome_log: PathBuf,
     /// A third one: the calls that replays leave out.
     pub left_out: PathBuf,
@@ -136,6 +136,7 @@ pub struct Executor {
     app: Caller,
     recovery: Recovery,
     snapshots: SnapshotSchedule,
+    history: Arc<dyn History>,
     history_notice: HistoryNotice,
     blobs: Arc<BlobStore>,
     interposer: Arc<dyn Interposer>,
@@ -157,7 +158,7 @@ impl Executor {
         let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
         let replayer = Replayer::new(
-            parts.history,
+            Arc::clone(&parts.history),
             (Arc::clone(&parts.blobs), Arc::clone(&parts.snapshots)),
             ReplayChecker::new(mode, parts.app.state.kind, marker),
             SkippedCalls::open(parts.left_out),
@@ -190,6 +191,7 @@ impl Executor {
                 parts.room,
                 parts.checkpoint_interval,
             ),
+            history: parts.history,
             history_notice,
             blobs: parts.blobs,
             interposer: parts.interposer,
@@ -363,7 +365,7 @@ impl Executor {
         if self.port.diverged.has_changed().unwrap_or(false) {
             self.note_divergence().await;
         }
-        let noted = log.begin(execution.sequence)?;
+        let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);

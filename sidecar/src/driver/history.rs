@@ -76,4 +76,8 @@ impl History for CallHistory {
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError> {
         self.ledger.batch_of_call(ordinal)
     }
+
+    fn last_certified(&self) -> Sequence {
+        self.ledger.sequence()
+    }
 }

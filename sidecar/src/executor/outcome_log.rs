@@ -1,12 +1,15 @@
-//! The outcomes of the batch that is being executed, kept where a killed process leaves them.
+//! The outcomes of batches that are not certified yet, kept where a killed process leaves them.
 //!
 //! A durable app returns its last response again, but no earlier one; so each outcome is written
-//! before the next call is sent. There is no fsync: after a power failure the outcomes of one
-//! batch are `Lost` on this replica, and settled by the others. Whole batches are in the journal.
+//! before the next call is sent. It stays while later batches run, since the driver may not have
+//! journaled it yet. There is no fsync: after a power failure such outcomes are `Lost` on this
+//! replica, and settled by the others.
 //!
-//! Each batch overwrites the one before, which spares the file system a change of length for each
-//! call. Checksums cover the sequence, so what is left of another batch reads as the end.
+//! Batches are appended to one of two files, and a file is overwritten once all its batches are
+//! certified. That spares the file system a change of length for each call. Checksums cover the
+//! sequence, so what is left of an older batch never counts for another.
 
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
 use std::os::unix::fs::FileExt as _;
@@ -14,17 +17,72 @@ use std::path::Path;
 
 use byzantine_consensus::{Outcome, Sequence};
 
-/// The file, and which batch it is about.
+use crate::storage::versions::MORE_OUTCOMES;
+
+type Saved = BTreeMap<Sequence, Vec<Outcome>>;
+
 pub(super) struct OutcomeLog {
+    /// The file that is being written, and the other one.
+    parts: [Part; 2],
+    sequence: Option<Sequence>,
+    /// What a former process left, until it is asked for.
+    saved: Saved,
+}
+
+struct Part {
     file: File,
     end: u64,
-    sequence: Option<Sequence>,
-    saved: Vec<Outcome>,
+    /// The highest batch in it.
+    last: Sequence,
 }
 
 impl OutcomeLog {
-    /// Opens or creates the file and reads what a former process left.
+    /// Opens or creates the files and reads what a former process left.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let mut saved = Saved::new();
+        let first = Part::open(path, &mut saved)?;
+        let second = Part::open(&path.with_file_name(MORE_OUTCOMES), &mut saved)?;
+        Ok(Self {
+            parts: [first, second],
+            sequence: None,
+            saved,
+        })
+    }
+
+    /// Begins a batch; returns the outcomes that a former process noted for it. Those of the batches
+    /// up to `certified` are no longer needed.
+    pub(super) fn begin(
+        &mut self,
+        sequence: Sequence,
+        certified: Sequence,
+    ) -> io::Result<Vec<Outcome>> {
+        let resumed = self.saved.remove(&sequence).unwrap_or_default();
+        self.saved.retain(|later, _| *later > sequence);
+        if let Some(free) = self.parts.iter().position(|it| it.last <= certified) {
+            self.parts.swap(0, free);
+            self.parts[0].end = 0;
+        }
+        let mut bytes = frame(None, &sequence.0.to_be_bytes());
+        bytes.extend(
+            resumed
+                .iter()
+                .flat_map(|it| frame(Some(sequence), &encode(it))),
+        );
+        self.sequence = Some(sequence);
+        self.parts[0].last = self.parts[0].last.max(sequence);
+        self.parts[0].write(&bytes)?;
+        Ok(resumed)
+    }
+
+    /// Notes the next outcome of the batch.
+    pub(super) fn note(&mut self, outcome: &Outcome) -> io::Result<()> {
+        self.parts[0].write(&frame(self.sequence, &encode(outcome)))
+    }
+}
+
+impl Part {
+    /// Reads everything up to the first frame that is cut off or corrupt.
+    fn open(path: &Path, saved: &mut Saved) -> io::Result<Self> {
         let mut options = OpenOptions::new();
         let mut file = options
             .read(true)
@@ -34,37 +92,17 @@ impl OutcomeLog {
             .open(path)?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
-        let (sequence, saved) = read(&bytes);
-        Ok(Self {
-            file,
-            end: 0,
-            sequence,
-            saved,
-        })
-    }
-
-    /// Begins a batch; returns the outcomes that a former process noted for it.
-    pub(super) fn begin(&mut self, sequence: Sequence) -> io::Result<Vec<Outcome>> {
-        let saved = std::mem::take(&mut self.saved);
-        let resumed = if self.sequence == Some(sequence) {
-            saved
-        } else {
-            Vec::new()
-        };
-        let mut bytes = frame(None, &sequence.0.to_be_bytes());
-        bytes.extend(
-            resumed
-                .iter()
-                .flat_map(|it| frame(Some(sequence), &encode(it))),
-        );
-        (self.sequence, self.end) = (Some(sequence), 0);
-        self.write(&bytes)?;
-        Ok(resumed)
-    }
-
-    /// Notes the next outcome of the batch.
-    pub(super) fn note(&mut self, outcome: &Outcome) -> io::Result<()> {
-        self.write(&frame(self.sequence, &encode(outcome)))
+        let (mut rest, mut last) = (&bytes[..], Sequence(0));
+        while let Some((sequence, outcomes)) = next_batch(&mut rest) {
+            last = last.max(sequence);
+            // A batch that was resumed is there twice.
+            let known = saved.entry(sequence).or_default();
+            if outcomes.len() > known.len() {
+                *known = outcomes;
+            }
+        }
+        let end = (bytes.len() - rest.len()) as u64;
+        Ok(Self { file, end, last })
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -88,21 +126,24 @@ fn checksum_in(batch: Option<Sequence>, bytes: &[u8]) -> u32 {
     )
 }
 
-/// Everything up to the first frame that is cut off or damaged.
-fn read(mut bytes: &[u8]) -> (Option<Sequence>, Vec<Outcome>) {
-    let header = next_frame(None, &mut bytes).and_then(|header| header.try_into().ok());
-    let sequence = header.map(|header| Sequence(u64::from_be_bytes(header)));
-    let outcomes = std::iter::from_fn(|| borsh::from_slice(next_frame(sequence, &mut bytes)?).ok());
-    (sequence, outcomes.collect())
+fn next_batch(bytes: &mut &[u8]) -> Option<(Sequence, Vec<Outcome>)> {
+    let header = next_frame(None, bytes)?.try_into().ok()?;
+    let sequence = Sequence(u64::from_be_bytes(header));
+    let outcomes =
+        std::iter::from_fn(|| borsh::from_slice(next_frame(Some(sequence), bytes)?).ok());
+    Some((sequence, outcomes.collect()))
 }
 
+/// Takes a frame off `bytes` only if it is intact.
 fn next_frame<'a>(batch: Option<Sequence>, bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     let (checksum, rest) = rest.split_first_chunk::<4>()?;
     let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
     let (frame, rest) = rest.split_at_checked(length)?;
-    *bytes = rest;
-    (checksum_in(batch, frame) == u32::from_be_bytes(*checksum)).then_some(frame)
+    (checksum_in(batch, frame) == u32::from_be_bytes(*checksum)).then(|| {
+        *bytes = rest;
+        frame
+    })
 }
 
 fn encode(outcome: &Outcome) -> Vec<u8> {
@@ -129,19 +170,52 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
-        assert_eq!(log.begin(Sequence(5)).unwrap(), []);
+        assert_eq!(log.begin(Sequence(5), Sequence(4)).unwrap(), []);
         log.note(&Some(answer(b"one"))).unwrap();
         log.note(&None).unwrap();
         drop(log);
         let mut log = OutcomeLog::open(&path).unwrap();
         assert_eq!(
-            log.begin(Sequence(5)).unwrap(),
+            log.begin(Sequence(5), Sequence(4)).unwrap(),
             [Some(answer(b"one")), None]
         );
         log.note(&Some(answer(b"three"))).unwrap();
         drop(log);
         let mut log = OutcomeLog::open(&path).unwrap();
-        assert_eq!(log.begin(Sequence(5)).unwrap().len(), 3);
+        assert_eq!(log.begin(Sequence(5), Sequence(4)).unwrap().len(), 3);
+    }
+
+    #[test]
+    fn every_uncertified_batch_survives_kills_in_files_of_bounded_length() {
+        let outcome = |sequence: u64, index: usize| {
+            let content = format!("{sequence} {index}").into();
+            Some(Answer {
+                content,
+                ..answer(b"")
+            })
+        };
+        for seed in 0..20 {
+            let (mut random, directory) =
+                (fastrand::Rng::with_seed(seed), tempfile::tempdir().unwrap());
+            let path = directory.path().join("outcomes");
+            let mut log = OutcomeLog::open(&path).unwrap();
+            let (mut noted, mut certified, mut next) = (Saved::new(), 0, 1);
+            for _ in 0..300 {
+                let expected = noted.entry(Sequence(next)).or_default();
+                let resumed = log.begin(Sequence(next), Sequence(certified)).unwrap();
+                assert_eq!(&resumed, expected, "seed {seed}, batch {next}");
+                for index in expected.len()..random.usize(..4) {
+                    expected.push(outcome(next, index));
+                    log.note(&expected[index]).unwrap();
+                }
+                certified = certified.max(next.saturating_sub(random.u64(..5)));
+                next += 1;
+                if random.u8(..10) == 0 {
+                    (log, next) = (OutcomeLog::open(&path).unwrap(), certified + 1);
+                }
+            }
+            assert!(std::fs::metadata(&path).unwrap().len() < 3000);
+        }
     }
 
     #[test]
@@ -149,11 +223,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
-        log.begin(Sequence(5)).unwrap();
+        log.begin(Sequence(5), Sequence(4)).unwrap();
         log.note(&Some(answer(b"one"))).unwrap();
         for _ in 0..2 {
             let mut log = OutcomeLog::open(&path).unwrap();
-            assert_eq!(log.begin(Sequence(6)).unwrap(), []);
+            assert_eq!(log.begin(Sequence(6), Sequence(5)).unwrap(), []);
         }
     }
 
@@ -162,7 +236,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("outcomes");
         let mut log = OutcomeLog::open(&path).unwrap();
-        log.begin(Sequence(5)).unwrap();
+        log.begin(Sequence(5), Sequence(4)).unwrap();
         log.note(&Some(answer(b"one"))).unwrap();
         log.note(&Some(answer(b"two"))).unwrap();
         let mut bytes = std::fs::read(&path).unwrap();
@@ -170,9 +244,13 @@ mod tests {
         bytes[last] ^= 1;
         std::fs::write(&path, &bytes).unwrap();
         let mut log = OutcomeLog::open(&path).unwrap();
-        assert_eq!(log.begin(Sequence(5)).unwrap(), [Some(answer(b"one"))]);
+        assert_eq!(
+            log.begin(Sequence(5), Sequence(4)).unwrap(),
+            [Some(answer(b"one"))]
+        );
         std::fs::write(&path, &bytes[..10]).unwrap();
+        std::fs::remove_file(path.with_file_name(MORE_OUTCOMES)).unwrap();
         let mut log = OutcomeLog::open(&path).unwrap();
-        assert_eq!(log.begin(Sequence(5)).unwrap(), []);
+        assert_eq!(log.begin(Sequence(5), Sequence(4)).unwrap(), []);
     }
 }

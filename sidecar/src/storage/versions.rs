@@ -24,8 +24,9 @@ pub(crate) const INSTANCE_RECORD: &str = "app-instance";
 /// The last call of a `Memory` app, while it is idle.
 pub(crate) const IDLE_RECORD: &str = "app-idle";
 
-/// The outcomes of the batch that is being executed.
+/// The two files for the outcomes of batches that are not certified yet.
 pub(crate) const OUTCOMES: &str = "outcomes";
+pub(crate) const MORE_OUTCOMES: &str = "outcomes-2";
 
 /// The calls that replays skip.
 pub(crate) const LEFT_OUT: &str = "left-out";
@@ -111,6 +112,7 @@ impl Versions {
                 INSTANCE_RECORD,
                 IDLE_RECORD,
                 OUTCOMES,
+                MORE_OUTCOMES,
                 LEFT_OUT,
                 REPLAY_MISMATCH,
             ];

@@ -33,4 +33,9 @@ pub trait History: Send + Sync {
 
     /// The sequence in which to look for a call first: it is that one's, or it lies before.
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError>;
+
+    /// The last batch whose outcomes need not be kept any more. By default that is every batch.
+    fn last_certified(&self) -> Sequence {
+        Sequence(u64::MAX)
+    }
 }
