@@ -4,6 +4,7 @@
 //
 // SPDX-License-Identifier: Apache-2.0
 // @ts-self-types="./byzantine-reads.d.ts"
+/* eslint no-unused-vars: ["error", { "args": "none" }] -- Tree shaking leaves some parameters. */
 
 import { ByzantineError, verify } from './byzantine.js'
 

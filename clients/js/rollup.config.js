@@ -37,6 +37,7 @@ const readsBanner = `// Asks for unordered reads, and verifies them. Keep it bes
 //
 // SPDX-License-Identifier: Apache-2.0
 // @ts-self-types="./byzantine-reads.d.ts"
+/* eslint no-unused-vars: ["error", { "args": "none" }] -- Tree shaking leaves some parameters. */
 `
 
 /**
