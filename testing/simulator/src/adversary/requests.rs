@@ -73,7 +73,7 @@ pub(super) fn flood_requests() -> impl Attack {
     let mut waves = None;
     adds(400, move |scene| {
         let wave = waves
-            .get_or_insert_with(|| 0..scene.random.pick(&[3, 3, 3, 3, 12]))
+            .get_or_insert_with(|| 0..scene.random.pick(&[5, 5, 5, 5, 12]))
             .next()?;
         let requests = (0..200).map(|it| made_up(format!("flood-{wave}-{it}")).encode());
         let to = if scene.random.chance(900) {
