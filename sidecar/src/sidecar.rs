@@ -241,7 +241,7 @@ impl Foundation {
         inputs_record::pin(&config)?;
         let foundation = Self {
             published: ReplaySettings::published(&config)?,
-            stores: Stores::open(&config, &chain)?,
+            stores: Stores::open(&config, &chain, behavior)?,
             replica: ReplicaId(config.replica),
             rules: Arc::new(rules),
             fingerprint: fingerprint(&config)?,
@@ -400,7 +400,7 @@ impl Foundation {
 
 impl Stores {
     /// The ledger belongs to the membership of epoch 0 for good.
-    fn open(config: &Config, chain: &Chain) -> Result<Self, SidecarError> {
+    fn open(config: &Config, chain: &Chain, behavior: Behavior) -> Result<Self, SidecarError> {
         let membership = &Arc::new(chain.at(0).membership().clone());
         let is_only_copy = config.replica == 0 && chain.current().membership().n() == 1;
         let owner = (ReplicaId(config.replica), is_only_copy);
@@ -410,6 +410,10 @@ impl Stores {
         let mut ledger = quarantine::ledger(&config.data, membership, owner, compacts)?;
         if compacts {
             ledger.compact()?;
+        }
+        // A service of behavior version 1 must be able to go back to a release of ledger format 7.
+        if behavior != Behavior::V1 {
+            ledger.defer_index()?;
         }
         let (ledger, path) = (Arc::new(ledger), config.data.join("blobs"));
         // What cannot be looked up stays.

@@ -97,6 +97,10 @@ pub(crate) const TAIL_BYTES: usize = 1 << 20;
 /// What may wait for one sync of the journal.
 pub(crate) const JOURNAL_BYTES: u32 = 6 << 20;
 
+/// The most idempotency keys that wait in memory for the ledger's index, and that a start reads
+/// again. About half as many wait at a time.
+pub(crate) const DEFERRED_KEYS: usize = 1 << 17;
+
 /// Pages of the ledger that are kept in memory; the rest is the operating system's to keep.
 pub(crate) const LEDGER_BYTES: usize = 8 << 20;
 

@@ -6,6 +6,7 @@
 //! nobody needs any more are dropped, and their pages used again; leaves and tree stay.
 
 mod configuration;
+mod deferral;
 mod entry;
 mod forks;
 mod frozen;

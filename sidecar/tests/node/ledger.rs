@@ -296,6 +296,30 @@ fn calls_are_found_by_key_and_refusals_by_request_in_the_tail_and_in_the_file() 
 }
 
 #[test]
+fn keys_are_found_after_the_index_is_deferred_and_the_ledger_is_opened_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut chain = Chain::new(directory.path());
+    let path = directory.path().join("ledger.redb");
+    let mut ledger = chain.open(&path).unwrap();
+    ledger.append(chain.next(100)).unwrap();
+    ledger.defer_index().unwrap();
+    for _ in 0..3 {
+        ledger.append(chain.next(280)).unwrap();
+        ledger.make_durable().unwrap();
+        drop(ledger);
+        ledger = chain.open(&path).unwrap();
+        for number in 1..=chain.sequence {
+            let request = request(number);
+            let leaf = ledger.remembered(&request.key_hash().unwrap(), request.id());
+            assert_eq!(leaf.unwrap().map(|it| it.sequence), Some(Sequence(number)));
+        }
+    }
+    drop(ledger);
+    let file = std::fs::read(&path).unwrap();
+    assert!(file.windows(18).any(|it| it == b"byzantine-ledger/8"));
+}
+
+#[test]
 fn a_proof_is_the_same_wherever_its_nodes_lie() {
     let directory = tempfile::tempdir().unwrap();
     let mut chain = Chain::new(directory.path());

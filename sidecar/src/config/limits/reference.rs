@@ -19,6 +19,9 @@ const SIDECAR_BYTES: usize = 256 << 20;
 /// Idle, as measured: the program, and what its libraries need.
 const PROGRAM_BYTES: usize = 15_000_000;
 
+/// A row of 88 bytes in a B-tree whose nodes are half full.
+const DEFERRED_KEY_BYTES: usize = 176;
+
 /// An idle or waiting connection, and what HTTP/2 adds to it; both are estimates.
 const CONNECTION_BYTES: usize = 2_000;
 const HTTP2_BYTES: usize = 24_000;
@@ -192,8 +195,10 @@ fn long_fields() -> String {
     let more = 2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
     format!(
         "With behavior version 2, which new services have, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
-         responses and peers grow by {:.0} MB in total. Give the sidecars of such a service 320Mi.\n\n",
-        megabytes(more)
+         responses and peers grow by {:.0} MB in total. Up to {DEFERRED_KEYS} new idempotency keys, or {:.0} MB, also wait in memory to be indexed.\n\
+         Give the sidecars of such a service 320Mi.\n\n",
+        megabytes(more),
+        megabytes(DEFERRED_KEYS * DEFERRED_KEY_BYTES)
     )
 }
 

@@ -1,115 +1,117 @@
-//! Where the leaves of remembered requests are, by a hash: the newest in memory, the rest in a table.
+//! The index of remembered requests: calls by their key, and 408 and 422 responses by their request.
+//!
+//! Names are hashes, so each new row belongs on a random page of its table. A deferred index keeps
+//! new rows in memory and writes one bucket of neighboring names at a time, so that they share
+//! pages. Those rows need no durability of their own: they are read again from the entries.
 
-use std::collections::BTreeMap;
+mod rows;
+mod schedule;
 
-use byzantine_consensus::{Remembered, RequestId, Sequence, UnixMillis};
+use byzantine_consensus::{Remembered, RequestId, Sequence, SettledAnswer, UnixMillis};
 use byzantine_proof::Digest;
-use redb::{
-    Database, ReadOnlyTable, ReadableDatabase as _, ReadableTable as _, Table, WriteTransaction,
-};
+use redb::{Database, WriteTransaction};
 
 use super::Result;
-use super::table::{Hash, IndexTable, Row};
+use super::table::{CALLS, FACTS, INDEXED, REFUSALS};
+use rows::Rows;
+pub(super) use schedule::Schedule;
+use schedule::bucket;
 
-/// Rows that are checked for their end with each new one. About one in so many is then past it.
-const SWEPT_PER_ROW: usize = 4;
-
-/// One index.
 pub(super) struct Index {
-    table: IndexTable,
-    recent: BTreeMap<Digest, Remembered>,
-    /// Open from one write to the next, since each request is looked up.
-    open: Option<ReadOnlyTable<Hash, Row>>,
+    calls: Rows,
+    refusals: Rows,
+    /// `None` unless the index is deferred.
+    schedule: Option<Schedule>,
+}
+
+/// What a transaction has written. It takes effect once that is committed.
+pub(super) struct Written {
+    buckets: Vec<u8>,
+    schedule: Option<Schedule>,
+}
+
+impl Default for Index {
+    fn default() -> Self {
+        Self {
+            calls: Rows::new(CALLS),
+            refusals: Rows::new(REFUSALS),
+            schedule: None,
+        }
+    }
 }
 
 impl Index {
-    pub(super) const fn new(table: IndexTable) -> Self {
-        Self {
-            table,
-            recent: BTreeMap::new(),
-            open: None,
+    pub(super) const fn is_deferred(&self) -> bool {
+        self.schedule.is_some()
+    }
+
+    pub(super) fn defer(&mut self, schedule: Schedule) {
+        self.schedule = Some(schedule);
+    }
+
+    /// Rule 11: a call is remembered by its key, a 408 or 422 by its request. Rows that their
+    /// table already has are skipped.
+    pub(super) fn add(&mut self, sequence: Sequence, answers: &[SettledAnswer]) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.count(sequence, answers.len());
+        }
+        for (index, answer) in (0..).zip(answers) {
+            let (id, until) = (answer.request_id, answer.until);
+            let (rows, name) = match answer.call {
+                Some(_) => (&mut self.calls, answer.key_hash),
+                None => (&mut self.refusals, id.0),
+            };
+            let schedule = self.schedule.as_ref();
+            if !schedule.is_some_and(|it| it.has_written(bucket(&name), sequence)) {
+                let leaf = Remembered {
+                    id,
+                    sequence,
+                    index,
+                    until,
+                };
+                rows.insert(name, leaf);
+            }
         }
     }
 
-    pub(super) fn insert(&mut self, name: Digest, leaf: Remembered) {
-        self.recent.insert(name, leaf);
+    /// The newest call under a key; it may have expired.
+    pub(super) fn call(&mut self, file: &Database, key: &Digest) -> Result<Option<Remembered>> {
+        self.calls.find(file, key)
     }
 
-    /// The newest leaf under a name; its time may have passed.
-    pub(super) fn find(
-        &mut self,
-        database: &Database,
-        name: &Digest,
-    ) -> Result<Option<Remembered>> {
-        if let Some(leaf) = self.recent.get(name) {
-            return Ok(Some(*leaf));
-        }
-        let table = match &mut self.open {
-            Some(table) => table,
-            closed => closed.insert(database.begin_read()?.open_table(self.table)?),
-        };
-        Ok(table
-            .get(name.as_bytes())?
-            .map(|row| remembered(row.value())))
+    /// The newest 408 or 422 of a request; it may have expired.
+    pub(super) fn refusal(&mut self, file: &Database, id: RequestId) -> Result<Option<Remembered>> {
+        self.refusals.find(file, &id.0)
     }
 
-    /// Writes the recent rows, and drops some that the agreed time `now` has passed, beginning at
-    /// the arbitrary name `from`.
+    /// Writes the buckets that are due in a ledger that ends at `last`. It also drops some rows that
+    /// have expired at the agreed time `now`, starting at the arbitrary name `from`.
     pub(super) fn write(
         &mut self,
         write: &WriteTransaction,
-        now: UnixMillis,
+        (last, now): (Sequence, UnixMillis),
         from: Digest,
-    ) -> Result<()> {
-        self.open = None;
-        let mut table = write.open_table(self.table)?;
-        sweep(
-            &mut table,
-            now,
-            from,
-            SWEPT_PER_ROW * (self.recent.len() + 1),
-        )?;
-        for (name, leaf) in &self.recent {
-            let row = (
-                leaf.id.0.as_bytes(),
-                leaf.sequence.0,
-                leaf.index,
-                leaf.until.0,
-            );
-            table.insert(name.as_bytes(), row)?;
+    ) -> Result<Written> {
+        let mut schedule = self.schedule.clone();
+        let buckets = match &mut schedule {
+            Some(schedule) => schedule.take_due(last),
+            None => (0..=u8::MAX).collect(),
+        };
+        self.calls.write(write, &buckets, now, from)?;
+        self.refusals.write(write, &buckets, now, from)?;
+        if let Some(schedule) = &schedule {
+            let mut facts = write.open_table(FACTS)?;
+            facts.insert(INDEXED, schedule.encode().as_slice())?;
         }
-        Ok(())
+        Ok(Written { buckets, schedule })
+    }
+
+    pub(super) fn committed(&mut self, written: Written) {
+        self.calls.release(&written.buckets);
+        self.refusals.release(&written.buckets);
+        self.schedule = written.schedule;
     }
 }
 
-/// Checks `count` neighbouring rows. They share pages; in the order of their ends each would cost one.
-fn sweep(
-    table: &mut Table<'_, Hash, Row>,
-    now: UnixMillis,
-    from: Digest,
-    count: usize,
-) -> Result<()> {
-    let (from, mut passed) = (from.as_bytes(), Vec::new());
-    let rows = table
-        .range::<&[u8; 32]>(from..)?
-        .chain(table.range::<&[u8; 32]>(..from)?);
-    for row in rows.take(count) {
-        let (name, row) = row?;
-        if remembered(row.value()).until < now {
-            passed.push(*name.value());
-        }
-    }
-    for name in &passed {
-        table.remove(name)?;
-    }
-    Ok(())
-}
-
-fn remembered((id, sequence, index, until): (&[u8; 32], u64, u32, u64)) -> Remembered {
-    Remembered {
-        id: RequestId(Digest::from_bytes(*id)),
-        sequence: Sequence(sequence),
-        index,
-        until: UnixMillis(until),
-    }
-}
+#[cfg(test)]
+mod tests;

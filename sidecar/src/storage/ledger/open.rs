@@ -11,12 +11,10 @@ use redb::{ReadTransaction, ReadableDatabase as _, ReadableTable as _};
 
 use super::Ledger;
 use super::entry::StoredEntry;
-use super::table::{ENTRIES, FACTS, FIRST_BODIES};
+use super::table::{DEFERRED_FORMAT, ENTRIES, FACTS, FIRST_BODIES, FORMAT, FORMAT_FACT};
 use super::tail::{Tail, edge};
 use super::writeback::Writeback;
 use super::{LedgerError, Result, integrity};
-
-const FORMAT: &str = "byzantine-ledger/7";
 
 impl Ledger {
     /// Opens the ledger of `replica`, or makes an empty one.
@@ -45,8 +43,11 @@ impl Ledger {
             tail: Mutex::default(),
             end: Mutex::default(),
         };
-        ledger.claim(replica)?;
+        let format = ledger.claim(replica)?;
         ledger.find_end()?;
+        if format == DEFERRED_FORMAT {
+            ledger.restore_deferred()?;
+        }
         Ok(ledger)
     }
 
@@ -56,18 +57,18 @@ impl Ledger {
         Ok(())
     }
 
-    /// Writes whose ledger it is, or checks that.
-    fn claim(&self, replica: ReplicaId) -> Result<()> {
+    /// Writes whose ledger it is, or checks that. Returns its format.
+    fn claim(&self, replica: ReplicaId) -> Result<String> {
         let owner = format!("replica {replica} of {}", self.membership.origin());
         let write = self.database.begin_write()?;
         let (format, found) = {
             let mut facts = write.open_table(FACTS)?;
-            let format = settle_fact(&mut facts, "format", FORMAT)?;
+            let format = settle_fact(&mut facts, FORMAT_FACT, FORMAT)?;
             (format, settle_fact(&mut facts, "owner", &owner)?)
         };
         let path = self.path.clone();
-        if format != FORMAT {
-            let (found, expected) = (format, FORMAT);
+        if format != FORMAT && format != DEFERRED_FORMAT {
+            let (found, expected) = (format, DEFERRED_FORMAT);
             return Err(LedgerError::Format {
                 path,
                 found,
@@ -86,7 +87,7 @@ impl Ledger {
         if write.list_tables()?.count() == 1 {
             self.commit(write, &mut Tail::default())?;
         }
-        Ok(())
+        Ok(format)
     }
 
     /// Finds the end and checks that the tree belongs to it.

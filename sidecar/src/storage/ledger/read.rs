@@ -20,8 +20,8 @@ impl Ledger {
     pub fn find(&self, key: &Digest, id: &RequestId) -> Result<Found> {
         let mut tail = lock(&self.tail);
         Ok(Found {
-            call: tail.calls.find(&self.database, key)?,
-            refusal: tail.refusals.find(&self.database, &id.0)?,
+            call: tail.index.call(&self.database, key)?,
+            refusal: tail.index.refusal(&self.database, *id)?,
         })
     }
 
@@ -32,7 +32,7 @@ impl Ledger {
 
     /// The answer to the call under a key, if that is still remembered.
     pub fn answer_of_key(&self, key: &Digest) -> Result<Option<Proved>> {
-        let call = lock(&self.tail).calls.find(&self.database, key)?;
+        let call = lock(&self.tail).index.call(&self.database, key)?;
         let call = call.filter(|call| call.until >= self.time());
         call.map_or(Ok(None), |call| self.proved(call))
     }

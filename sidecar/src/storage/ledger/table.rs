@@ -5,6 +5,18 @@ use redb::TableDefinition;
 /// Facts about the ledger as a whole, by name.
 pub(super) const FACTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("facts");
 
+/// The fact that names the format.
+pub(super) const FORMAT_FACT: &str = "format";
+
+/// The format of a ledger whose index tables have every row.
+pub(super) const FORMAT: &str = "byzantine-ledger/7";
+
+/// The format of a ledger whose index tables lack the newest rows. It adds the fact [`INDEXED`].
+pub(super) const DEFERRED_FORMAT: &str = "byzantine-ledger/8";
+
+/// For each first byte of a name, the sequence up to which the index tables have its rows.
+pub(super) const INDEXED: &str = "indexed";
+
 /// The fact that names the first sequence whose bodies are kept.
 pub(super) const FIRST_BODIES: &str = "first-bodies";
 

@@ -4,39 +4,26 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use byzantine_consensus::{Certificate, Certified, Remembered, Settled};
+use byzantine_consensus::{Certificate, Certified, Settled};
 use byzantine_proof::Digest;
 use byzantine_proof::tree::{Frontier, Node};
 
-use super::index::Index;
-use super::table::{CALLS, REFUSALS};
+use super::index::{Index, Written};
 
 /// About what index and tree take for one leaf.
 const LEAF_OVERHEAD: usize = 400;
 
 /// What was appended since the last write.
+#[derive(Default)]
 pub(super) struct Tail {
     pub(super) sequences: Vec<Settled>,
     pub(super) certificates: Vec<Certificate>,
     /// The new nodes of the tree, by level and index.
     pub(super) nodes: BTreeMap<(u8, u64), Digest>,
-    pub(super) calls: Index,
-    pub(super) refusals: Index,
+    /// It may also hold rows of earlier sequences.
+    pub(super) index: Index,
     /// About what all of it takes.
     pub(super) bytes: usize,
-}
-
-impl Default for Tail {
-    fn default() -> Self {
-        Self {
-            sequences: Vec::new(),
-            certificates: Vec::new(),
-            nodes: BTreeMap::new(),
-            calls: Index::new(CALLS),
-            refusals: Index::new(REFUSALS),
-            bytes: 0,
-        }
-    }
 }
 
 impl Tail {
@@ -54,27 +41,19 @@ impl Tail {
         );
         self.certificates.push(certified.checkpoint.certificate);
         for settled in certified.sequences {
-            self.remember(&settled);
+            self.index.add(settled.sequence, &settled.answers);
             self.bytes += length(&settled);
             self.sequences.push(settled);
         }
     }
 
-    /// Rule 11: a call is remembered by its key, a 408 or 422 by its request.
-    fn remember(&mut self, settled: &Settled) {
-        for (index, answer) in (0..).zip(&settled.answers) {
-            let (id, sequence, until) = (answer.request_id, settled.sequence, answer.until);
-            let leaf = Remembered {
-                id,
-                sequence,
-                index,
-                until,
-            };
-            match answer.call {
-                Some(_) => self.calls.insert(answer.key_hash, leaf),
-                None => self.refusals.insert(id.0, leaf),
-            }
-        }
+    /// Drops what the file has now, and returns about how many bytes that was.
+    pub(super) fn committed(&mut self, written: Written) -> usize {
+        self.index.committed(written);
+        self.sequences.clear();
+        self.certificates.clear();
+        self.nodes.clear();
+        std::mem::take(&mut self.bytes)
     }
 }
 

@@ -69,14 +69,13 @@ impl Ledger {
     /// Ends a transaction, with the tail in it.
     pub(super) fn commit(&self, write: WriteTransaction, tail: &mut Tail) -> Result<()> {
         let (now, (_, root)) = (self.time(), self.head());
-        tail.calls.write(&write, now, root)?;
-        tail.refusals.write(&write, now, root)?;
+        let indexed = tail.index.write(&write, (self.sequence(), now), root)?;
         write_log(&write, tail)?;
         write_bodies(&write, &tail.sequences)?;
         let first = self.first_bodies().0.to_be_bytes();
         write.open_table(FACTS)?.insert(FIRST_BODIES, &first[..])?;
         write.commit()?;
-        let written = std::mem::take(tail).bytes as u64;
+        let written = tail.committed(indexed) as u64;
         self.spare
             .store(self.spare().saturating_sub(written), Ordering::Relaxed);
         Ok(())

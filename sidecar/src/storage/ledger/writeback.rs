@@ -1,7 +1,7 @@
 //! Syncs the ledger's file in the background, so that the next durable commit has little to wait for.
 //!
-//! The index of keys changes about one page per request, all over the file. The driver, and with it
-//! every client, waits for a durable commit.
+//! The index of keys changes pages all over the file. The driver, and with it every client, waits
+//! for a durable commit.
 
 use std::fs::File;
 use std::io;
