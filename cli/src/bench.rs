@@ -16,11 +16,14 @@ use crate::data::{self, ServiceRecord};
 use crate::doctor::Exchange;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
-use crate::run::{Instance, Template, own_program_directory};
+use crate::run::BareApp;
 use load::{Target, Throughput};
 use machine::Machine;
 use sample::Sample;
 use stages::{Breakdown, Totals};
+
+/// What a shell reports for a program that SIGINT has ended.
+const INTERRUPTED: u8 = 130;
 
 const NO_STAGES: &str = "No times by stage: the first replica did not order these requests, \
                          restarted, or runs an older release.";
@@ -31,6 +34,9 @@ const NO_STAGES: &str = "No times by stage: the first replica did not order thes
 The service must be running under `byz run`. Requests alternate between the service and a separate,
 unreplicated instance of its app, so both are measured under the same conditions. A request to the
 service counts once it has been ordered, executed, stored and signed by a quorum.
+
+That instance starts in a temporary view of the project and seed that the service recorded, with
+the manifest's variables that all replicas share. It has none of the service's later state.
 
 The mean latency of one client is divided into ordering, the app and certification, as timed by the
 first replica. Other requests to its gateway during the run are included in these means.
@@ -72,16 +78,22 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
         .iter()
         .map(|text| Exchange::parse(text))
         .collect();
+    let setup = setup?;
     let directory = data::find(arguments.data.as_deref())?;
     let record = ServiceRecord::read(&directory)?;
-    let template = Template::new(&record.identity.command, &own_program_directory())?;
-    let alone = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
-    let app = Instance::start(&template, 0, alone.path(), &[]).await?;
+    let app = BareApp::start(&directory, &record.identity.command).await?;
     let service = Target::service(record.gateways());
     let bare = Target::bare(app.port());
     let admin = record.admins().into_iter().next().unwrap_or_default();
-    let results = measure(&arguments, &setup?, &request, (&service, &admin), &bare).await;
+    let results = tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => None,
+        results = measure(&arguments, &setup, &request, (&service, &admin), &bare) => Some(results),
+    };
     app.stop().await;
+    let Some(results) = results else {
+        return Ok(ExitCode::from(INTERRUPTED));
+    };
     let results = results?;
     match arguments.output {
         OutputFormat::Text => output::print(results.markdown(&record)),

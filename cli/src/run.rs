@@ -8,6 +8,7 @@ mod app;
 mod aside;
 mod audited;
 mod backoff;
+mod bare;
 mod changes;
 mod child;
 mod command;
@@ -60,6 +61,7 @@ use version::{Intent, Version};
 
 pub(crate) use app::{TEMPORARY, provided};
 pub(crate) use audited::{AuditedApp, AuditedVersion, command_of_manifest};
+pub(crate) use bare::BareApp;
 pub(crate) use command::Template;
 pub(crate) use guard::{GuardArguments, execute as guard};
 pub(crate) use instance::Instance;

@@ -1,13 +1,12 @@
 //! One app on its own, without a sidecar: for commands that look at the app itself.
 
 use std::net::{Ipv4Addr, TcpListener};
-use std::path::Path;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
-use super::app::{guarded, guarded_in};
+use super::app::guarded_in;
 use super::child::{Echo, Ending, Launch, Process, in_words};
 use super::command::{Template, Values};
 use super::console::Console;
@@ -29,34 +28,11 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    /// Starts the app in `directory` on a free port, with the variables `provided` for it alone, and
-    /// waits until it listens.
+    /// Starts the app on a free port, with the variables `provided` for it alone, and waits until it
+    /// listens. The view must have been reset or updated.
     ///
     /// # Errors
     /// [`CliError::Spawn`], [`CliError::Ended`] or [`CliError::Unhealthy`].
-    pub(crate) async fn start(
-        template: &Template,
-        number: usize,
-        directory: &Path,
-        provided: &[(String, String)],
-    ) -> Result<Self, CliError> {
-        let port = free_port().map_err(|source| CliError::Runtime { source })?;
-        let data = directory.join("app");
-        std::fs::create_dir_all(&data).map_err(|source| CliError::Write {
-            path: data.clone(),
-            source,
-        })?;
-        let values = Values {
-            port,
-            replica: number,
-            data: &data,
-        };
-        let launch = guarded(template, &values, directory, provided)?;
-        let process = Process::start(&launch, &Console::start(true), Echo::Immediately)?;
-        Self { port, process }.listening().await
-    }
-
-    /// [`Instance::start`] in a view, which must have been reset or updated.
     pub(crate) async fn start_in(
         template: &Template,
         number: usize,

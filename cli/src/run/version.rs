@@ -16,7 +16,7 @@ use super::command::Template;
 use super::console::summary;
 use super::directory::RunDirectory;
 use super::plan::{Plan, own_program_directory};
-use super::view::{self, Base, Scan, Stage};
+use super::view::{self, Base, ProjectArguments, Scan, Stage};
 use crate::activity::NEXT_VERSION_FILE;
 use crate::data::{ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
@@ -43,6 +43,14 @@ pub(super) struct Version {
     pub(super) run: RunDirectory,
 }
 
+/// What another process needs to start the version that serves, apart from its files.
+pub(super) struct Serving {
+    pub(super) command: Template,
+    /// The manifest's variables that all replicas share. The others may name a replica's own store.
+    pub(super) variables: Vec<(String, String)>,
+    pub(super) project: ProjectArguments,
+}
+
 /// What a run does about the app.
 pub(super) enum Intent {
     /// Edited files are all that may lead to a switch.
@@ -61,6 +69,30 @@ struct Description {
     program: String,
     app: Application,
     overrides: Vec<ReplicaOverride>,
+    /// Whether the run had `--view copy`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    in_copy: bool,
+}
+
+impl Serving {
+    /// The version in `directory`. The command `words` is used if an early release described none.
+    pub(super) fn read(directory: &Path, words: &[String]) -> Result<Self, CliError> {
+        let Some(stored) = Description::read(&directory.join(SERVING_FILE))? else {
+            return Ok(Self {
+                command: Template::new(words, &own_program_directory())?,
+                variables: Vec::new(),
+                project: ProjectArguments::default(),
+            });
+        };
+        let own: Vec<_> = stored.overrides.iter().flat_map(|it| &it.env).collect();
+        let all = stored.app.env.into_iter();
+        let shared = all.filter(|it| own.iter().all(|other| other.name != it.name));
+        Ok(Self {
+            command: Template::recorded(PathBuf::from(stored.program), stored.command),
+            variables: shared.filter_map(|it| Some((it.name, it.value?))).collect(),
+            project: ProjectArguments::with_copy(stored.in_copy),
+        })
+    }
 }
 
 impl Intent {
@@ -188,6 +220,7 @@ impl Description {
             program: plan.command.program().display().to_string(),
             app: plan.service.spec.app.clone(),
             overrides: plan.service.spec.overrides.clone(),
+            in_copy: plan.project.wants_copy(),
         }
     }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disk::{read_error, read_record, write_error};
 use super::mounts::MountPoint;
-use super::project::{Earlier, ProjectArguments, ViewOption, existing};
+use super::project::{Earlier, ProjectArguments, existing};
 use super::scan::{self, Source};
 use super::store::{Placement, Store};
 use super::tree::{Content, Entry, StoredPath, Tree};
@@ -116,6 +116,17 @@ impl Base {
         let why = "it is missing".to_owned();
         let record = read_record(&path)?.ok_or(CliError::DamagedData { path, why })?;
         Self::of(record, arguments, directory, command)
+    }
+
+    /// The files of the version that serves. A service that an early release created has none.
+    pub(in crate::run) fn serving(
+        arguments: &ProjectArguments,
+        directory: &Path,
+        command: &Template,
+    ) -> Result<Option<Arc<Self>>, CliError> {
+        let record: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
+        let base = record.map(|record| Self::of(record, arguments, directory, command));
+        base.transpose()
     }
 
     /// Makes the files of the next version those of the service.
@@ -420,7 +431,7 @@ fn mount_point(
     project: Option<&Path>,
     directory: &Path,
 ) -> Result<Option<MountPoint>, CliError> {
-    let Some(project) = project.filter(|_| arguments.view != Some(ViewOption::Copy)) else {
+    let Some(project) = project.filter(|_| !arguments.wants_copy()) else {
         return Ok(None);
     };
     match MountPoint::probe(project, directory) {

@@ -47,6 +47,19 @@ pub(super) enum Earlier {
 }
 
 impl ProjectArguments {
+    /// No option, or only `--view copy`.
+    pub(in crate::run) fn with_copy(in_copy: bool) -> Self {
+        Self {
+            view: in_copy.then_some(ViewOption::Copy),
+            ..Self::default()
+        }
+    }
+
+    /// Whether `--view copy` was given.
+    pub(in crate::run) fn wants_copy(&self) -> bool {
+        self.view == Some(ViewOption::Copy)
+    }
+
     /// The directory given with `--project`.
     pub(crate) fn directory(&self) -> Option<&Path> {
         self.project.as_deref()

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use byzantine_acceptance::comeback::caught_up;
 use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::repository;
+use byzantine_acceptance::programs::{byz, repository};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Launch, Service};
 use serde_json::json;
@@ -82,6 +82,23 @@ async fn npm_start_stores_an_order_once_and_leaves_the_project_untouched() {
     assert!(!project.path("node_modules/orders.txt").exists());
     let console = service.console();
     assert!(!console.contains("warning:"), "{console}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bench_starts_the_bare_app_from_the_recorded_project() {
+    for view in ["mount", "copy"] {
+        let project = Project::copy_of("orders");
+        let launch = project.launch(&["node", "server.js"]);
+        let mut service = launch.with_options(&["--view", view]).start().await;
+        // The bare app must get the code that the replicas run.
+        fs::write(project.path("server.js"), "process.exit(1)").unwrap();
+        let (before, data) = (project.names(), service.data().display().to_string());
+        let size = "bench --requests 10 --clients 1 --duration 1ms".split(' ');
+        let ran = byz(size.chain(["--data", &data, "--request", "POST /orders"]));
+        assert_eq!(ran.code, Some(0), "{view}: {ran:?}");
+        service.stop().await;
+        assert_eq!(project.names(), before, "{view}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
