@@ -165,3 +165,19 @@ fn a_proof_file_may_be_saved_by_an_editor() {
         assert_eq!(code, 0, "{told}");
     }
 }
+
+#[test]
+fn an_unordered_read_is_named_with_the_way_to_a_logged_response() {
+    let sample = Sample::new("transfer");
+    for head in [
+        "HTTP/1.1 200 OK\r\ndate: Thu, 01 Jan 2026 00:00:00 GMT\r\nbyzantine-read-proof",
+        "HTTP/2 200\r\nByzantine-Read-Proof",
+    ] {
+        let file = format!("{head}: %\"byzantine-read/v1%0a\"\r\n\r\nbody");
+        let (code, told) = sample.verify(&[], &[file.as_bytes()]);
+        assert_eq!((code, told["error"].as_str()), (1, Some("E_NO_PROOF")));
+        let [cause, next] = ["cause", "nextStep"].map(|name| told[name].as_str().unwrap());
+        assert!(cause.contains("unordered read"), "{told}");
+        assert!(next.contains("without the Byzantine-Read header"), "{told}");
+    }
+}

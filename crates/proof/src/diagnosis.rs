@@ -1,6 +1,7 @@
 //! Recognizes what tools do to a response when they save it.
 
 use crate::digest::Digest;
+use crate::read_proof::READ_PROOF_HEADER;
 use crate::saved_response::SavedResponse;
 use crate::verify_error::VerifyError;
 
@@ -21,6 +22,13 @@ const HTTPIE: &str = "save it with `http --print=hb --pretty=none URL > FILE` or
 /// For a cause that is only likely: a faulty gateway could have sent these bytes too.
 const SAVE_OR_KEEP: &str = "save it with `curl -si -o FILE URL`; if that file fails too, keep it \
                             as evidence and use another gateway";
+
+const UNORDERED_READ: Diagnosis = found(
+    "the response is marked as an unordered read (Byzantine-Read-Proof), which is in no log; only \
+     the client that asked for it verifies such a proof",
+    "send the request again without the Byzantine-Read header, and verify that response: \
+     `curl -si -o FILE URL` or `byz call -i -o FILE URL`",
+);
 
 const fn found(cause: &'static str, next_step: &'static str) -> Diagnosis {
     Diagnosis { cause, next_step }
@@ -79,6 +87,9 @@ pub(crate) fn of_failure(
             "the file holds a redirect and the response that followed it, as `curl -L` saves them",
             "save the final URL without -L, and verify that file",
         )),
+        VerifyError::NoProof { link: None } if response.field(READ_PROOF_HEADER).is_some() => {
+            Some(UNORDERED_READ)
+        }
         VerifyError::NoProof { link: None } if response.field("date").is_none() => {
             let cause = "the response has no proof; it looks like the output of `byz call -i` \
                          from an earlier release, which omitted it";
