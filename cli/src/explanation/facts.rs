@@ -1,8 +1,8 @@
 //! What a proof certifies, in one shape for the current and the legacy format.
 
 use byzantine_proof::{
-    Checkpoint, Field, FieldNames, Freshness, LeafKind, LegacyKind, ReplicaId, Verified,
-    VerifiedLegacy, VerifiedRead, VerifiedSaved,
+    Checkpoint, Field, FieldNames, Freshness, LeafKind, LegacyKind, ReplicaId, ResponseLeaf,
+    Verified, VerifiedLegacy, VerifiedRead, VerifiedSaved,
 };
 
 /// The parts of a verification that are shown to the user.
@@ -25,9 +25,14 @@ pub(crate) struct Facts<'a> {
     pub(super) legacy_covered: Option<&'a FieldNames>,
 }
 
-impl<'a> From<&'a Verified> for Facts<'a> {
-    fn from(verified: &'a Verified) -> Self {
-        let leaf = &verified.leaf;
+impl<'a> Facts<'a> {
+    /// The facts of a response in the current format, without a place in a log.
+    fn unlogged(
+        leaf: &ResponseLeaf,
+        fields: &'a [Field],
+        signers: &'a [ReplicaId],
+        unchecked: &'a FieldNames,
+    ) -> Self {
         Self {
             kind: leaf.kind.as_str(),
             decided: decided(leaf.kind, leaf.status),
@@ -35,35 +40,30 @@ impl<'a> From<&'a Verified> for Facts<'a> {
             sequence: leaf.sequence,
             index: leaf.index,
             time_ms: leaf.time_ms,
-            fields: &verified.fields,
+            fields,
             body_bytes: leaf.content_length,
-            logged: Some((verified.position, &verified.checkpoint)),
-            signers: &verified.signers,
-            freshness: verified.freshness,
-            unchecked: &verified.unchecked,
+            logged: None,
+            signers,
+            freshness: Freshness::OwnKey,
+            unchecked,
             legacy_covered: None,
         }
     }
 }
 
-impl<'a> From<&'a VerifiedRead> for Facts<'a> {
-    fn from(verified: &'a VerifiedRead) -> Self {
-        let leaf = &verified.leaf;
+impl<'a> From<&'a Verified> for Facts<'a> {
+    fn from(it: &'a Verified) -> Self {
         Self {
-            kind: leaf.kind.as_str(),
-            decided: decided(leaf.kind, leaf.status),
-            status: leaf.status,
-            sequence: leaf.sequence,
-            index: leaf.index,
-            time_ms: leaf.time_ms,
-            fields: &verified.fields,
-            body_bytes: leaf.content_length,
-            logged: None,
-            signers: &verified.signers,
-            freshness: Freshness::OwnKey,
-            unchecked: &verified.unchecked,
-            legacy_covered: None,
+            logged: Some((it.position, &it.checkpoint)),
+            freshness: it.freshness,
+            ..Self::unlogged(&it.leaf, &it.fields, &it.signers, &it.unchecked)
         }
+    }
+}
+
+impl<'a> From<&'a VerifiedRead> for Facts<'a> {
+    fn from(it: &'a VerifiedRead) -> Self {
+        Self::unlogged(&it.leaf, &it.fields, &it.signers, &it.unchecked)
     }
 }
 
