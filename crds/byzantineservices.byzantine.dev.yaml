@@ -264,8 +264,8 @@ spec:
                       maxLength: 1024
                       type: string
                       x-kubernetes-validations:
-                      - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
-                        rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                      - message: a read-only path is one literal, absolute path, without wildcards, parameters, commas, a query or dot segments; give each path separately, such as `/accounts`, which also covers everything below it
+                        rule: self.matches('^/[!-~]*$') && !self.matches('[?#*,;{}<>|^\\[\\]\\\\]|/:|//|[$]$|[.][.]|/[.](/|$)|%(2[5EeFf]|5[Cc])')
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set

@@ -240,6 +240,7 @@ fn page() -> String {
         "name",
         "origin",
         "path",
+        "prefix",
         "variable",
     ] {
         let longest = Format::named(name).unwrap().longest;

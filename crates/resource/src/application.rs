@@ -67,7 +67,7 @@ pub struct Application {
     /// Clients may ask for these to be answered without ordering, and the app then receives
     /// `Byzantine-Ordinal: 0` and must store nothing. Requires `Own` determinism.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(schema_with = "crate::format::paths")]
+    #[schemars(schema_with = "crate::format::prefixes")]
     pub read_only_paths: Vec<String>,
     /// Whether the app may receive requests before they commit, which lowers latency. It can then
     /// receive requests that never commit, so it must have no outside effects. Requires `None`

@@ -150,6 +150,17 @@ static FORMATS: &[Format] = &[
         next_step: "write a pattern such as `*.log` or `cache/**`",
     },
     Format {
+        name: "prefix",
+        longest: 1024,
+        pattern: "^/[!-~]*$",
+        // The syntax of lists, globs and routers, and what makes a gateway order a request anyway.
+        except: Some(r"[?#*,;{}<>|^\[\]\\]|/:|//|[$]$|[.][.]|/[.](/|$)|%(2[5EeFf]|5[Cc])"),
+        why: "a read-only path is one literal, absolute path, without wildcards, parameters, \
+            commas, a query or dot segments",
+        next_step: "give each path separately, such as `/accounts`, which also covers everything \
+                    below it",
+    },
+    Format {
         name: "variable",
         longest: 256,
         pattern: "^[A-Za-z_][A-Za-z0-9_]*$",
@@ -220,6 +231,11 @@ pub(crate) fn paths(_: &mut SchemaGenerator) -> Schema {
     list("path", "set")
 }
 
+/// The schema of paths that also cover those below them, each listed once.
+pub(crate) fn prefixes(_: &mut SchemaGenerator) -> Schema {
+    list("prefix", "set")
+}
+
 /// The schema of file patterns.
 pub(crate) fn patterns(_: &mut SchemaGenerator) -> Schema {
     list("pattern", "atomic")
@@ -247,6 +263,28 @@ fn list(format: &str, kind: &str) -> Schema {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_prefix_is_one_literal_path() {
+        let format = Format::named("prefix").unwrap();
+        for valid in [
+            "/",
+            "/files/",
+            "/v1.2/a-b_c",
+            "/.well-known",
+            "/a:get",
+            "/$metadata",
+            "/caf%C3%A9",
+        ] {
+            assert!(format.fits(valid), "{valid}");
+        }
+        for invalid in [
+            "", "a", "/a /b", "/a/*", "/a,/b", "/a;/b", "/a|/b", "/a/{id}", "/a/:id", "/a/<id>",
+            "/a/[id]", "/a$", "/a\\b", "//a", "/a/../b", "/a/.", "/a%2Fb", "/a?b",
+        ] {
+            assert!(!format.fits(invalid), "{invalid}");
+        }
+    }
 
     #[test]
     fn file_patterns_are_those_of_gitignore() {

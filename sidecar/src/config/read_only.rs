@@ -5,6 +5,9 @@ use super::{App, ConfigError, refused};
 /// What lets an app's router arrive at another path than the one that was compared.
 const AMBIGUOUS: [&str; 7] = ["..", "\\", ";", "%2e", "%2f", "%5c", "%25"];
 
+/// The syntax of lists, globs and routers, and what is not part of a request's path.
+const NOT_LITERAL: &str = "?#*,{}<>|^[]";
+
 impl App {
     /// Rule 49: whether a request is a GET or HEAD at or below one of `readOnlyPaths`. `target` is
     /// its path and query.
@@ -22,6 +25,12 @@ impl App {
                 let rule = "a path must start with /";
                 return Err(refused("app.readOnlyPaths", path, rule));
             }
+            if !is_literal(path) {
+                let rule = "a path is literal, without wildcards, parameters, commas, a query or dot \
+                            segments; list each one, such as /accounts, which also covers \
+                            everything below it";
+                return Err(refused("app.readOnlyPaths", path, rule));
+            }
             if self.determinism.is_some() {
                 let rule = "a read can use up provided random numbers, and no replay would repeat \
                             that; remove this field or app.determinism";
@@ -35,6 +44,16 @@ impl App {
 fn covers(declared: &str, path: &str) -> bool {
     let rest = path.strip_prefix(declared);
     rest.is_some_and(|it| it.is_empty() || it.starts_with('/') || declared.ends_with('/'))
+}
+
+/// As the `prefix` format of a manifest.
+fn is_literal(path: &str) -> bool {
+    let is_plain = |it: char| it.is_ascii_graphic() && !NOT_LITERAL.contains(it);
+    path.chars().all(is_plain)
+        && path.split('/').all(|it| it != "." && !it.starts_with(':'))
+        && !path.contains("//")
+        && !path.ends_with('$')
+        && !is_ambiguous(path)
 }
 
 fn is_ambiguous(path: &str) -> bool {
@@ -68,6 +87,17 @@ mod tests {
         let app = app("readOnlyPaths: [/a], state: {snapshotPath: /a/state}");
         for target in ["/a/../b", "/a/%2E%2e/b", "/a/..;/b", "/a/%252e", "/a/state"] {
             assert!(!app.declares_read_only("GET", target), "{target}");
+        }
+    }
+
+    #[test]
+    fn patterns_and_lists_are_refused() {
+        let check = |path: &str| app(&format!("readOnlyPaths: ['{path}']")).check_read_only_paths();
+        for path in ["/", "/files/", "/.well-known", "/a:get"] {
+            assert!(check(path).is_ok(), "{path}");
+        }
+        for path in ["/a/*", "/a,/b", "/a /b", "/a/:id", "/a$", "//a", "/a%2Fb"] {
+            assert!(check(path).is_err(), "{path}");
         }
     }
 
