@@ -56,11 +56,11 @@ pub(crate) struct BenchArguments {
     /// A request to send to both targets before measuring; may be repeated
     #[arg(long, value_name = "REQUEST")]
     setup: Vec<String>,
-    /// The number of requests in the latency test, which uses one client
+    /// The number of requests in the latency test, which uses one client; 10 to 1000000
     #[arg(long, default_value_t = 1000)]
     #[arg(value_parser = clap::value_parser!(u32).range(10..=1_000_000))]
     requests: u32,
-    /// The number of clients in the throughput test
+    /// The number of clients in the throughput test; 1 to 4096
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=4096))]
     clients: u32,
     /// The duration of the throughput test

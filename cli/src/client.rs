@@ -71,7 +71,8 @@ pub(crate) struct ClientOptions {
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
     /// Ask for GET and HEAD requests to be answered without ordering, which is faster; the response
-    /// is as current, but is in no log. Needs the service's readOnlyPaths and a random key
+    /// is as current, but is in no log. Needs the service's readOnlyPaths and a random key.
+    /// Not with --identity, nor with -i or -D of `byz call`, which save a proof
     #[arg(long, conflicts_with = "identity")]
     unordered_reads: bool,
     /// How long a request waits if the service is paused for an app switch

@@ -25,6 +25,49 @@ fn the_reference_matches_the_command_line() {
     assert!(is_current, "cli.md is out of date; run `{REGENERATE}`");
 }
 
+#[test]
+fn the_help_of_a_number_states_its_range() {
+    let mut root = Arguments::command();
+    root.build();
+    let (mut pending, mut count) = (vec![&root], 0);
+    while let Some(command) = pending.pop() {
+        pending.extend(subcommands(command));
+        for argument in command.get_arguments() {
+            if let Some(range) = range_of(command, argument) {
+                let help = prose(argument.get_help());
+                assert!(help.contains(&range), "{argument} does not state {range}");
+                count += 1;
+            }
+        }
+    }
+    assert!(count >= 5, "only {count} ranges");
+}
+
+#[test]
+fn the_help_names_what_conflicts_with_unordered_reads() {
+    let root = Arguments::command();
+    let call = root.find_subcommand("call").unwrap();
+    let help = |id: &str| {
+        let argument = call.get_arguments().find(|it| it.get_id() == id);
+        prose(argument.unwrap().get_help())
+    };
+    for other in ["--identity", " -i ", " -D "] {
+        assert!(help("unordered_reads").contains(other), "{other}");
+    }
+    for id in ["include", "dump_header"] {
+        assert!(help(id).contains("--unordered-reads"), "{id}");
+    }
+}
+
+/// The range that the parser reports for too large a number, unless it starts at 0 like a type's.
+fn range_of(command: &Command, argument: &Arg) -> Option<String> {
+    let option = format!("--{}={}", argument.get_long()?, u32::MAX);
+    let parsed = command.clone().try_get_matches_from(["byz", &option]);
+    let error = parsed.err()?.to_string();
+    let (_, range) = error.lines().next()?.split_once(" is not in ")?;
+    (!range.starts_with("0..")).then(|| range.replace("..=", " to "))
+}
+
 fn page(root: &mut Command) -> String {
     root.build();
     let commands: Vec<&Command> = subcommands(root).collect();

@@ -20,7 +20,8 @@ const HTTP_ERROR: u8 = 22;
 #[derive(Debug, Args)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(super) struct ReportOptions {
-    /// Also print the certified status and headers, and the proof; `byz verify` accepts the result
+    /// Also print the certified status and headers, and the proof; `byz verify` accepts the result.
+    /// Not with --unordered-reads
     #[arg(
         short,
         long,
@@ -31,7 +32,7 @@ pub(super) struct ReportOptions {
     /// Write the response to a file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output_file: Option<PathBuf>,
-    /// Write the status, headers and proof to a file
+    /// Write the status, headers and proof to a file. Not with --unordered-reads
     #[arg(
         short = 'D',
         long,

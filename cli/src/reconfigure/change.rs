@@ -32,11 +32,11 @@ pub(super) struct ChangeArguments {
     /// Add a member with the next free number; may be repeated
     #[arg(long, value_name = "KEYS", help_heading = MEMBERS)]
     add: Vec<PathBuf>,
-    /// The number of members; the highest numbers leave [default: 3f+1 with --faults]
+    /// The number of members, 4 to 22; the highest numbers leave [default: 3f+1 with --faults]
     #[arg(long, value_name = "N", help_heading = MEMBERS)]
     #[arg(value_parser = value_parser!(u32).range(4..=i64::from(MAX_REPLICAS)))]
     replicas: Option<u32>,
-    /// The number of faulty members to tolerate, f
+    /// The number of faulty members to tolerate, f; 1 to 7
     #[arg(long, value_name = "F", help_heading = MEMBERS)]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_FAULTS)))]
     faults: Option<u32>,
@@ -65,7 +65,7 @@ pub(super) struct ChangeArguments {
     /// Whether replicas verify client signatures
     #[arg(long, value_name = "SETTING", value_parser = ["on", "off"], help_heading = HTTP)]
     client_signatures: Option<String>,
-    /// The version of the HTTP rules; cannot be lowered
+    /// The version of the HTTP rules, 1 to 2; cannot be lowered
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=2), help_heading = HTTP)]
     behavior: Option<u32>,
     /// Switch to the app version with this label, which no earlier attempt has used
