@@ -94,3 +94,23 @@ def test_a_read_of_a_later_epoch_is_verified_after_the_reconfiguration_proof():
     log.rotate_keys()
     with client_of(serving_reads(log), unordered_reads=True) as client:
         assert is_unordered(client.get("/a"))
+
+
+def test_a_read_proof_beside_a_logged_proof_does_not_choose_the_epoch():
+    log, sent = Log(), []
+    log.rotate_keys()
+
+    async def serve(request):
+        response = await log.serve(request)
+        if request.url.path == "/a":
+            response.headers["byzantine-read-proof"] = "junk"
+            sent.append(response.headers.multi_items())
+        return response
+
+    with client_of(serve) as client:
+        assert not is_unordered(client.get("/a"))
+    assert len(sent) == 1
+    epochs = byzantine.Epochs(POLICY)
+    epochs.extend(log.ends[0])
+    saved = byzantine.ReceivedResponse(200, sent[0], CONTENT)
+    assert epochs.policy_of(saved).origin == log.policy.origin

@@ -66,12 +66,15 @@ class Call:
         self.suspects: dict[str, Lie] = {}
         self._is_key_fresh = given is None
 
+    def is_read(self, response: ReceivedResponse) -> bool:
+        """Whether the response must be verified as an unordered read."""
+        return asks_for_read(self.request) and has_read_proof(response.headers)
+
     def judge(
         self, policy: Policy, server: str, response: ReceivedResponse, proof: str | None
     ) -> Receipt:
-        is_read = asks_for_read(self.request) and has_read_proof(response.headers)
         try:
-            if is_read:
+            if self.is_read(response):
                 return Receipt(server, self.request, verify_read(policy, response, self.request))
             verified = verify(policy, response, self.request, proof=proof)
         except VerificationError as error:

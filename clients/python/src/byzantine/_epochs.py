@@ -15,6 +15,7 @@ from ._errors import NoAnswer, VerificationError
 from ._policy import Policy
 from ._proof import Proof
 from ._race import Refused, Unavailable
+from ._read import has_only_read_proof
 from ._reconfiguration import MAX_RECONFIGURATION_BYTES, epoch_of, next_policy
 from ._response import ReceivedResponse
 from ._text import require
@@ -83,7 +84,8 @@ class Epochs:
         Missing proofs are fetched only from `gateway`, which need not be trusted. That blocks, so
         asynchronous code calls this on a thread. `proof` is used instead of the response's header.
         """
-        origin = claimed_origin(response, proof)
+        is_read = proof is None and has_only_read_proof(response.headers)
+        origin = claimed_origin(response, proof, is_read=is_read)
         if gateway and self._missing_before(origin) is not None:
             anyio.run(self._fetch, gateway.rstrip("/"), origin)
         if (missing := self._missing_before(origin)) is not None:
@@ -101,11 +103,17 @@ class Epochs:
         return "".join(self._proofs)
 
     async def _live_policy(
-        self, wire: httpx.AsyncBaseTransport, server: str, head: ReceivedResponse, proof: str | None
+        self,
+        wire: httpx.AsyncBaseTransport,
+        server: str,
+        head: ReceivedResponse,
+        proof: str | None,
+        *,
+        is_read: bool = False,
     ) -> Policy:
         """The policy for a live response. A gateway that claims a later epoch must prove it."""
         try:
-            origin = claimed_origin(head, proof)
+            origin = claimed_origin(head, proof, is_read=is_read)
         except VerificationError:
             return self.current
         await self._follow(wire, server, origin)

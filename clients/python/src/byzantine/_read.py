@@ -30,6 +30,10 @@ def has_read_proof(headers: Fields) -> bool:
     return bool(values(headers, READ_PROOF_FIELD.lower()))
 
 
+def has_only_read_proof(headers: Fields) -> bool:
+    return has_read_proof(headers) and not values(headers, "byzantine-proof")
+
+
 @dataclass(frozen=True)
 class ReadProof:
     origin: str

@@ -151,7 +151,9 @@ class AsyncTransport(httpx.AsyncBaseTransport):
             raise
         path = linked_path(response.headers)
         proof = await self._proof(server, path) if path else None
-        policy = await self._epochs._live_policy(self._wire, server, response, proof)
+        policy = await self._epochs._live_policy(
+            self._wire, server, response, proof, is_read=call.is_read(response)
+        )
         return call.judge(policy, server, response, proof)
 
     async def _justified_length(self, server: str, head: ReceivedResponse) -> int:

@@ -11,7 +11,7 @@ from ._leaf import LEGACY_START, Leaf
 from ._legacy import LegacyBlock, LegacyLeaf, check_legacy_request
 from ._policy import Policy
 from ._proof import Proof, from_header, link_to
-from ._read import READ_PROOF_FIELD, ReadProof, asks_for_read, has_read_proof
+from ._read import READ_PROOF_FIELD, ReadProof, asks_for_read
 from ._request import OwnRequest, check_key, check_request
 from ._response import ReceivedResponse, check_body, check_fields
 from ._text import require, sha256
@@ -174,9 +174,9 @@ def certified_length(policy: Policy, response: ReceivedResponse, proof: str | No
     return leaf.content_length
 
 
-def claimed_origin(response: ReceivedResponse, proof: str | None) -> str:
-    """The origin that a proof names. Nothing is verified."""
-    if proof is None and has_read_proof(response.headers):
+def claimed_origin(response: ReceivedResponse, proof: str | None, *, is_read: bool) -> str:
+    """The origin that the proof of a read, or else the logged proof, names. Nothing is verified."""
+    if is_read:
         return _unordered_proof(response, None)[1].origin
     return _read_proof(response, proof)[1].note.checkpoint.origin
 
