@@ -1783,7 +1783,6 @@ const prepared = async (settings, request) =>
  * @returns {Promise<Result>}
  */
 async function callWithOwnKey(client, request, signal) {
-  const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client.settings, request)).run(lap, signal)
@@ -1791,7 +1790,7 @@ async function callWithOwnKey(client, request, signal) {
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state before you send it again"
-    const again = safe && keys < client.policy.replicas.length
+    const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
     lap.push(...lap.splice(0, 1))
   }
@@ -1826,6 +1825,8 @@ function targetAt(servers, url) {
 async function repeatable({ servers, partial }, request) {
   const headers = new Headers(request.headers)
   const key = takeKey(headers)
+  // Only the client asks for an unordered read, since it must expect that kind of proof.
+  headers.delete('byzantine-read')
   // Some browsers accept this field and then send their own.
   if (partial) headers.delete('user-agent')
   for (const [name, value] of partial ? [] : Object.entries(USUAL_FIELDS)) {

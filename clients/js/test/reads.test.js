@@ -49,6 +49,17 @@ scene('only reads under a random key ask, and only if the client opts in', async
   assert.equal(service.ran.length, 3)
 })
 
+scene("a caller's own Byzantine-Read field is never sent", async (service) => {
+  service.act = serveReads(service)
+  const headers = { 'Byzantine-Read': '1' }
+  const { certified } = await service.client().fetch('/a', { headers })
+  assert.equal(certified.unordered, undefined)
+  const client = service.client({ unorderedReads: true })
+  await client.fetch('/a', { headers: { ...headers, 'idempotency-key': 'mine' } })
+  assert.equal(service.ran.length, 2)
+  assert.equal((await client.fetch('/a', { headers })).certified.unordered, true)
+})
+
 scene('a read that the gateway orders has a logged proof', async (service) => {
   const { certified } = await service.client({ unorderedReads: true }).fetch('/a')
   assert.deepEqual([certified.unordered, certified.position], [undefined, 0])

@@ -251,7 +251,6 @@ const prepared = async (settings, request) =>
  * @returns {Promise<Result>}
  */
 export async function callWithOwnKey(client, request, signal) {
-  const safe = ['GET', 'HEAD'].includes(request.method)
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
     const answer = await new Call(client, await prepared(client.settings, request)).run(lap, signal)
@@ -259,7 +258,7 @@ export async function callWithOwnKey(client, request, signal) {
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
       "Check the service's state before you send it again"
-    const again = safe && keys < client.policy.replicas.length
+    const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
     lap.push(...lap.splice(0, 1))
   }

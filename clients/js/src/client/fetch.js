@@ -39,6 +39,8 @@ function targetAt(servers, url) {
 async function repeatable({ servers, partial }, request) {
   const headers = new Headers(request.headers)
   const key = takeKey(headers)
+  // Only the client asks for an unordered read, since it must expect that kind of proof.
+  headers.delete('byzantine-read')
   // Some browsers accept this field and then send their own.
   if (partial) headers.delete('user-agent')
   for (const [name, value] of partial ? [] : Object.entries(USUAL_FIELDS)) {

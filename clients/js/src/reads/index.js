@@ -35,11 +35,10 @@ const readProofs = ({ headers }) => valuesOf(headers, 'byzantine-read-proof')
  * @returns {Outgoing}
  */
 export function ask(request) {
-  const headers = request.headers.filter(([name]) => name !== ASKING)
-  if (request.key || !SAFE.includes(request.method)) return { ...request, headers }
+  if (request.key || !SAFE.includes(request.method)) return request
   return {
     ...request,
-    headers: [...headers, [ASKING, '1']],
+    headers: [...request.headers, [ASKING, '1']],
     proofIn: (response) => readProofs(response)[0],
     verify: (policy, response, conditions = {}) =>
       (readProofs(response).length > 0 ? verifyRead : verify)(policy, response, conditions),
