@@ -15,10 +15,15 @@ use crate::storage::ledger::table::{Hash, IndexTable, Row};
 /// Rows that are checked for expiry with each new one. About one in so many has then expired.
 const SWEPT_PER_ROW: usize = 4;
 
+/// Places for names that were not found. A new request is looked up when it arrives, and again when it runs.
+const ABSENT_PLACES: usize = 4096;
+
 pub(super) struct Rows {
     table: IndexTable,
     /// By bucket. A row here is newer than the table's row of the same name.
     recent: Vec<BTreeMap<Digest, Remembered>>,
+    /// Names that have no row, each at its [`place`].
+    absent: Vec<Option<Digest>>,
     /// Open from one write to the next, since each request is looked up.
     open: Option<ReadOnlyTable<Hash, Row>>,
 }
@@ -28,16 +33,21 @@ impl Rows {
         Self {
             table,
             recent: vec![BTreeMap::new(); BUCKETS],
+            absent: vec![None; ABSENT_PLACES],
             open: None,
         }
     }
 
     pub(super) fn insert(&mut self, name: Digest, leaf: Remembered) {
+        self.absent[place(&name)].take_if(|absent| *absent == name);
         self.recent[usize::from(bucket(&name))].insert(name, leaf);
     }
 
     /// The newest leaf under a name; it may have expired.
     pub(super) fn find(&mut self, file: &Database, name: &Digest) -> Result<Option<Remembered>> {
+        if self.absent[place(name)] == Some(*name) {
+            return Ok(None);
+        }
         if let Some(leaf) = self.recent[usize::from(bucket(name))].get(name) {
             return Ok(Some(*leaf));
         }
@@ -45,9 +55,11 @@ impl Rows {
             Some(table) => table,
             closed => closed.insert(file.begin_read()?.open_table(self.table)?),
         };
-        Ok(table
-            .get(name.as_bytes())?
-            .map(|row| remembered(row.value())))
+        let row = table.get(name.as_bytes())?;
+        if row.is_none() {
+            self.absent[place(name)] = Some(*name);
+        }
+        Ok(row.map(|row| remembered(row.value())))
     }
 
     /// Writes the recent rows of `buckets`, and drops some rows that have expired at `now`.
@@ -86,6 +98,11 @@ impl Rows {
     pub(super) fn in_memory(&self) -> usize {
         self.recent.iter().map(BTreeMap::len).sum()
     }
+}
+
+fn place(name: &Digest) -> usize {
+    let [.., high, low] = *name.as_bytes();
+    usize::from(u16::from_be_bytes([high, low])) % ABSENT_PLACES
 }
 
 /// Checks `count` neighboring rows. They share pages; in the order of expiry each would cost one.

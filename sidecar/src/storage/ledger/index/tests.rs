@@ -121,6 +121,7 @@ fn name(number: usize) -> Digest {
 fn the_newest_row_is_found_across_writes_failed_writes_and_crashes() {
     let names: Vec<_> = (0..3000).map(name).collect();
     let (mut host, mut random) = (Host::new(), fastrand::Rng::with_seed(1));
+    host.assert_finds_the_newest_of_each_name(&names);
     for step in 1..=2000 {
         let count = random.usize(..256);
         let mut any = || answer(names[random.usize(..3000)], random.u8(..) > 50, FOREVER);
@@ -131,7 +132,7 @@ fn the_newest_row_is_found_across_writes_failed_writes_and_crashes() {
             5..30 => host.commit(),
             _ => {}
         }
-        if step % 500 == 0 {
+        if step < 10 || step % 500 == 0 {
             host.assert_finds_the_newest_of_each_name(&names);
         }
     }
