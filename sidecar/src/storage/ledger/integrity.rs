@@ -2,7 +2,8 @@
 //!
 //! The store does that by itself only after some crashes, and otherwise takes a corrupt page for
 //! what was written. The check reads the whole file, so a large one is checked while the replica
-//! runs. A replica whose check fails stops, and its next start checks before it does anything else.
+//! runs. A replica whose check fails stops, and leaves a mark that its next start rejects the file by.
+//! Another check might pass: the store gives a new checksum to each corrupt page that it modifies.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -18,6 +19,7 @@ use redb::{Builder, Database, DatabaseError, StorageError};
 use super::frozen::{Frozen, Live};
 use super::{LedgerError, Result};
 use crate::config::limits::LEDGER_BYTES;
+use crate::runtime::atomic_file;
 
 /// Starts in a row that may end before their check does. Corruption could be what ends them.
 const UNFINISHED_CHECKS: u64 = 3;
@@ -34,6 +36,13 @@ impl Verdict {
 
 /// Opens the file, or creates it. One of more than `foreground_bytes` is checked in the background.
 pub(super) fn open(path: &Path, foreground_bytes: u64) -> Result<(Database, Verdict)> {
+    let mark = corruption_mark(path);
+    if mark.exists() {
+        if path.exists() {
+            return Err(corrupt(path));
+        }
+        fs::remove_file(&mark).map_err(StorageError::Io)?;
+    }
     let unfinished = Unfinished(path.with_extension("unchecked"));
     let is_large = fs::metadata(path).is_ok_and(|it| it.len() > foreground_bytes);
     if is_large
@@ -52,6 +61,10 @@ pub(super) fn open(path: &Path, foreground_bytes: u64) -> Result<(Database, Verd
     let database = checked(path, || builder().create(path))?;
     unfinished.clear();
     Ok((database, Verdict::default()))
+}
+
+fn corruption_mark(path: &Path) -> PathBuf {
+    path.with_extension("corrupt")
 }
 
 fn builder() -> Builder {
@@ -83,6 +96,9 @@ fn check_view(path: &Path, view: &Frozen, unfinished: &Unfinished, failed: &Atom
             // If this fails too, the count reaches its limit after a few starts.
             let _ = unfinished.set(UNFINISHED_CHECKS);
             if view.is_reliable() {
+                if let Err(error) = atomic_file::write(&corruption_mark(path), b"") {
+                    tracing::error!(%error, path = %path.display(), "cannot mark the ledger as corrupt; move it away before the next start");
+                }
                 failed.store(true, Ordering::Release);
             } else {
                 tracing::warn!(%error, "cannot check the ledger, so the next start does; check the free disk space");
@@ -223,8 +239,14 @@ mod tests {
         let value = bytes.windows(1000).position(|it| it == [b'a'; 1000]);
         bytes[value.unwrap()] ^= 1;
         fs::write(&path, bytes).unwrap();
-        assert!(has_failed_in_the_end(&open(&path, 0).unwrap().1));
+        let (database, verdict) = open(&path, 0).unwrap();
+        // Every page gets a correct checksum.
+        fill(&database, b'b');
+        assert!(has_failed_in_the_end(&verdict));
+        drop(database);
         assert!(matches!(open(&path, 0), Err(LedgerError::Damaged { .. })));
+        fs::remove_file(&path).unwrap();
+        (0..2).for_each(|_| drop(open(&path, u64::MAX).unwrap()));
     }
 
     #[test]
