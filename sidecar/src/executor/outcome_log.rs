@@ -19,6 +19,10 @@ use byzantine_consensus::{Outcome, Sequence};
 
 use crate::storage::versions::MORE_OUTCOMES;
 
+/// A file that is further ahead of the batch being executed is left from a ledger that was lost.
+/// Keeping it would make the other batches pile up behind it, until the new ledger is as long.
+const MAX_BATCHES_AHEAD: u64 = 1024;
+
 type Saved = BTreeMap<Sequence, Vec<Outcome>>;
 
 pub(super) struct OutcomeLog {
@@ -58,6 +62,12 @@ impl OutcomeLog {
     ) -> io::Result<Vec<Outcome>> {
         let resumed = self.saved.remove(&sequence).unwrap_or_default();
         self.saved.retain(|later, _| *later > sequence);
+        for part in &mut self.parts {
+            if part.last > sequence + MAX_BATCHES_AHEAD {
+                part.file.set_len(0)?;
+                (part.end, part.last) = (0, Sequence(0));
+            }
+        }
         if let Some(free) = self.parts.iter().position(|it| it.last <= certified) {
             self.parts.swap(0, free);
             self.parts[0].end = 0;
@@ -215,6 +225,23 @@ mod tests {
                 }
             }
             assert!(std::fs::metadata(&path).unwrap().len() < 3000);
+        }
+    }
+
+    #[test]
+    fn the_files_stay_short_while_a_lost_ledger_is_fetched_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("outcomes");
+        let mut log = OutcomeLog::open(&path).unwrap();
+        log.begin(Sequence(5000), Sequence(4999)).unwrap();
+        log.begin(Sequence(5001), Sequence(4999)).unwrap();
+        let mut log = OutcomeLog::open(&path).unwrap();
+        for sequence in (1..=5001).map(Sequence) {
+            log.begin(sequence, sequence).unwrap();
+            log.note(&Some(answer(b"one"))).unwrap();
+        }
+        for file in [path.with_file_name(MORE_OUTCOMES), path] {
+            assert!(std::fs::metadata(file).unwrap().len() < 100);
         }
     }
 
