@@ -148,6 +148,10 @@ impl Caller {
         self.client.rules_at(place.sequence)
     }
 
+    pub(super) const fn timeout(&self) -> Duration {
+        self.app.timeout
+    }
+
     pub(super) const fn late_timeout(&self) -> Duration {
         self.late_timeout
     }

@@ -3,11 +3,13 @@
 //! A read changes nothing, here or in the app. One that fails is reported without an answer, and
 //! its gateway orders it.
 
+use std::pin::pin;
+
 use byzantine_consensus::limits::READ_RESPONSE_BYTES;
 use byzantine_consensus::{Outcome, ReadCall};
 use http_body_util::{Either, Full};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Executor;
 use super::instance::Instance;
@@ -61,11 +63,21 @@ impl Executor {
             match self.recovery.readiness(&self.app, read.call.calls) {
                 Readiness::Behind => self.reads.waiting.push(read),
                 Readiness::Unusable => read.report(None),
-                Readiness::At(instance) => {
-                    let outcome = timeout_at(read.deadline, self.read(&read.call, &instance)).await;
-                    read.report(outcome.ok().flatten());
-                }
+                Readiness::At(instance) => self.serve_read(&read, &instance).await,
             }
+        }
+    }
+
+    /// A read that misses its deadline is given up, but the app gets nothing else until it has
+    /// finished that read or exceeded `app.timeout`.
+    async fn serve_read(&mut self, read: &AppRead, instance: &Instance) {
+        let limit = self.app.timeout();
+        let mut exchange = pin!(timeout(limit, self.read(&read.call, instance)));
+        if let Ok(outcome) = timeout_at(read.deadline, &mut exchange).await {
+            read.report(outcome.ok().flatten());
+        } else {
+            read.report(None);
+            drop(exchange.await);
         }
     }
 

@@ -32,7 +32,7 @@ pub(crate) struct AppRead {
 }
 
 impl AppRead {
-    pub(crate) fn report(self, outcome: Outcome) {
+    pub(crate) fn report(&self, outcome: Outcome) {
         // A driver that has ended or is behind gives up on the read by itself.
         let _ = self
             .driver

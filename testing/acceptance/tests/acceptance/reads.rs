@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use byzantine_acceptance::eventually::eventually;
 use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::{Ran, byz, program};
+use byzantine_acceptance::programs::{Ran, byz, program, repository};
 use byzantine_acceptance::reconfigure::{all_in, apply};
 use byzantine_acceptance::{Launch, Service};
 use byzantine_adversary::Fault;
@@ -72,6 +72,23 @@ async fn a_lying_gateway_is_passed_over_and_reads_go_on_with_new_keys() {
         read["origin"].as_str().is_some_and(|it| it.contains("/1-")),
         "{read}"
     );
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_that_is_too_slow_runs_beside_no_other_request() {
+    let app = repository().join("testing/acceptance/apps/overlap.py");
+    let launch = Launch::command(&["python3", &app.display().to_string()]);
+    let options = "--no-project --determinism own --read-only-path /slow";
+    let options: Vec<_> = options.split(' ').collect();
+    let mut service = launch.with_options(&options).start().await;
+    eventually("a read times out", async || {
+        let read = call(&service, &[0], "/slow", &["--unordered-reads"]);
+        assert!(read["position"].is_u64(), "{read}");
+        (count(&service, 0, "timeout").await > Some(0.0)).then_some(())
+    })
+    .await;
+    assert_eq!(call(&service, &[0], "/most", &[])["body"], "1");
     service.stop().await;
 }
 
