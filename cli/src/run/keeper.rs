@@ -208,7 +208,7 @@ impl Keeper {
             let text = format!("its data was moved to {}", aside.display());
             self.shared.console.announce(text).await;
             if let Err(error) = block_in_place(|| prune(&app.data)) {
-                let text = format!("older data of {} remain: {error}", self.launch.what);
+                let text = format!("cannot remove old data of {}: {error}", self.launch.what);
                 self.shared.console.warn(text).await;
             }
         }
