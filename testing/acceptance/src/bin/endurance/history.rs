@@ -25,6 +25,8 @@ pub(crate) struct Slice {
 #[derive(Debug, Default)]
 pub(crate) struct History {
     pub(crate) slices: Vec<Slice>,
+    /// Those of a new service, which alternated with the last ones.
+    pub(crate) new_service: Vec<Slice>,
     /// Seconds.
     pub(crate) early_restart: f64,
     pub(crate) late_restart: f64,
@@ -32,21 +34,19 @@ pub(crate) struct History {
 
 impl History {
     /// `window` is the time over which each throughput is measured.
-    pub(crate) fn targets(&self, window: Duration) -> [Target; 3] {
+    pub(crate) fn targets(&self, window: Duration) -> [Target; 4] {
         let first = rate(self.slices.iter(), window);
         let last = rate(self.slices.iter().rev(), window);
+        let new = rate(self.new_service.iter(), window);
         let (early, late) = (self.early_restart, self.late_restart);
         let (before, after) = self.largest_growth();
         [
-            Target {
-                name: "Throughput at the end, relative to the start",
-                measured: format!(
-                    "{:.0}% ({last:.0}/s, {first:.0}/s)",
-                    (100.0 * last / first).floor()
-                ),
-                bound: format!("at least {:.0}%", 100.0 * MIN_RATE_RATIO),
-                met: last >= MIN_RATE_RATIO * first,
-            },
+            kept_rate("Throughput at the end, relative to the start", last, first),
+            kept_rate(
+                "Throughput at the end, relative to a new service",
+                last,
+                new,
+            ),
             Target {
                 name: "Largest growth of a sidecar's memory",
                 measured: format!("{:.1} MiB (to {after:.1} MiB)", after - before),
@@ -77,6 +77,16 @@ impl History {
     }
 }
 
+fn kept_rate(name: &'static str, last: f64, baseline: f64) -> Target {
+    let percent = (100.0 * last / baseline).floor();
+    Target {
+        name,
+        measured: format!("{percent:.0}% ({last:.0}/s, {baseline:.0}/s)"),
+        bound: format!("at least {:.0}%", 100.0 * MIN_RATE_RATIO),
+        met: last >= MIN_RATE_RATIO * baseline,
+    }
+}
+
 /// Requests per second in as many slices as fill the window.
 fn rate<'a>(slices: impl Iterator<Item = &'a Slice>, window: Duration) -> f64 {
     let (mut requests, mut elapsed) = (0, Duration::ZERO);
@@ -94,18 +104,19 @@ fn rate<'a>(slices: impl Iterator<Item = &'a Slice>, window: Duration) -> f64 {
 mod tests {
     use super::*;
 
-    /// Which targets a run of 100 one-second slices meets.
+    /// Which targets a run of 100 one-second slices meets. The new service is as fast as its middle.
     fn met(
         requests: fn(usize) -> usize,
         memory: fn(usize) -> usize,
         late_restart: f64,
-    ) -> [bool; 3] {
+    ) -> [bool; 4] {
         let slices = (0..100).map(|second| Slice {
             requests: requests(second),
             elapsed: Duration::from_secs(1),
             memory_mib: vec![50.0, float(memory(second))],
         });
         let history = History {
+            new_service: slices.clone().skip(50).take(10).collect(),
             slices: slices.collect(),
             early_restart: 1.0,
             late_restart,
@@ -115,9 +126,19 @@ mod tests {
 
     #[test]
     fn a_slowdown_a_leak_and_a_slow_restart_each_miss_their_target() {
-        assert_eq!(met(|it| 1000 - it, |it| 4 * it.min(15), 2.0), [true; 3]);
-        assert_eq!(met(|it| 1000 - 2 * it, |_| 50, 1.0), [false, true, true]);
-        assert_eq!(met(|_| 1000, |it| 50 + it / 4, 1.0), [true, false, true]);
-        assert_eq!(met(|_| 1000, |_| 50, 2.1), [true, true, false]);
+        assert_eq!(met(|it| 1000 - it, |it| 4 * it.min(15), 2.0), [true; 4]);
+        assert_eq!(
+            met(|it| 1000 - 2 * it, |_| 50, 1.0),
+            [false, true, true, true]
+        );
+        assert_eq!(
+            met(|it| 1000 + 200 * usize::from(it / 10 == 5), |_| 50, 1.0),
+            [true, false, true, true]
+        );
+        assert_eq!(
+            met(|_| 1000, |it| 50 + it / 4, 1.0),
+            [true, true, false, true]
+        );
+        assert_eq!(met(|_| 1000, |_| 50, 2.1), [true, true, true, false]);
     }
 }

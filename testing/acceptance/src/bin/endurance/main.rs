@@ -60,25 +60,33 @@ async fn measure(arguments: Arguments) -> Result<(), String> {
     let conditions = machine::describe();
     allow_connections(clients as usize);
     let go_programs = tempfile::tempdir().expect("a temporary directory can be created");
-    let (launch, workload) = if arguments.wallet {
-        (launch_wallet(), Workload::pay())
-    } else {
+    if !arguments.wallet {
         build_go_programs(go_programs.path())?;
-        (
-            launch_counter(go_programs.path()),
-            Workload::add(BODY_BYTES),
-        )
+    }
+    let start = async || {
+        let (launch, workload) = if arguments.wallet {
+            (launch_wallet(), Workload::pay())
+        } else {
+            (
+                launch_counter(go_programs.path()),
+                Workload::add(BODY_BYTES),
+            )
+        };
+        Run::start(launch, workload.proved(), clients).await
     };
 
-    let mut run = Run::start(launch, workload.proved(), clients).await?;
+    let mut run = start().await?;
     run.load_until(requests / 10).await?;
     let early_restart = run.restarts(EARLY_VICTIM, restarts).await?;
     run.load_until(requests).await?;
-    run.load_for(window).await?;
+    eprintln!("alternating with a new service");
+    let mut new = start().await?;
+    run.alternate_with(&mut new, window).await?;
     let late_restart = run.restarts(LATE_VICTIM, restarts).await?;
 
     let history = History {
         slices: run.slices,
+        new_service: new.slices,
         early_restart,
         late_restart,
     };

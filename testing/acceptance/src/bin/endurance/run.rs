@@ -59,9 +59,15 @@ impl Run {
         Ok(())
     }
 
-    pub(crate) async fn load_for(&mut self, mut duration: Duration) -> Result<(), String> {
+    /// Loads each service for `duration`. They take turns, so both meet the same machine.
+    pub(crate) async fn alternate_with(
+        &mut self,
+        other: &mut Self,
+        mut duration: Duration,
+    ) -> Result<(), String> {
         while !duration.is_zero() {
             let elapsed = self.record(SLICE.min(duration), u32::MAX).await?;
+            other.record(SLICE.min(duration), u32::MAX).await?;
             duration = duration.saturating_sub(elapsed);
         }
         Ok(())
