@@ -36,7 +36,8 @@ unreplicated instance of its app, so both are measured under the same conditions
 service counts once it has been ordered, executed, stored and signed by a quorum.
 
 That instance starts in a temporary view of the project and seed that the service recorded, with
-the manifest's variables that all replicas share. It has none of the service's later state.
+the manifest's variables that all replicas share. It has none of the service's later state, and
+its {replica} is the first unused number.
 
 The mean latency of one client is divided into ordering, the app and certification, as timed by the
 first replica. Other requests to its gateway during the run are included in these means.
@@ -81,7 +82,8 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
     let setup = setup?;
     let directory = data::find(arguments.data.as_deref())?;
     let record = ServiceRecord::read(&directory)?;
-    let app = BareApp::start(&directory, &record.identity.command).await?;
+    let unused_number = record.gateways().len();
+    let app = BareApp::start(&directory, &record.identity.command, unused_number).await?;
     let service = Target::service(record.gateways());
     let bare = Target::bare(app.port());
     let admin = record.admins().into_iter().next().unwrap_or_default();

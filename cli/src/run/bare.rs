@@ -26,8 +26,13 @@ struct Place(TempDir);
 
 impl BareApp {
     /// Starts the app that serves in the data directory `directory`, whose command is `words`, and
-    /// waits until it listens.
-    pub(crate) async fn start(directory: &Path, words: &[String]) -> Result<Self, CliError> {
+    /// waits until it listens. Its `{replica}` is `number`, which no replica may have: it could
+    /// name that replica's own store.
+    pub(crate) async fn start(
+        directory: &Path,
+        words: &[String],
+        number: usize,
+    ) -> Result<Self, CliError> {
         let failed = |source| CliError::Runtime { source };
         let directory = std::path::absolute(directory).map_err(failed)?;
         let serving = Serving::read(&directory, words)?;
@@ -40,7 +45,7 @@ impl BareApp {
         let data = ReplicaDirectory(root.to_owned()).app();
         let values = Values {
             port,
-            replica: 0,
+            replica: number,
             data: &data,
         };
         let mut launch = if let Some(view) = &view {
