@@ -63,24 +63,23 @@ async fn measure(arguments: Arguments) -> Result<(), String> {
     if !arguments.wallet {
         build_go_programs(go_programs.path())?;
     }
-    let start = async || {
-        let (launch, workload) = if arguments.wallet {
-            (launch_wallet(), Workload::pay())
-        } else {
-            (
-                launch_counter(go_programs.path()),
-                Workload::add(BODY_BYTES),
-            )
-        };
-        Run::start(launch, workload.proved(), clients).await
+    let (launch, workload) = if arguments.wallet {
+        (launch_wallet(), Workload::pay())
+    } else {
+        (
+            launch_counter(go_programs.path()),
+            Workload::add(BODY_BYTES),
+        )
     };
+    let workload = workload.proved();
 
-    let mut run = start().await?;
+    let mut run = Run::start(launch.clone(), workload.clone(), clients).await?;
     run.load_until(requests / 10).await?;
     let early_restart = run.restarts(EARLY_VICTIM, restarts).await?;
     run.load_until(requests).await?;
     eprintln!("alternating with a new service");
-    let mut new = start().await?;
+    // The first service holds the lock that keeps other services off the machine.
+    let mut new = Run::start(launch.beside_others(), workload, clients).await?;
     run.alternate_with(&mut new, window).await?;
     let late_restart = run.restarts(LATE_VICTIM, restarts).await?;
 
