@@ -510,7 +510,10 @@ impl Drop for Service {
 pub fn stage() -> File {
     let path = std::env::temp_dir().join("byzantine-acceptance.lock");
     let lock = File::create(&path).expect("a lock file can be made in the temporary directory");
-    lock.lock().expect("the lock file can be locked");
+    if lock.try_lock().is_err() {
+        eprintln!("waiting for the service that has locked {}", path.display());
+        lock.lock().expect("the lock file can be locked");
+    }
     lock
 }
 
