@@ -4,7 +4,9 @@ mod load;
 mod machine;
 mod sample;
 mod stages;
+mod statuses;
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -16,11 +18,13 @@ use crate::data::{self, ServiceRecord};
 use crate::doctor::Exchange;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
+use crate::request::RequestOptions;
 use crate::run::BareApp;
 use load::{Target, Throughput};
 use machine::Machine;
 use sample::Sample;
 use stages::{Breakdown, Totals};
+use statuses::Statuses;
 
 /// What a shell reports for a program that SIGINT has ended.
 const INTERRUPTED: u8 = 130;
@@ -33,19 +37,22 @@ const NO_STAGES: &str = "No times by stage: the first replica did not order thes
 #[command(after_help = "\
 The service must be running under `byz run`. Requests alternate between the service and a separate,
 unreplicated instance of its app, so both are measured under the same conditions. A request to the
-service counts once it has been ordered, executed, stored and signed by a quorum.
+service counts once it has been ordered, executed, stored and signed by a quorum. These are real
+requests: what they write stays in the service.
 
-That instance starts in a temporary view of the project and seed that the service recorded, with
-the manifest's variables that all replicas share. It has none of the service's later state, and
-its {replica} is the first unused number.
+The unreplicated instance starts in a temporary view of the project and seed that the service
+recorded, with the manifest's variables that all replicas share. It has none of the service's later
+state, and its {replica} is the first unused number.
 
 The mean latency of one client is divided into ordering, the app and certification, as timed by the
-first replica. Other requests to its gateway during the run are included in these means.
+first replica. Other requests to its gateway during the run are included in these means. With
+tentative execution, the part of the app's time before the commit counts as ordering.
 
 {i} in a request is replaced by a unique number.
 
 Examples:
   byz bench
+  byz bench --request 'GET /accounts' -H 'Byzantine-Read: 1'
   byz bench --request 'POST /accounts {\"name\":\"a{i}\"}' --output json")]
 pub(crate) struct BenchArguments {
     /// The data directory of `byz run` [default: the only one in .byzantine]
@@ -57,6 +64,10 @@ pub(crate) struct BenchArguments {
     /// A request to send to both targets before measuring; may be repeated
     #[arg(long, value_name = "REQUEST")]
     setup: Vec<String>,
+    /// A header field for every request, such as 'Authorization: Bearer …'; may be repeated.
+    /// 'Byzantine-Read: 1' asks for unordered reads
+    #[arg(short = 'H', long = "header", value_name = "NAME: VALUE")]
+    headers: Vec<OsString>,
     /// The number of requests in the latency test, which uses one client; 10 to 1000000
     #[arg(long, default_value_t = 1000)]
     #[arg(value_parser = clap::value_parser!(u32).range(10..=1_000_000))]
@@ -80,12 +91,17 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
         .map(|text| Exchange::parse(text))
         .collect();
     let setup = setup?;
+    let options = RequestOptions {
+        headers: arguments.headers.clone(),
+        ..RequestOptions::default()
+    };
+    let fields = options.fields()?;
     let directory = data::find(arguments.data.as_deref())?;
     let record = ServiceRecord::read(&directory)?;
     let unused_number = record.gateways().len();
     let app = BareApp::start(&directory, &record.identity.command, unused_number).await?;
-    let service = Target::service(record.gateways());
-    let bare = Target::bare(app.port());
+    let service = Target::service(record.gateways(), fields.clone());
+    let bare = Target::bare(app.port(), fields);
     let admin = record.admins().into_iter().next().unwrap_or_default();
     let results = tokio::select! {
         biased;
@@ -112,6 +128,8 @@ struct Results {
     many: Throughput,
     many_bare: Throughput,
     clients: u32,
+    /// Those of the service, and those of the bare app.
+    statuses: [Statuses; 2],
     machine: Machine,
 }
 
@@ -125,6 +143,7 @@ async fn measure(
     for exchange in setup {
         service.send(exchange, 0).await?;
         bare.send(exchange, 0).await?;
+        checked_statuses(exchange, service, bare).await;
     }
     let (mut through, mut straight) = (Vec::new(), Vec::new());
     // The first ones open connections and fill caches.
@@ -154,8 +173,21 @@ async fn measure(
         many: load::throughput(service, request, arguments.clients, duration).await,
         many_bare: load::throughput(bare, request, arguments.clients, duration).await,
         clients: arguments.clients,
+        statuses: checked_statuses(request, service, bare).await,
         machine: Machine::here(),
     })
+}
+
+/// Takes the statuses that `request` got from both targets, and warns of errors among them.
+async fn checked_statuses(request: &Exchange, service: &Target, bare: &Target) -> [Statuses; 2] {
+    let (service, bare) = (service.take_statuses().await, bare.take_statuses().await);
+    if service.has_errors() || bare.has_errors() {
+        output::warn(format_args!(
+            "{request} got error responses: {service} from the service, and {bare} from the bare \
+             app\n  next: check the request; -H adds a header, and --setup creates state in both"
+        ));
+    }
+    [service, bare]
 }
 
 impl Results {
@@ -169,8 +201,9 @@ impl Results {
             "`{}` on {} replicas of {} (f = {}), app state {}, {} requests by one client\n\n\
              | one client | p50 ms | p99 ms | max ms |\n|---|---:|---:|---:|\n{}\n{}\n\n\
              p50 is {:.1} times that of the bare app.\n\n\
-             | {} clients | requests/s | p50 ms | p99 ms | max ms | failed |\n\
-             |---|---:|---:|---:|---:|---:|\n{}\n{}\n\n{}\n\n{}",
+             | {} | requests/s | p50 ms | p99 ms | max ms | failed |\n\
+             |---|---:|---:|---:|---:|---:|\n{}\n{}\n\n{}\n\n\
+             Statuses: {} through Byzantine; {} from the bare app.\n\n{}",
             self.request,
             identity.replicas,
             identity.name,
@@ -180,12 +213,14 @@ impl Results {
             latency_row("through Byzantine", &self.service),
             latency_row("the bare app", &self.bare),
             self.ratio(),
-            self.clients,
+            output::counted(self.clients.into(), "client", "clients"),
             throughput_row("through Byzantine", &self.many),
             throughput_row("the bare app, one at a time", &self.many_bare),
             self.stages
                 .as_ref()
                 .map_or(NO_STAGES.to_owned(), Breakdown::markdown),
+            self.statuses[0],
+            self.statuses[1],
             self.machine,
         )
     }
@@ -205,6 +240,10 @@ impl Results {
                 "clients": self.clients,
                 "service": self.many.to_json(),
                 "bareApp": self.many_bare.to_json(),
+            },
+            "statuses": {
+                "service": self.statuses[0].to_json(),
+                "bareApp": self.statuses[1].to_json(),
             },
             "machine": self.machine.to_json(),
         })

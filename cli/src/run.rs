@@ -146,7 +146,7 @@ pub(crate) struct RunArguments {
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
     /// A path under which GET and HEAD change nothing, so that clients may read without ordering;
-    /// needs --determinism own; may be repeated
+    /// needs --determinism own; may be repeated, and replaces the manifest's readOnlyPaths
     #[arg(long = "read-only-path", value_name = "PATH")]
     read_only_paths: Vec<String>,
     /// With --state none: call the app before a request commits, which lowers latency; the app may

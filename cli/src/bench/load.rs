@@ -4,11 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use byzantine_proof::READ_PROOF_HEADER;
+use http::HeaderMap;
 use serde_json::json;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use super::sample::Sample;
+use super::statuses::Statuses;
 use crate::doctor::Exchange;
 use crate::error::CliError;
 use crate::http_client::{HttpClient, header};
@@ -25,20 +28,23 @@ pub(super) struct Target {
     stamps: bool,
     /// An app alone gets one request at a time, as ordinals want it; so does one behind a sidecar.
     turn: Arc<Mutex<()>>,
+    /// The user's header fields, which replace those of the same name.
+    fields: Arc<HeaderMap>,
+    statuses: Arc<Mutex<Statuses>>,
 }
 
 impl Target {
     /// The gateways of a service.
-    pub(super) fn service(addresses: Vec<String>) -> Self {
-        Self::new(addresses, false)
+    pub(super) fn service(addresses: Vec<String>, fields: HeaderMap) -> Self {
+        Self::new(addresses, false, fields)
     }
 
     /// An app alone, which gets the stamps that a sidecar would give.
-    pub(super) fn bare(port: u16) -> Self {
-        Self::new(vec![format!("http://127.0.0.1:{port}")], true)
+    pub(super) fn bare(port: u16, fields: HeaderMap) -> Self {
+        Self::new(vec![format!("http://127.0.0.1:{port}")], true, fields)
     }
 
-    fn new(addresses: Vec<String>, stamps: bool) -> Self {
+    fn new(addresses: Vec<String>, stamps: bool, fields: HeaderMap) -> Self {
         let number = Arc::new(AtomicU64::new(if stamps { 0 } else { run_number() }));
         Self {
             client: HttpClient::new(),
@@ -46,7 +52,14 @@ impl Target {
             number,
             stamps,
             turn: Arc::default(),
+            fields: Arc::new(fields),
+            statuses: Arc::default(),
         }
+    }
+
+    /// The statuses of the responses since the last call.
+    pub(super) async fn take_statuses(&self) -> Statuses {
+        std::mem::take(&mut *self.statuses.lock().await)
     }
 
     /// Sends a request by the gateway of this place and waits for the whole answer.
@@ -66,11 +79,12 @@ impl Target {
         };
         let number = self.number.fetch_add(1, Ordering::Relaxed) + 1;
         let address = &self.addresses[place % self.addresses.len()];
-        let request = if self.stamps {
+        let mut request = if self.stamps {
             request.stamped(address, number)?
         } else {
             request.request(address, number)?
         };
+        request.headers_mut().extend(HeaderMap::clone(&self.fields));
         let answer = self.client.send(&request, ANSWER_TIMEOUT).await;
         let took = start.elapsed();
         let failed = |why: String| CliError::NoAnswer {
@@ -79,8 +93,9 @@ impl Target {
             refused: false,
         };
         let answer = answer.map_err(|error| failed(error.to_string()))?;
-        let proved = ["byzantine-proof", "link"].map(|name| header(&answer, name).is_some());
-        if self.stamps || proved.contains(&true) {
+        let proofs = ["byzantine-proof", READ_PROOF_HEADER, "link"];
+        if self.stamps || proofs.iter().any(|name| header(&answer, name).is_some()) {
+            self.statuses.lock().await.count(answer.status());
             Ok(took)
         } else {
             let body = String::from_utf8_lossy(answer.body());

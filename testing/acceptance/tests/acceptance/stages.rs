@@ -38,3 +38,36 @@ async fn the_time_of_a_slow_app_is_reported_as_the_apps() {
     }
     service.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn error_responses_are_reported_and_a_header_avoids_them() {
+    let app = repository().join("testing/acceptance/apps/guarded.py");
+    let launch = Launch::command(&["python3", &app.display().to_string()]);
+    let options = ["--no-project", "--state", "none", "--read-only-path", "/a"];
+    let mut service = launch.with_options(&options).start().await;
+    let data = service.data().display().to_string();
+    let bench = |options: &[&str]| {
+        let words = "bench --requests 10 --clients 1 --duration 1ms --output json".split(' ');
+        let requests = ["--data", &data, "--setup", "GET /b", "--request", "GET /a"];
+        let ran = byz(words.chain(requests).chain(options.iter().copied()));
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+        let report: Value = serde_json::from_str(&ran.output).unwrap();
+        let statuses = ["service", "bareApp"].map(|target| {
+            let counts = report["statuses"][target].as_object().unwrap();
+            counts.keys().cloned().collect::<String>()
+        });
+        (statuses, ran.errors)
+    };
+
+    let (statuses, warnings) = bench(&[]);
+    assert_eq!(statuses, ["401", "401"]);
+    for request in ["GET /a", "GET /b"] {
+        let warning = format!("{request} got error responses: 401");
+        assert!(warnings.contains(&warning), "{warnings}");
+    }
+
+    let (statuses, warnings) = bench(&["-H", "Authorization: yes", "-H", "Byzantine-Read: 1"]);
+    assert_eq!(statuses, ["204", "204"]);
+    assert!(!warnings.contains("error responses"), "{warnings}");
+    service.stop().await;
+}
