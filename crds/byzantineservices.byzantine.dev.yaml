@@ -441,13 +441,13 @@ spec:
                 x-kubernetes-validations:
                 - message: app.determinism is immutable because a replay must reproduce the original time and random numbers; create a new service
                   rule: has(self.determinism) == has(oldSelf.determinism) && (!has(self.determinism) || self.determinism == oldSelf.determinism)
-                - message: 'app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or set `determinism: Own`'
+                - message: 'app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or set `determinism: Own` if the app uses neither the clock nor random numbers'
                   rule: '!self.concurrentReads || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type in [''None'', ''Durable''])'
-                - message: 'app.readOnlyPaths: with Provided determinism, a read can use up random numbers that the app drew in advance, and no replay would repeat that; remove it, or set `determinism: Own`'
+                - message: 'app.readOnlyPaths: with Provided determinism, a read can use up random numbers that the app drew in advance, and no replay would repeat that; remove it, or set `determinism: Own` if the app uses neither the clock nor random numbers'
                   rule: '!has(self.readOnlyPaths) || size(self.readOnlyPaths) == 0 || (has(self.determinism) ? self.determinism == ''Own'' : self.state.type in [''None'', ''Durable''])'
-                - message: 'app.tentativeExecution: an app with state cannot undo a call that does not commit; remove it, or set `state.type: None`'
+                - message: 'app.tentativeExecution: an app with state cannot undo a call that does not commit; remove it, or set `state.type: None` if the app is stateless'
                   rule: '!has(self.tentativeExecution) || !self.tentativeExecution || self.state.type == ''None'''
-                - message: 'app.tentativeExecution: with Provided determinism, a discarded call can use up random numbers on one replica alone; remove it, or set `determinism: Own`'
+                - message: 'app.tentativeExecution: with Provided determinism, a discarded call can use up random numbers on one replica alone; remove it, or set `determinism: Own` if the app uses neither the clock nor random numbers'
                   rule: '!has(self.tentativeExecution) || !self.tentativeExecution || !has(self.determinism) || self.determinism == ''Own'''
                 - message: app.launcher is immutable because a replay must reproduce the original time and random numbers; create a new service
                   rule: self.state.type == 'Directory' || (has(self.launcher) && self.launcher) == (has(oldSelf.launcher) && oldSelf.launcher)

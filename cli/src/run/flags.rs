@@ -10,13 +10,13 @@ const OWN_DETERMINISM: &str = "add --determinism own if the app uses neither the
                                numbers, or remove the option";
 
 /// Checks a service to which the flags have been applied.
-pub(super) fn check(service: &ByzantineService) -> Result<(), CliError> {
+pub(super) fn check(service: &ByzantineService, has_manifest: bool) -> Result<(), CliError> {
     let problems = service.problems();
     let Some(first) = problems.first() else {
         return Ok(());
     };
     Err(
-        explain(&service.spec, first).unwrap_or_else(|| CliError::Manifest {
+        explain(&service.spec, first, has_manifest).unwrap_or_else(|| CliError::Manifest {
             path: PathBuf::from("with the given options"),
             source: Box::new(ResourceError::Invalid { problems }),
         }),
@@ -24,7 +24,7 @@ pub(super) fn check(service: &ByzantineService) -> Result<(), CliError> {
 }
 
 /// The error for a field that has a flag.
-fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
+fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliError> {
     let error = |option, given: &str, why: &str, next: &str| CliError::Option {
         option,
         given: given.to_owned(),
@@ -53,7 +53,7 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
             error("--read-only-path", given, &problem.why, OWN_DETERMINISM)
         }
         path if path.starts_with("spec.app.readOnlyPaths") => unchanged("--read-only-path"),
-        "spec.app.tentativeExecution" => tentative_execution(state.kind, problem),
+        "spec.app.tentativeExecution" => tentative_execution(state.kind, problem, has_manifest),
         "spec.app.state.appliedPath" if state.applied_path.is_none() => error(
             "--state",
             "durable",
@@ -86,16 +86,17 @@ fn explain(spec: &Spec, problem: &Problem) -> Option<CliError> {
     })
 }
 
-fn tentative_execution(state: StateType, problem: &Problem) -> CliError {
+fn tentative_execution(state: StateType, problem: &Problem, has_manifest: bool) -> CliError {
     let next = match state {
-        StateType::None => "use --determinism own, or remove the option",
+        StateType::None => OWN_DETERMINISM,
+        _ if has_manifest => {
+            "set spec.app.state.type to None if the app is stateless, or remove the option"
+        }
         _ => "use --state none if the app is stateless, or remove the option",
     };
-    CliError::Option {
-        option: "--tentative-execution",
-        given: problem.given.clone(),
-        why: problem.why.clone(),
-        next: next.to_owned(),
+    CliError::Usage {
+        problem: format!("--tentative-execution: {}", problem.why),
+        next,
     }
 }
 

@@ -59,7 +59,7 @@ impl Plan {
         if let Some(limit) = &arguments.changes.max_pause {
             service.spec.rollout.max_pause = DurationText::new(limit);
         }
-        flags::check(&service)?;
+        flags::check(&service, arguments.file.is_some())?;
         arguments.project.check()?;
         let beside = own_program_directory();
         let command = Template::in_project(&words, &beside, arguments.project.directory())?;

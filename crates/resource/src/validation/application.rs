@@ -7,6 +7,9 @@ use crate::application::{Application, Determinism, EnvironmentVariable, State, S
 use crate::service::OWN_PORTS;
 use crate::spec::Spec;
 
+const OWN_DETERMINISM: &str =
+    "remove it, or set `determinism: Own` if the app uses neither the clock nor random numbers";
+
 pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let app = &spec.app;
     source(findings, spec);
@@ -72,7 +75,7 @@ fn environment(findings: &mut Findings, path: &str, variables: &[EnvironmentVari
 fn one_at_a_time(findings: &mut Findings, app: &Application) {
     if app.concurrent_reads && app.determinism() == Determinism::Provided {
         let why = "with Provided determinism, requests run one at a time";
-        let next = "remove it, or set `determinism: Own`";
+        let next = OWN_DETERMINISM;
         findings.add("spec.app.concurrentReads", true, why, next);
     }
 }
@@ -85,7 +88,7 @@ fn read_only(findings: &mut Findings, spec: &Spec) {
     if spec.app.determinism() == Determinism::Provided {
         let why = "with Provided determinism, a read can use up random numbers that the app drew \
                    in advance, and no replay would repeat that";
-        let next = "remove it, or set `determinism: Own`";
+        let next = OWN_DETERMINISM;
         findings.add("spec.app.readOnlyPaths", format!("{first:?}"), why, next);
     }
     let (signers, quorum) = (spec.reply_quorum(), spec.order_quorum());
@@ -106,11 +109,11 @@ fn tentative(findings: &mut Findings, app: &Application) {
         (true, StateType::None, Determinism::Provided) => (
             "with Provided determinism, a discarded call can use up random numbers on one replica \
              alone",
-            "remove it, or set `determinism: Own`",
+            OWN_DETERMINISM,
         ),
         (true, ..) => (
             "an app with state cannot undo a call that does not commit",
-            "remove it, or set `state.type: None`",
+            "remove it, or set `state.type: None` if the app is stateless",
         ),
     };
     findings.add("spec.app.tentativeExecution", true, why, next);

@@ -86,7 +86,8 @@ const RULES: &[(&str, &str, &str)] = &[
         "!self.concurrentReads || (has(self.determinism) ? self.determinism == 'Own' \
              : self.state.type in ['None', 'Durable'])",
         "app.concurrentReads: with Provided determinism, requests run one at a time; remove it, or \
-         set `determinism: Own`",
+         set `determinism: Own` \
+         if the app uses neither the clock nor random numbers",
     ),
     (
         "spec.app",
@@ -95,7 +96,8 @@ const RULES: &[(&str, &str, &str)] = &[
              : self.state.type in ['None', 'Durable'])",
         "app.readOnlyPaths: with Provided determinism, a read can use up random numbers that the \
          app drew in advance, and no replay would repeat that; remove it, or set \
-         `determinism: Own`",
+         `determinism: Own` \
+         if the app uses neither the clock nor random numbers",
     ),
     (
         "spec",
@@ -110,14 +112,15 @@ const RULES: &[(&str, &str, &str)] = &[
         "spec.app",
         "!has(self.tentativeExecution) || !self.tentativeExecution || self.state.type == 'None'",
         "app.tentativeExecution: an app with state cannot undo a call that does not commit; remove \
-         it, or set `state.type: None`",
+         it, or set `state.type: None` if the app is stateless",
     ),
     (
         "spec.app",
         "!has(self.tentativeExecution) || !self.tentativeExecution || !has(self.determinism) \
          || self.determinism == 'Own'",
         "app.tentativeExecution: with Provided determinism, a discarded call can use up random \
-         numbers on one replica alone; remove it, or set `determinism: Own`",
+         numbers on one replica alone; remove it, or set `determinism: Own` \
+         if the app uses neither the clock nor random numbers",
     ),
     (
         "spec.app",
