@@ -18,7 +18,7 @@ use crate::data::{self, ServiceRecord};
 use crate::doctor::Exchange;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
-use crate::request::RequestOptions;
+use crate::request::parse_headers;
 use crate::run::BareApp;
 use load::{Target, Throughput};
 use machine::Machine;
@@ -91,11 +91,7 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
         .map(|text| Exchange::parse(text))
         .collect();
     let setup = setup?;
-    let options = RequestOptions {
-        headers: arguments.headers.clone(),
-        ..RequestOptions::default()
-    };
-    let fields = options.fields()?;
+    let fields = parse_headers(&arguments.headers)?;
     let directory = data::find(arguments.data.as_deref())?;
     let record = ServiceRecord::read(&directory)?;
     let unused_number = record.gateways().len();
@@ -128,7 +124,7 @@ struct Results {
     many: Throughput,
     many_bare: Throughput,
     clients: u32,
-    /// Those of the service, and those of the bare app.
+    /// The response statuses of the service, and of the bare app.
     statuses: [Statuses; 2],
     machine: Machine,
 }

@@ -1,6 +1,6 @@
 //! The request that a user describes on the command line.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use clap::Args;
@@ -36,8 +36,7 @@ pub(crate) struct RequestOptions {
 impl RequestOptions {
     /// The headers from `-H`, and those that other options stand for unless `-H` sets them.
     pub(crate) fn fields(&self) -> Result<HeaderMap, CliError> {
-        let given = self.headers.iter().map(|it| field(it.as_encoded_bytes()));
-        let mut fields = given.collect::<Result<HeaderMap, _>>()?;
+        let mut fields = parse_headers(&self.headers)?;
         for line in self.implied_headers()? {
             let (name, value) = field(line.as_bytes())?;
             fields.entry(name).or_insert(value);
@@ -73,6 +72,12 @@ impl RequestOptions {
         }
         Ok(lines)
     }
+}
+
+/// Parses the values of `-H`.
+pub(crate) fn parse_headers(lines: &[impl AsRef<OsStr>]) -> Result<HeaderMap, CliError> {
+    let lines = lines.iter().map(|it| it.as_ref().as_encoded_bytes());
+    lines.map(field).collect()
 }
 
 fn field(line: &[u8]) -> Result<(HeaderName, HeaderValue), CliError> {

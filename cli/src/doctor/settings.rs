@@ -10,7 +10,7 @@ use super::DoctorArguments;
 use super::comparison::Comparison;
 use super::exchange::Exchange;
 use crate::error::CliError;
-use crate::request::RequestOptions;
+use crate::request::parse_headers;
 use crate::run::{Template, own_program_directory};
 
 /// What to run, and what to send to it.
@@ -81,11 +81,7 @@ fn host(text: &str) -> Result<(Scheme, HeaderValue), CliError> {
 }
 
 fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {
-    let options = RequestOptions {
-        headers: headers.iter().map(Into::into).collect(),
-        ..RequestOptions::default()
-    };
-    let fields = options.fields()?;
+    let fields = parse_headers(headers)?;
     if fields.contains_key(header::HOST) {
         return Err(CliError::Option {
             option: "--header",
