@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use http::HeaderMap;
 use serde_json::json;
 
 use crate::data::{self, ServiceRecord};
@@ -37,8 +38,8 @@ const NO_STAGES: &str = "No times by stage: the first replica did not order thes
 #[command(after_help = "\
 The service must be running under `byz run`. Requests alternate between the service and a separate,
 unreplicated instance of its app, so both are measured under the same conditions. A request to the
-service counts once it has been ordered, executed, stored and signed by a quorum. These are real
-requests: what they write stays in the service.
+service counts once its response has arrived with a proof. These are real requests: what they write
+stays in the service.
 
 The unreplicated instance starts in a temporary view of the project and seed that the service
 recorded, with the manifest's variables that all replicas share. It has none of the service's later
@@ -91,7 +92,7 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
         .map(|text| Exchange::parse(text))
         .collect();
     let setup = setup?;
-    let fields = parse_headers(&arguments.headers)?;
+    let fields = fields(&arguments.headers)?;
     let directory = data::find(arguments.data.as_deref())?;
     let record = ServiceRecord::read(&directory)?;
     let unused_number = record.gateways().len();
@@ -114,6 +115,21 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
         OutputFormat::Json => output::print_json(&results.json(&record)),
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Parses `-H`. With one key for all requests, the service would only repeat its first response.
+fn fields(headers: &[OsString]) -> Result<HeaderMap, CliError> {
+    let fields = parse_headers(headers)?;
+    let mut generated = ["Idempotency-Key", "Content-Length", "Transfer-Encoding"].into_iter();
+    match generated.find(|name| fields.contains_key(*name)) {
+        None => Ok(fields),
+        Some(name) => Err(CliError::Option {
+            option: "--header",
+            given: name.to_owned(),
+            why: "byz bench sets the key and the length of each request".to_owned(),
+            next: "remove this header".to_owned(),
+        }),
+    }
 }
 
 struct Results {

@@ -18,6 +18,8 @@ use crate::http_client::{HttpClient, header};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
+const START_THE_SERVICE: &str = "start the service with `byz run` and check `byz status`";
+
 /// Where requests go.
 #[derive(Clone)]
 pub(super) struct Target {
@@ -87,22 +89,25 @@ impl Target {
         request.headers_mut().extend(HeaderMap::clone(&self.fields));
         let answer = self.client.send(&request, ANSWER_TIMEOUT).await;
         let took = start.elapsed();
-        let failed = |why: String| CliError::NoAnswer {
+        let failed = |why: String, next: &str| CliError::NoAnswer {
             attempts: format!("  {}: {why}", request.uri()),
-            next: "start the service with `byz run` and check `byz status`".to_owned(),
+            next: next.to_owned(),
             refused: false,
         };
-        let answer = answer.map_err(|error| failed(error.to_string()))?;
+        let answer = answer.map_err(|error| failed(error.to_string(), START_THE_SERVICE))?;
         let proofs = ["byzantine-proof", READ_PROOF_HEADER, "link"];
         if self.stamps || proofs.iter().any(|name| header(&answer, name).is_some()) {
             self.statuses.lock().await.count(answer.status());
             Ok(took)
         } else {
             let body = String::from_utf8_lossy(answer.body());
-            Err(failed(format!(
-                "{} without a proof: {body}",
-                answer.status()
-            )))
+            let why = format!("{} without a proof: {body}", answer.status());
+            let next = if answer.status().is_client_error() {
+                "correct the request or its headers, as the response says"
+            } else {
+                START_THE_SERVICE
+            };
+            Err(failed(why, next))
         }
     }
 }

@@ -69,5 +69,9 @@ async fn error_responses_are_reported_and_a_header_avoids_them() {
     let (statuses, warnings) = bench(&["-H", "Authorization: yes", "-H", "Byzantine-Read: 1"]);
     assert_eq!(statuses, ["204", "204"]);
     assert!(!warnings.contains("error responses"), "{warnings}");
+
+    let refused = byz(["bench", "--data", &data, "-H", "Host: other.example"]);
+    let advice = "next: correct the request or its headers";
+    assert!(refused.errors.contains(advice), "{refused:?}");
     service.stop().await;
 }
