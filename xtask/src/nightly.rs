@@ -12,7 +12,7 @@ const SEARCHES: &str = "
     attacks: {sim} attack --all --n 4 --seeds 25 --measured 10
     built-in bugs: cargo xtask bugs
     models: cargo xtask models
-    reconciles: env BYZANTINE_RECONCILES=100000 cargo test --workspace --test scripted
+    reconciles: env BYZANTINE_RECONCILES=100000 cargo test --workspace --test operator scripted::
     schedules of banks: env BYZANTINE_SCHEDULES=300 cargo test --workspace --test banks schedules::
     faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes:: \
      --include-ignored

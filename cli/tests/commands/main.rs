@@ -1,0 +1,19 @@
+//! The commands of `byz`, run as processes.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod backups;
+mod command_lines;
+mod curl_options;
+mod epochs;
+mod evidence;
+mod https;
+mod large_bodies;
+mod saved_responses;
+mod verify_vectors;
+
+#[allow(dead_code, reason = "the proof crate's tests use the rest")]
+#[path = "../../../crates/proof/tests/verification/history.rs"]
+mod history;
+#[allow(dead_code, reason = "the proof crate's tests use the rest")]
+#[path = "../../../crates/proof/tests/verification/service.rs"]
+mod service;

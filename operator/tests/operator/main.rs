@@ -1,0 +1,10 @@
+//! The operator without a cluster.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod enrolment;
+mod invalid;
+mod metrics;
+mod reference;
+mod rendered;
+mod runbook;
+mod scripted;

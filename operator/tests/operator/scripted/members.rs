@@ -1,0 +1,364 @@
+//! A cluster whose sidecars reconfigure: pods start at once, enrol the keys that are awaited, and
+//! order the approved successor. The operator is killed after a few writes in most reconciles.
+
+use std::collections::BTreeSet;
+
+use byzantine_operator::action::Action;
+use byzantine_operator::crd::Status;
+use byzantine_operator::names;
+use byzantine_operator::object::{Existing, Kind};
+use byzantine_operator::observed::Observed;
+use byzantine_operator::plan::plan;
+use byzantine_operator::report::{
+    ConfigurationReport, Divergence, PeerReport, Report, SuccessorReport,
+};
+use byzantine_proof::{
+    Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
+    ServiceName,
+};
+use byzantine_resource::{Http, Spec};
+use serde_json::{Value, json};
+
+use super::kubelet::{self, NAME, REPLICAS};
+use super::random::Random;
+use super::story::Story;
+
+/// The sidecar image that cannot reconfigure.
+pub(crate) const RELEASED: &str = "sidecar:released";
+
+/// An image of the app that responds differently from all others.
+pub(crate) const OUTVOTED: &str = "v:outvoted";
+
+pub(crate) struct World {
+    pub(crate) observed: Observed,
+    /// All configurations so far.
+    pub(crate) ordered: Vec<Configuration>,
+    /// Each value of `status.change`.
+    pub(crate) changes: Vec<String>,
+    /// The names of the pods that the operator deleted.
+    pub(crate) deleted_pods: Vec<String>,
+    random: Random,
+    made: u64,
+}
+
+impl World {
+    /// A service that has served, with an edited spec.
+    pub(crate) fn new(edit: impl FnOnce(&mut Spec)) -> Self {
+        let mut story = Story::new(1);
+        story.change(|inner| inner.edit(|service| edit(&mut service.spec.0)));
+        story.until("ready", |inner| {
+            (0..REPLICAS).all(|ordinal| kubelet::is_well(inner, ordinal))
+        });
+        let observed = story.observe(false);
+        let map = observed.object(Kind::ConfigMap, &names::epoch_config_map(NAME, 0));
+        let text = map.unwrap().body["data"]["membership"].as_str().unwrap();
+        let membership = Membership::parse(text).unwrap();
+        let mut world = Self::of(observed, membership);
+        world.settle();
+        world
+    }
+
+    /// A single provider that has enrolled its keys, with an edited spec.
+    pub(crate) fn single(edit: impl FnOnce(&mut Spec)) -> Self {
+        let mut observed = Story::new(1).observe(false);
+        observed.service.spec.0.fault_tolerance = 0;
+        edit(&mut observed.service.spec.0);
+        let [vote, cosigner, link] =
+            [1, 2, 3].map(|seed| SecretKey::from_seed(&[seed; 32]).public_key());
+        let members = vec![Member {
+            id: ReplicaId(0),
+            vote,
+            cosigner,
+            link,
+        }];
+        let service = ServiceName::new(NAME, "default", "cluster.local").unwrap();
+        let membership = Membership::new(service, 0, 0, 1, members).unwrap();
+        let mut world = Self::of(observed, membership.clone());
+        while world.observed.pods().is_empty() {
+            world.run_pods();
+            world.reconcile();
+        }
+        let owners = json!([{"controller": true, "uid": "the-service"}]);
+        let (text, policy) = (membership.to_text(), Policy::of(&membership).to_string());
+        let body = json!({
+            "metadata": {"labels": names::labels(NAME), "ownerReferences": owners},
+            "data": {"membership": text, "policy": policy},
+        });
+        world.put(Kind::ConfigMap, &names::epoch_config_map(NAME, 0), body);
+        world.settle();
+        world
+    }
+
+    fn of(observed: Observed, membership: Membership) -> Self {
+        let http = HttpSettings {
+            behavior: 1,
+            max_body_bytes: Http::DEFAULT_MAX_BODY_BYTES,
+            key_retention_ms: 3_600_000,
+            drop_request_headers: Vec::new(),
+            drop_response_headers: Vec::new(),
+            hosts: Vec::new(),
+            client_signatures: false,
+        };
+        Self {
+            ordered: vec![Configuration::initial(membership, http)],
+            observed,
+            changes: Vec::new(),
+            deleted_pods: Vec::new(),
+            random: Random::new(7),
+            made: 0,
+        }
+    }
+
+    pub(crate) fn spec(&mut self) -> &mut Spec {
+        let metadata = &mut self.observed.service.metadata;
+        metadata.generation = metadata.generation.map(|it| it + 1);
+        &mut self.observed.service.spec.0
+    }
+
+    pub(crate) fn current(&self) -> &Configuration {
+        self.ordered.last().unwrap()
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        self.observed.status()
+    }
+
+    /// The reason and message of the condition Progressing.
+    pub(crate) fn progress(&self) -> (String, String) {
+        let mut conditions = self.status().conditions.into_iter();
+        let found = conditions.find(|it| it.type_ == "Progressing").unwrap();
+        (found.reason, found.message)
+    }
+
+    pub(crate) fn has(&self, kind: Kind, name: &str) -> bool {
+        self.observed.object(kind, name).is_some()
+    }
+
+    pub(crate) fn remove(&mut self, kind: Kind, name: &str) {
+        self.observed.objects.remove(&(kind, name.to_owned()));
+    }
+
+    pub(crate) fn lose_volume(&mut self, ordinal: u32) {
+        let claim = names::ledger_claim(NAME, ordinal);
+        self.remove(Kind::PersistentVolumeClaim, &claim);
+        self.remove(Kind::Pod, &names::pod(NAME, ordinal));
+    }
+
+    /// Runs until several reconciles in a row change nothing.
+    pub(crate) fn settle(&mut self) {
+        let mut quiet = 0;
+        for _ in 0..2000 {
+            self.observed.now += 1;
+            self.run_pods();
+            self.run_sidecars();
+            quiet = if self.reconcile() { 0 } else { quiet + 1 };
+            if quiet == 3 {
+                return;
+            }
+        }
+        panic!("it does not settle: {:#?}", self.status());
+    }
+
+    /// Whether there was anything to write.
+    fn reconcile(&mut self) -> bool {
+        let plan = plan(&self.observed);
+        let status = plan.statement.as_ref().unwrap().status.clone();
+        let busy = !plan.actions.is_empty() || status != self.status();
+        let writes = self.random.below(2 * plan.actions.len() + 2);
+        if plan.makes_volumes() || writes > plan.actions.len() {
+            if self.changes.last() != Some(&status.change) {
+                self.changes.push(status.change.clone());
+            }
+            self.observed.service.status = Some(status);
+        }
+        for action in plan.actions.into_iter().take(writes) {
+            match action {
+                Action::Apply { object, .. } | Action::Conceal(object) => {
+                    self.put(object.kind, &object.name, object.body);
+                }
+                Action::Delete { kind, name, .. } => {
+                    self.remove(kind, &name);
+                    self.deleted_pods
+                        .extend((kind == Kind::Pod).then_some(name));
+                }
+            }
+        }
+        busy
+    }
+
+    fn put(&mut self, kind: Kind, name: &str, mut body: Value) {
+        self.made += 1;
+        let old = self
+            .observed
+            .object(kind, name)
+            .map(|it| it.uid().to_owned());
+        body["metadata"]["uid"] = json!(old.unwrap_or(format!("made-{}", self.made)));
+        body["metadata"]["name"] = json!(name);
+        let key = (kind, name.to_owned());
+        self.observed.objects.insert(key, Existing { body });
+    }
+
+    fn ledger(&self, ordinal: u32) -> Option<&Existing> {
+        let name = names::ledger_claim(NAME, ordinal);
+        self.observed.object(Kind::PersistentVolumeClaim, &name)
+    }
+
+    fn run_pods(&mut self) {
+        for ordinal in 0..byzantine_resource::MAX_REPLICAS {
+            let (name, set) = (names::pod(NAME, ordinal), names::replica(NAME, ordinal));
+            let Some(set) = self.observed.object(Kind::StatefulSet, &set) else {
+                self.remove(Kind::Pod, &name);
+                continue;
+            };
+            let pod = self.observed.object(Kind::Pod, &name);
+            let mut body = pod
+                .map_or(&set.body["spec"]["template"], |it| &it.body)
+                .clone();
+            body["metadata"]["ownerReferences"] = json!([{"controller": true, "uid": set.uid()}]);
+            let ready = if self.votes(ordinal) { "True" } else { "False" };
+            let running = json!([{"state": {"running": {}}}, {"state": {"running": {}}}]);
+            body["status"] = json!({
+                "conditions": [{"type": "Ready", "status": ready}],
+                "containerStatuses": self.ledger(ordinal).map(|_| running),
+            });
+            self.put(Kind::Pod, &name, body);
+        }
+    }
+
+    /// Whether the replica's volume is the one that its seat was given for.
+    fn votes(&self, ordinal: u32) -> bool {
+        let seat = self.current().seats().get(ordinal as usize);
+        let made_for = self.ledger(ordinal);
+        let made_for = made_for.and_then(|it| it.annotation(names::INCARNATION_ANNOTATION));
+        seat.is_some_and(|it| made_for == Some(&it.incarnation.max(1).to_string()))
+    }
+
+    fn run_sidecars(&mut self) {
+        let asked = self.status().configuration.unwrap_or_default();
+        for (kind, ordinals) in [
+            ("joining", asked.awaited_keys),
+            ("next", asked.awaited_next_keys),
+        ] {
+            for ordinal in ordinals {
+                if self.ledger(ordinal).is_some() && self.votes(ordinal) == (kind == "next") {
+                    self.enrol(kind, ordinal);
+                }
+            }
+        }
+        if let Some(successor) = asked.successor.filter(|it| it.approved) {
+            let next = Configuration::parse(&successor.text).unwrap();
+            if next.number() > self.current().number() {
+                self.current().change_to(&next).unwrap();
+                self.ordered.push(next);
+            }
+        }
+        self.ordered.extend(super::switch::outcome(self));
+        let pods = self.observed.pods().into_keys();
+        let running: BTreeSet<u32> = pods.filter(|it| self.ledger(*it).is_some()).collect();
+        let reports = running.iter().map(|it| (*it, self.report(*it, &running)));
+        self.observed.reports = reports.collect();
+    }
+
+    fn enrol(&mut self, kind: &str, ordinal: u32) {
+        let epoch = self.status().membership.unwrap().epoch;
+        let key = |purpose: &str| {
+            let seed = Digest::of(format!("{kind} {ordinal} {epoch} {purpose}").as_bytes());
+            SecretKey::from_seed(seed.as_bytes())
+                .public_key()
+                .to_base64()
+        };
+        let pin = json!({
+            "incarnation": self.observed.service.spec.incarnation_of(ordinal),
+            "epoch": epoch,
+            "votePublicKey": key("vote"),
+            "cosignerPublicKey": key("cosigner"),
+            "linkPublicKey": key("link"),
+        });
+        self.pin(&format!("{kind}-{ordinal}"), &pin);
+    }
+
+    /// Pins the keys of epoch 0, as the enrolment server did.
+    pub(crate) fn pin_genesis(&mut self) {
+        let members: Vec<Member> = self.ordered[0].membership().members().to_vec();
+        for member in members {
+            let pin = json!({
+                "incarnation": 1,
+                "votePublicKey": member.vote.to_base64(),
+                "cosignerPublicKey": member.cosigner.to_base64(),
+                "linkPublicKey": member.link.to_base64(),
+            });
+            self.pin(&format!("replica-{}", member.id), &pin);
+        }
+    }
+
+    fn pin(&mut self, key: &str, pin: &Value) {
+        let name = names::enrolment_config_map(NAME);
+        let owners = json!([{
+            "apiVersion": "v1", "kind": "ByzantineService", "name": NAME,
+            "controller": true, "uid": "the-service",
+        }]);
+        let map = self.observed.object(Kind::ConfigMap, &name);
+        let mut body = map.map_or(json!({}), |it| it.body.clone());
+        body["metadata"]["ownerReferences"] = owners;
+        body["data"][key] = json!(pin.to_string());
+        self.put(Kind::ConfigMap, &name, body);
+    }
+
+    pub(crate) fn pod(&self, ordinal: u32) -> &Value {
+        let pod = self.observed.object(Kind::Pod, &names::pod(NAME, ordinal));
+        &pod.unwrap().body["spec"]
+    }
+
+    /// The app version in the file that the replica's sidecar was started with.
+    pub(crate) fn label(&self, ordinal: u32) -> String {
+        let pod = self.observed.object(Kind::Pod, &names::pod(NAME, ordinal));
+        let revision = pod.unwrap().annotation(names::REVISION_ANNOTATION).unwrap();
+        let name = format!("{}-{revision}", names::replica(NAME, ordinal));
+        let kept = self
+            .observed
+            .object(Kind::ControllerRevision, &name)
+            .unwrap();
+        let file = kept.body["data"]["config"].as_str().unwrap();
+        let file: Value = serde_yaml::from_str(file).unwrap();
+        file["app"]["version"]
+            .as_str()
+            .unwrap_or("initial")
+            .to_owned()
+    }
+
+    fn report(&self, replica: u32, running: &BTreeSet<u32>) -> Report {
+        let is_old = self.pod(replica)["initContainers"][0]["image"] == RELEASED;
+        let peers = running.iter().filter(|it| self.votes(**it));
+        let peer = |replica: &u32| PeerReport {
+            replica: *replica,
+            connected: true,
+            executed_sequence: 100,
+        };
+        let outvoted = running.iter();
+        let outvoted = outvoted.filter(|it| self.pod(**it)["containers"][0]["image"] == OUTVOTED);
+        let divergence = |replica: &u32| Divergence {
+            replica: *replica,
+            sequence: 100,
+            settled: true,
+            ..Divergence::default()
+        };
+        Report {
+            replica,
+            executed_sequence: 100,
+            peers: peers.map(peer).collect(),
+            divergences: outvoted.map(divergence).collect(),
+            configuration: (!is_old).then(|| ConfigurationReport {
+                number: self.current().number(),
+                start: 90,
+                member: self.votes(replica),
+                successor: self.status().successor().map(|it| SuccessorReport {
+                    digest: Digest::of(it.text.as_bytes()).to_string(),
+                    ..SuccessorReport::default()
+                }),
+                text: self.current().to_text(),
+            }),
+            app_version: (!is_old).then(|| super::switch::report(self, replica)),
+            ..Report::default()
+        }
+    }
+}

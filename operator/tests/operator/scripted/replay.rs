@@ -1,0 +1,180 @@
+//! The conditions and the behavior version, from what sidecars report at `/status`.
+
+use byzantine_operator::action::Action;
+use byzantine_operator::crd::Status;
+use byzantine_operator::crd::status::MemberState;
+use byzantine_operator::names;
+use byzantine_operator::object::Kind;
+use byzantine_operator::observed::Observed;
+use byzantine_operator::plan::plan;
+use serde_json::{Value, json};
+
+use super::kubelet::{self, NAME, REPLICAS};
+use super::story::Story;
+
+#[test]
+fn a_replay_shows_its_progress_in_steps() {
+    let replaying = |done: u64| json!({"replay": {"done": done, "total": 1000}});
+    let one = status(&unready(&[2], &replaying(410)));
+    assert_eq!(one.members[2].state, MemberState::Rebuilding);
+    assert_eq!(condition(&one, "Ready").0, "Serving");
+    let (reason, message) = condition(&one, "Degraded");
+    assert_eq!(reason, "Replaying");
+    assert!(message.contains("40% done"), "{message}");
+    assert_eq!(status(&unready(&[2], &replaying(499))), one);
+
+    let all = status(&unready(&[0, 1, 2, 3], &replaying(u64::MAX)));
+    assert_eq!(condition(&all, "Ready").0, "Replaying");
+}
+
+#[test]
+fn a_mismatch_names_the_request_and_no_pod_is_deleted() {
+    let detail = format!("POST /notes\u{1b}[2J differs{}", " and more".repeat(10_000));
+    let app = json!({"replayMismatch": true, "detail": detail});
+    let observed = unready(&[1, 3], &app);
+    let status = status(&observed);
+    for kind in ["Ready", "Degraded", "RepliesAgree"] {
+        let (reason, message) = condition(&status, kind);
+        assert_eq!(reason, "ReplayMismatch", "{kind}");
+        assert!(message.contains("POST /notes [2J differs"), "{message}");
+        assert!(
+            message.ends_with("replay: Report") || kind == "Ready",
+            "{message}"
+        );
+    }
+    let actions = plan(&observed).actions;
+    assert!(actions.iter().all(|action| action.kind() != Kind::Pod));
+}
+
+#[test]
+fn reported_differences_are_shown_while_the_replica_serves() {
+    let mut observed = serving();
+    assert_eq!(
+        condition(&status(&observed), "RepliesAgree").0,
+        "NoDivergence"
+    );
+    let app = json!({"replayDifferences": {"count": 2, "first": "GET /notes differs."}});
+    observed.reports.get_mut(&1).unwrap().app = serde_json::from_value(app).unwrap();
+    let status = status(&observed);
+    let (reason, message) = condition(&status, "RepliesAgree");
+    assert_eq!(reason, "ReplayDiffers");
+    assert!(message.contains("Replica 1 reports: GET /notes differs. Next"));
+    assert_eq!(condition(&status, "Degraded").0, "AllHealthy");
+}
+
+#[test]
+fn a_launcher_that_gives_up_is_quoted_without_the_apps_log() {
+    let log = "a secret\nbyz-launch: ptrace is not permitted\u{1b}[2J\n";
+    let ended = |message: &str| json!({"terminated": {"message": message}});
+    let waiting = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    let ready = |state: &Value, last: &Value| {
+        let mut observed = unready(&[0, 1], &json!({}));
+        for ordinal in [0, 1] {
+            let key = (Kind::Pod, names::pod(NAME, ordinal));
+            observed.objects.get_mut(&key).unwrap().body["status"]["containerStatuses"] =
+                json!([{"name": "app", "state": state, "lastState": last}]);
+        }
+        let status = status(&observed);
+        let (reason, message) = condition(&status, "Ready");
+        assert!(!message.contains("a secret"), "{message}");
+        (reason.to_owned(), message.to_owned())
+    };
+    for (state, last) in [(&waiting, &ended(log)), (&ended(log), &json!({}))] {
+        let (reason, message) = ready(state, last);
+        assert_eq!(reason, "LauncherFailed");
+        assert!(
+            message.contains("(ptrace is not permitted [2J)"),
+            "{message}"
+        );
+    }
+    assert_eq!(ready(&waiting, &ended("a secret")).0, "AppUnhealthy");
+    assert_eq!(ready(&json!({"running": {}}), &ended(log)).0, "QuorumLost");
+}
+
+#[test]
+fn differing_files_of_a_directory_app_are_named() {
+    let mut observed = serving();
+    let conditions = status(&observed).conditions;
+    assert!(conditions.iter().all(|it| it.type_ != "DirectoriesAgree"));
+    let app = &mut observed.service.spec.0.app;
+    app.command = vec!["/app".to_owned()];
+    app.state = serde_json::from_value(json!({"type": "Directory", "path": "/data"})).unwrap();
+    assert_eq!(
+        condition(&status(&observed), "DirectoriesAgree").0,
+        "NoDifferingFiles"
+    );
+
+    let directory = json!({"difference": {"files": vec!["data/app.log\u{1b}"; 1000]}});
+    observed.reports.get_mut(&2).unwrap().directory = serde_json::from_value(directory).unwrap();
+    let status = status(&observed);
+    let (reason, message) = condition(&status, "DirectoriesAgree");
+    assert_eq!(reason, "DirectoriesDiffer");
+    assert_eq!(message.matches("data/app.log ").count(), 5, "{message}");
+    assert_eq!(condition(&status, "Ready").0, "Serving");
+}
+
+#[test]
+fn a_nearly_full_disk_is_reported() {
+    let mut observed = serving();
+    let reason = "the disk is nearly full, so new requests are rejected; free disk space";
+    observed.reports.get_mut(&2).unwrap().reasons = vec![reason.to_owned()];
+    let status = status(&observed);
+    let (reason, message) = condition(&status, "Degraded");
+    assert_eq!(reason, "LedgerFull");
+    assert!(message.starts_with("replica 2"), "{message}");
+}
+
+#[test]
+fn one_replica_does_not_decide_the_behavior_version() {
+    let mut observed = serving();
+    observed.reports.get_mut(&0).unwrap().behavior = 2;
+    assert_eq!(status(&observed).behavior, Some(1));
+    for ordinal in [1, 2] {
+        observed.reports.get_mut(&ordinal).unwrap().behavior = 2;
+    }
+    assert_eq!(status(&observed).behavior, Some(2));
+}
+
+/// A new Secret would have other randomness, and could name another behavior version.
+#[test]
+fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
+    let mut observed = serving();
+    let secret = observed
+        .objects
+        .remove(&(Kind::Secret, names::secret(NAME)));
+    assert_eq!(secret.unwrap().body["stringData"]["behavior"], "2\n");
+    let actions = plan(&observed).actions;
+    assert!(!actions.iter().any(|it| matches!(it, Action::Conceal(_))));
+}
+
+fn serving() -> Observed {
+    let mut story = Story::new(1);
+    story.until("ready", |inner| {
+        (0..REPLICAS).all(|ordinal| kubelet::is_well(inner, ordinal))
+    });
+    story.observe(false)
+}
+
+/// A service in which these replicas are not ready, and report this about their app.
+fn unready(ordinals: &[u32], app: &Value) -> Observed {
+    let mut observed = serving();
+    for ordinal in ordinals {
+        let key = (Kind::Pod, names::pod(NAME, *ordinal));
+        let pod = observed.objects.get_mut(&key).unwrap();
+        pod.body["status"]["conditions"][0]["status"] = json!("False");
+        let report = observed.reports.get_mut(ordinal).unwrap();
+        report.app = serde_json::from_value(app.clone()).unwrap();
+    }
+    observed
+}
+
+fn status(observed: &Observed) -> Status {
+    plan(observed).statement.unwrap().status
+}
+
+/// Its reason and message.
+fn condition<'a>(status: &'a Status, kind: &str) -> (&'a str, &'a str) {
+    let mut conditions = status.conditions.iter();
+    let found = conditions.find(|it| it.type_ == kind).unwrap();
+    (&found.reason, &found.message)
+}
