@@ -13,6 +13,8 @@ ARG BASE_IMAGE=scratch
 
 FROM ${RUST_IMAGE} AS compile
 ARG PROFILE=release
+# The commit that `--version` prints. The context has no .git to read it from.
+ARG BYZANTINE_COMMIT=
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,id=byzantine-build,target=/cache bash xtask/compile-programs "$PROFILE" /cache /staged

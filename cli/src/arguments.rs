@@ -47,7 +47,8 @@ use crate::verify::VerifyArguments;
 /// Byzantine runs 3f+1 replicas of a deterministic HTTP service and orders their requests with
 /// PBFT. Each response carries a proof that clients can verify offline.
 #[derive(Debug, Parser)]
-#[command(name = "byz", version, arg_required_else_help = true, after_help = EXAMPLES)]
+#[command(name = "byz", version = byzantine_version::VERSION)]
+#[command(arg_required_else_help = true, after_help = EXAMPLES)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,

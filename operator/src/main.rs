@@ -9,6 +9,11 @@ use tracing_subscriber::filter::LevelFilter;
 
 #[tokio::main]
 async fn main() -> ExitCode {
+    let argument = std::env::args_os().nth(1).unwrap_or_default();
+    if argument == "--version" || argument == "-V" {
+        println!("byzantine-operator {}", byzantine_version::VERSION);
+        return ExitCode::SUCCESS;
+    }
     match begin().await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -9,7 +9,7 @@ use clap::Parser;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.
 #[derive(Parser)]
-#[command(name = "byzantine-sidecar", version)]
+#[command(name = "byzantine-sidecar", version = byzantine_version::VERSION)]
 struct Command {
     #[command(flatten)]
     arguments: Arguments,

@@ -17,7 +17,7 @@ pub use super::volume_tool::run_volume_tool;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.
 #[derive(Debug, Parser)]
-#[command(name = "byzantine-sidecar", version)]
+#[command(name = "byzantine-sidecar", version = byzantine_version::VERSION)]
 pub struct Arguments {
     /// The configuration, JSON or YAML.
     #[arg(long, value_name = "FILE")]
