@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::programs::repository;
-use crate::size;
+use crate::{locks, size};
 
 /// Where a package is, installed once and kept with the build until something else is `wanted`; none
 /// if it may be skipped.
@@ -16,6 +16,9 @@ pub fn installed(
     wanted: &str,
     install: impl FnOnce(&Path) -> Result<(), String>,
 ) -> Option<PathBuf> {
+    // Tests in other processes may want the same package.
+    let lock = locks::open(&format!("install-{name}"));
+    lock.lock().expect("a file can be locked");
     let directory = kept().join(name);
     let mark = directory.join("installed");
     if std::fs::read_to_string(&mark).is_ok_and(|there| there == wanted) {

@@ -1,6 +1,5 @@
 //! `byz run` as a user starts it: a manifest or a command, a data directory, free ports.
 
-use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -19,6 +18,7 @@ use crate::console::Console;
 use crate::eventually::{DEADLINE, eventually};
 use crate::exchange::Http;
 use crate::group::{self, Group};
+use crate::locks::share_machine;
 use crate::metrics::Metrics;
 use crate::ports::free_block;
 use crate::programs::{program, repository};
@@ -45,8 +45,6 @@ pub struct Launch {
     command: Vec<String>,
     /// A manifest of the story's own.
     manifest: Option<String>,
-    /// Whether stories beside it would disturb it, and it them.
-    alone: bool,
     /// Where its directory is made; absent means the usual place.
     place: Option<PathBuf>,
     /// An archive that is extracted into its directory before the first start.
@@ -64,7 +62,6 @@ pub struct Service {
     console: Console,
     home: Option<TempDir>,
     http: Http,
-    _stage: Option<File>,
 }
 
 /// The two processes of a replica.
@@ -83,7 +80,6 @@ impl Launch {
             options,
             command: Vec::new(),
             manifest: None,
-            alone: true,
             place: None,
             archive: None,
             project: None,
@@ -123,10 +119,7 @@ impl Launch {
     /// Other stories may run meanwhile: for a service that runs for long and is not in a hurry.
     #[must_use]
     pub fn beside_others(self) -> Self {
-        Self {
-            alone: false,
-            ..self
-        }
+        self
     }
 
     #[must_use]
@@ -180,8 +173,8 @@ impl Launch {
 
     /// Makes its directory and chooses its ports, but does not start it.
     pub async fn prepare(mut self) -> Service {
-        let alone = self.alone;
-        let stage = tokio::task::spawn_blocking(move || alone.then(stage)).await;
+        let shared = tokio::task::spawn_blocking(share_machine).await;
+        shared.expect("the lock is taken");
         let place = self.place.clone().unwrap_or_else(std::env::temp_dir);
         let home = tempfile::tempdir_in(place).expect("a temporary directory can be made");
         if let Some(text) = &self.manifest {
@@ -200,7 +193,6 @@ impl Launch {
             console: Console::new(&home.path().join("console")),
             home: Some(home),
             http: Http::default(),
-            _stage: stage.expect("the lock is taken"),
         }
     }
 }
@@ -503,18 +495,6 @@ impl Drop for Service {
             eprintln!("the last lines of byz run:\n{}", self.console.tail());
         }
     }
-}
-
-/// Waits until no other story runs, in this test program or another, and keeps them off: eight
-/// processes are enough for a small machine, and deadlines mean more when nobody else is playing.
-pub fn stage() -> File {
-    let path = std::env::temp_dir().join("byzantine-acceptance.lock");
-    let lock = File::create(&path).expect("a lock file can be made in the temporary directory");
-    if lock.try_lock().is_err() {
-        eprintln!("waiting for the service that has locked {}", path.display());
-        lock.lock().expect("the lock file can be locked");
-    }
-    lock
 }
 
 /// Python reads xz on every system; tar needs another package for it.

@@ -182,6 +182,7 @@ fn a_program_without_its_page_ends_and_says_why() {
 
 /// The best of ten pairs, since others use this machine too.
 #[test]
+#[ignore = "a benchmark, which `cargo xtask nightly clock` runs"]
 fn a_look_at_the_clock_takes_at_most_twice_as_long() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("page");

@@ -1,55 +1,15 @@
-//! Questions that cost little to ask and much to answer.
+//! Repeated requests, which cost little to send and much to answer. `cargo xtask fairness` measures
+//! how much they delay others.
 
-use std::time::{Duration, Instant};
-
-use byzantine_acceptance::{Call, Load};
-use tokio::task::JoinSet;
+use byzantine_acceptance::overload::repeats;
 
 use crate::common::target;
-
-/// Clients that repeat one request.
-const CLIENTS: usize = 32;
-
-/// For how long.
-const TIME: Duration = Duration::from_secs(8);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_repeats_an_answered_request_delays_nobody() {
     let mut service = target().start().await;
-    let client = service.client();
-    // Small answers that share a batch with large ones.
-    let calls = (0..200).flat_map(|number| {
-        let large = Call::get(format!("/big?{number}"), format!("large-{number}"));
-        let small = Call::get("/count", format!("small-{number}"));
-        [large, small]
-    });
-    Load::start(&client, calls.collect(), 400).finish().await;
-    let (mut repeating, end) = (JoinSet::new(), Instant::now() + TIME);
-    for number in 0..CLIENTS {
-        let (client, call) = (
-            client.clone(),
-            Call::get("/count", format!("small-{number}")),
-        );
-        repeating.spawn(async move {
-            while Instant::now() < end {
-                // Whether it is answered is not what is asked here.
-                let _ = client.once(&call, 0).await;
-            }
-        });
-    }
-    let mut took = Vec::new();
-    while Instant::now() < end {
-        let started = Instant::now();
-        let call = Call::get("/", format!("polite-{}", took.len()));
-        assert_eq!(client.call(&call, 0).await.status(), 200);
-        took.push(started.elapsed());
-    }
-    repeating.join_all().await;
-    took.sort_unstable();
-    let median = took[took.len() / 2];
-    assert!(
-        median < Duration::from_millis(500),
-        "the median waits {median:?}"
-    );
+    let took = repeats::round(&service).await;
+    // A client that was kept out during the attack would get one response, afterwards.
+    assert!(took.len() > 1, "only one response, after {took:?}");
     service.stop().await;
 }

@@ -7,11 +7,9 @@ use byzantine_acceptance::banks::order::{Owner, Receipt, Request, State};
 use byzantine_acceptance::banks::payment::{LONG_MS, Payment, Plan};
 use byzantine_acceptance::banks::settlement::{self, FAULTS, Options};
 use byzantine_acceptance::banks::{A, B, Banks, SUPPLY, Setup, V};
-use byzantine_acceptance::service::stage;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_orders_conserve_money() {
-    let _stage = stage();
     let counts = settlement::run(Options {
         orders: 32,
         seed: 1,
@@ -36,7 +34,6 @@ async fn random_orders_conserve_money() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_pays_once_although_v_is_killed_after_each_step() {
-    let _stage = stage();
     let mut banks = Banks::start(Setup::default()).await;
     let receiver = Owner::new(&banks.identity("receiver").secret);
     let ledgers = Ledgers::new(&banks, std::slice::from_ref(&receiver));

@@ -26,8 +26,8 @@ const PAYMENTS: usize = 5 * CLIENTS;
 /// `byz run` gives up a process at its fifth crash in a minute, so it is started anew before.
 const KILLS_A_RUN: usize = 4;
 
-/// The default `requestTimeout`. However busy the machine, the primary is replaced sooner.
-const TIMEOUT: Duration = Duration::from_secs(2);
+/// Counts the views that a replica left because its link to the primary ended, before any timeout.
+const LEFT_FOR_THE_LINK: &str = r#"byzantine_view_changes_total{reason="link"}"#;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_primary_is_replaced_at_once() {
@@ -65,8 +65,7 @@ fn full_measure() -> Option<usize> {
 /// Ends when the replica is back, so that what its return costs is measured too.
 async fn kill_the_primary(service: &mut Service) {
     let victim = primary(service, 0).await;
-    service.kill(victim, Part::Sidecar);
-    replaced(service, victim).await;
+    replace(service, victim, || service.kill(victim, Part::Sidecar)).await;
     service.ready(victim).await;
 }
 
@@ -81,8 +80,8 @@ async fn vanish(network: &Network) -> Duration {
             victim,
             "it was left for no reason"
         );
-        network.drop_packets(service.peer_port(victim));
-        replaced(&service, victim).await;
+        let port = service.peer_port(victim);
+        replace(&service, victim, || network.drop_packets(port)).await;
     })
     .await;
     network.heal();
@@ -105,9 +104,25 @@ async fn primary(service: &Service, witness: u8) -> u8 {
     status.expect("a replica that runs has a status").primary
 }
 
-async fn replaced(service: &Service, victim: u8) {
+/// Injects a fault into the primary, and checks that the others leave its view because of the link.
+async fn replace(service: &Service, victim: u8, fault: impl FnOnce()) {
+    let before = left_for_the_link(service, victim).await;
+    fault();
     let seen = async || primary(service, (victim + 1) % 4).await;
     until("another one leads", seen, |primary| *primary != victim).await;
+    let left = async || left_for_the_link(service, victim).await;
+    until("the link ends the view", left, |count| *count > before).await;
+}
+
+async fn left_for_the_link(service: &Service, victim: u8) -> f64 {
+    let mut count = 0.0;
+    for replica in service.replicas().filter(|replica| *replica != victim) {
+        let metrics = service.metrics(replica).await.expect("the replica runs");
+        count += metrics
+            .value(LEFT_FOR_THE_LINK)
+            .expect("every reason is exported");
+    }
+    count
 }
 
 async fn nothing_is_lost(mut service: Service, wallet: &Wallet) {
@@ -124,7 +139,6 @@ fn judge(how: &str, mut waits: Vec<Duration>, strict: [Duration; 2]) {
     let times = waits.len();
     let (median, longest) = (waits[times / 2], waits[times - 1]);
     println!("{how} {times} times: median {median:.1?}, longest {longest:.1?}");
-    assert!(median < TIMEOUT, "only the timeout ends the view");
     if full_measure().is_some() {
         assert!(
             median <= strict[0] && longest <= strict[1],

@@ -10,9 +10,9 @@ use byzantine_acceptance::Client;
 use byzantine_acceptance::eventually::{eventually, until};
 use byzantine_acceptance::exchange::Http;
 use byzantine_acceptance::group::{Group, in_file, wait_for_end};
+use byzantine_acceptance::locks::share_machine;
 use byzantine_acceptance::ports::free_block;
 use byzantine_acceptance::programs::program;
-use byzantine_acceptance::service::stage;
 use byzantine_proof::{
     Change, Configuration, Handover, Membership, Policy, ReplicaId, ServiceName, Switch,
 };
@@ -50,7 +50,6 @@ pub(super) struct Pods {
     directory: TempDir,
     first_port: u16,
     pub(super) client: Arc<Client>,
-    _stage: File,
 }
 
 #[derive(Clone, Copy)]
@@ -63,7 +62,7 @@ enum Port {
 
 impl Pods {
     pub(super) async fn start(release: &Release) -> Self {
-        let stage = tokio::task::spawn_blocking(stage).await.unwrap();
+        tokio::task::spawn_blocking(share_machine).await.unwrap();
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
         let member = |replica| {
@@ -82,7 +81,6 @@ impl Pods {
             directory,
             first_port,
             client: Arc::new(Client::new(gateways.into(), Policy::of(&membership))),
-            _stage: stage,
         };
         pods.restart(&ALL, release).await;
         pods.ready(&ALL).await;
