@@ -138,7 +138,10 @@ mod tests {
         if std::net::TcpListener::bind("[::1]:0").is_ok() {
             assert_accepts(&listener, Ipv6Addr::LOCALHOST.into()).await;
         } else {
-            eprintln!("NOT CHECKED: this host has no IPv6 loopback address");
+            assert!(
+                std::env::var_os("BYZANTINE_WITHOUT_IPV6").is_some(),
+                "this host has no IPv6 loopback address; set BYZANTINE_WITHOUT_IPV6=1 to skip it"
+            );
         }
     }
 

@@ -87,7 +87,10 @@ fn without_an_operator_it_waits_alive_and_stops_when_asked() {
         let ipv6 = (std::net::Ipv6Addr::LOCALHOST, lonely.admin.port());
         assert_eq!(page(ipv6.into(), "/livez").unwrap().0, 200);
     } else {
-        eprintln!("NOT CHECKED: this host has no IPv6 loopback address");
+        assert!(
+            std::env::var_os("BYZANTINE_WITHOUT_IPV6").is_some(),
+            "this host has no IPv6 loopback address; set BYZANTINE_WITHOUT_IPV6=1 to skip it"
+        );
     }
     let status = lonely.status().unwrap();
     assert_eq!((status.replica, status.ready), (1, false));
