@@ -8,3 +8,4 @@ mod reference;
 mod rendered;
 mod runbook;
 mod scripted;
+mod version;
