@@ -1,13 +1,20 @@
-//! `cargo xtask releases`: today's programs together with those of the last release.
+//! `cargo xtask releases`: today's programs together with those of earlier releases.
 //!
-//! The release is built from git history, below the target directory.
+//! A release is built from git history, below the target directory.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::process::Stdio;
 
 use crate::Done;
-use crate::command::{BUILD_ALL, built, command, output, run as run_command};
+use crate::command::{BUILD_ALL, command, output, run as run_command, target};
 
-const RELEASE: &str = "c1146d4";
+/// The commit of the last release.
+pub(crate) const LAST: &str = "f637b30f";
+
+/// The oldest release that can be upgraded one replica at a time.
+const OLDEST: &str = "c1146d4";
+
+const RELEASES: [&str; 2] = [OLDEST, LAST];
 
 const BUILD: &str = "cargo build --locked --package byz --package wallet";
 
@@ -15,25 +22,77 @@ const BUILD: &str = "cargo build --locked --package byz --package wallet";
 const TEST: &str =
     "cargo test --locked --workspace --test releases -- --test-threads 1 --nocapture";
 
-/// Runs the tests, or those whose name contains a word.
+/// Runs the tests, or those whose name contains a word, for one release or for all.
 pub(crate) fn run(arguments: &[String]) -> Done {
-    let (given, filter) = match arguments {
-        [option] if option == "--programs" => {
-            return Err(format!(
-                "--programs needs the directory with byz and wallet of {RELEASE}"
-            ));
-        }
-        [option, directory, rest @ ..] if option == "--programs" => {
-            (Some(checked(directory)?), rest)
-        }
-        _ => (None, arguments),
-    };
-    let source = export()?;
-    let programs = given.map_or_else(|| build(&source), Ok)?;
+    let options = Options::parse(arguments)?;
+    let given = options.programs.map(checked).transpose()?;
     run_command(&mut command(BUILD_ALL))?;
-    let mut tests = command(TEST);
-    tests.env("BYZANTINE_RELEASE_PROGRAMS", programs);
-    run_command(tests.env("BYZANTINE_RELEASE_SOURCE", source).args(filter))
+    require_a_test(&options.filter)?;
+    for release in options.releases {
+        println!("\n== Release {release}");
+        let programs = match &given {
+            Some(directory) => export(release).map(|_| directory.clone())?,
+            None => programs(release, "dev")?,
+        };
+        let mut tests = command(TEST);
+        tests.env("BYZANTINE_RELEASE", release);
+        tests.env("BYZANTINE_RELEASE_PROGRAMS", programs);
+        tests.env("BYZANTINE_RELEASE_SOURCE", source(release));
+        run_command(tests.args(&options.filter))?;
+    }
+    Ok(())
+}
+
+/// Builds `byz` and `wallet` of a release with a cargo profile, and returns their directory.
+pub(crate) fn programs(release: &str, profile: &str) -> Result<PathBuf, String> {
+    let source = export(release)?;
+    println!("Building release {release} (the first time this takes a few minutes)");
+    let target = source.join("target");
+    let mut build = command(BUILD);
+    build.args(["--profile", profile, "--target-dir"]);
+    run_command(build.arg(&target).current_dir(source))?;
+    Ok(target.join(match profile {
+        "dev" | "test" => "debug",
+        "bench" => "release",
+        other => other,
+    }))
+}
+
+#[derive(Debug)]
+struct Options<'a> {
+    releases: Vec<&'static str>,
+    programs: Option<&'a str>,
+    /// Arguments for the test program.
+    filter: Vec<&'a str>,
+}
+
+impl<'a> Options<'a> {
+    fn parse(arguments: &'a [impl AsRef<str>]) -> Result<Self, String> {
+        let (mut release, mut programs, mut filter) = (None, None, Vec::new());
+        let mut words = arguments.iter().map(AsRef::as_ref);
+        while let Some(word) = words.next() {
+            match word {
+                "--release" => release = Some(known(words.next().unwrap_or_default())?),
+                "--programs" => {
+                    let missing = "--programs needs the directory with a release's byz and wallet";
+                    programs = Some(words.next().ok_or(missing)?);
+                }
+                _ => filter.push(word),
+            }
+        }
+        // Given programs belong to one release, which is the oldest unless another is named.
+        let release = release.or(programs.and(Some(OLDEST)));
+        Ok(Self {
+            releases: release.map_or_else(|| RELEASES.to_vec(), |it| vec![it]),
+            programs,
+            filter,
+        })
+    }
+}
+
+fn known(commit: &str) -> Result<&'static str, String> {
+    let release = RELEASES.into_iter().find(|it| *it == commit);
+    release.ok_or_else(|| format!("--release needs one of {}", RELEASES.join(", ")))
 }
 
 fn checked(directory: &str) -> Result<PathBuf, String> {
@@ -43,20 +102,37 @@ fn checked(directory: &str) -> Result<PathBuf, String> {
         .find(|name| !path.join(name).is_file())
     {
         Some(name) => Err(format!(
-            "{directory} has no program `{name}`\nLeave out --programs to build {RELEASE} here."
+            "{directory} has no program `{name}`\nLeave out --programs to build the release here."
         )),
         None => Ok(path),
     }
 }
 
+/// A test program succeeds if its filter matches nothing.
+fn require_a_test(filter: &[&str]) -> Done {
+    let mut list = command(TEST);
+    list.arg("--list").args(filter).stderr(Stdio::inherit());
+    if output(&mut list)?.lines().any(|it| it.ends_with(": test")) {
+        return Ok(());
+    }
+    Err(format!(
+        "no test matches `{}`\nThe tests are in testing/acceptance/tests/releases.",
+        filter.join(" ")
+    ))
+}
+
+fn source(release: &str) -> PathBuf {
+    target().join("releases").join(release)
+}
+
 /// Extracts the release's source, which includes its JavaScript and Python clients.
-fn export() -> Result<PathBuf, String> {
-    let source = built("").with_file_name("releases").join(RELEASE);
+fn export(release: &str) -> Result<PathBuf, String> {
+    let source = source(release);
     let archive = source.with_extension("tar");
     std::fs::create_dir_all(&source).map_err(|error| format!("{}: {error}", source.display()))?;
-    output(command("git archive --output").arg(&archive).arg(RELEASE)).map_err(|error| {
+    output(command("git archive --output").arg(&archive).arg(release)).map_err(|error| {
         format!(
-            "cannot export {RELEASE}: {error}\nIn a shallow clone, run `git fetch --unshallow`."
+            "cannot export {release}: {error}\nIn a shallow clone, run `git fetch --unshallow`."
         )
     })?;
     // The files get the commit's time, so a second run compiles nothing.
@@ -68,14 +144,30 @@ fn export() -> Result<PathBuf, String> {
     Ok(source)
 }
 
-fn build(source: &Path) -> Result<PathBuf, String> {
-    println!("Building release {RELEASE} (the first time this takes a few minutes)");
-    let target = source.join("target");
-    run_command(
-        command(BUILD)
-            .arg("--target-dir")
-            .arg(&target)
-            .current_dir(source),
-    )?;
-    Ok(target.join("debug"))
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_release_is_tested_unless_one_is_named() {
+        assert_eq!(Options::parse(&["wallet"]).unwrap().releases, RELEASES);
+        let options = Options::parse(&["wallet", "--programs", "old", "--release", LAST]).unwrap();
+        assert_eq!(options.releases, [LAST]);
+        assert_eq!(options.programs, Some("old"));
+        assert_eq!(options.filter, ["wallet"]);
+    }
+
+    #[test]
+    fn programs_without_a_release_are_those_of_the_oldest() {
+        let options = Options::parse(&["--programs", "old"]).unwrap();
+        assert_eq!(options.releases, [OLDEST]);
+    }
+
+    #[test]
+    fn a_missing_or_unknown_value_is_refused() {
+        for arguments in [&["--release"][..], &["--release", "main"], &["--programs"]] {
+            let error = Options::parse(arguments).unwrap_err();
+            assert!(error.starts_with(arguments[0]), "{error}");
+        }
+    }
 }

@@ -16,7 +16,7 @@ use byzantine_acceptance::{Launch, Service};
 use serde_json::json;
 
 use crate::request::Request;
-use crate::{journal_app, released_byz, released_source};
+use crate::{is_c1146d4, journal_app, released_behavior, released_byz, released_source};
 
 /// The status and body that a client accepted, or its error.
 type Outcome = Result<(u16, String), String>;
@@ -42,8 +42,9 @@ async fn verify_a_new_service_with_linked_proofs() {
 
 #[tokio::test]
 async fn verify_a_service_of_their_own_release() {
-    check(&released_byz(), 0, "Auto").await;
-    check(&released_byz(), 0, "Link").await;
+    let reported = if is_c1146d4() { 0 } else { released_behavior() };
+    check(&released_byz(), reported, "Auto").await;
+    check(&released_byz(), reported, "Link").await;
 }
 
 /// Keys begin with `prefix`. The first two requests are an attempt and its retry.
@@ -98,7 +99,7 @@ fn requests(prefix: &str, origin: &str) -> Vec<Request> {
         Request::new("GET", "/redirect", 303),
         Request::new("POST", "/redirect", 303),
         Request::new("GET", "/cookies", 200),
-        // Nearly the largest field block that the release accepts.
+        // Nearly the largest field block that `c1146d4` accepts.
         Request::new("GET", "/long-header?3850", 200),
         Request::new("GET", "/missing", 404),
         Request::new("POST", "/error", 500),
@@ -107,7 +108,7 @@ fn requests(prefix: &str, origin: &str) -> Vec<Request> {
     ]
 }
 
-/// `behavior` is what the service must report; the release reports none.
+/// `behavior` is what the service must report; `c1146d4` reports none.
 async fn check(byz: &Path, behavior: u32, transport: &str) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("byzantineservice.yaml");
@@ -119,6 +120,7 @@ async fn check(byz: &Path, behavior: u32, transport: &str) {
     });
     std::fs::write(&file, manifest.to_string()).unwrap();
     let launch = Launch::command(&[&journal_app()]).with_options(&["-f", file.to_str().unwrap()]);
+    let launch = launch.in_project(directory.path());
     let mut service = launch.run_by(byz).beside_others().start().await;
     assert_eq!(service.status(0).await.unwrap().behavior, behavior);
 

@@ -1,4 +1,4 @@
-//! Today's programs together with those of the last release. `cargo xtask releases` runs this.
+//! Today's programs together with those of an earlier release. `cargo xtask releases` runs this.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -8,9 +8,20 @@ mod reconfiguring;
 mod request;
 mod rolling;
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use byzantine_acceptance::programs::repository;
+
+/// Whether the release is `c1146d4`, which has neither behavior versions nor reconfiguration.
+fn is_c1146d4() -> bool {
+    variable("BYZANTINE_RELEASE") == "c1146d4"
+}
+
+/// The behavior version of a service that the release creates.
+fn released_behavior() -> u32 {
+    if is_c1146d4() { 1 } else { 2 }
+}
 
 /// The release's `byz`.
 fn released_byz() -> PathBuf {
@@ -22,9 +33,13 @@ fn released_source(file: &str) -> PathBuf {
     directory("BYZANTINE_RELEASE_SOURCE").join(file)
 }
 
-fn directory(variable: &str) -> PathBuf {
-    let path = std::env::var_os(variable).map(PathBuf::from);
-    path.unwrap_or_else(|| panic!("{variable} is not set: run `cargo xtask releases`"))
+fn directory(name: &str) -> PathBuf {
+    variable(name).into()
+}
+
+fn variable(name: &str) -> OsString {
+    std::env::var_os(name)
+        .unwrap_or_else(|| panic!("{name} is not set: run `cargo xtask releases`"))
 }
 
 /// An unmodified app whose state is everything that it receives.

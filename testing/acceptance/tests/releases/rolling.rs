@@ -17,12 +17,38 @@ use tokio::sync::watch;
 use crate::pod::Pod;
 use crate::reconfiguring::{agree, nothing_is_approved, released_client_verifies};
 use crate::request::Request;
-use crate::{journal_app, released_byz};
+use crate::{is_c1146d4, journal_app, released_behavior, released_byz};
 
 /// Between two requests of the load.
 const PAUSE: Duration = Duration::from_millis(50);
 
 const IN_FLIGHT: usize = 4;
+
+/// Short enough for CI: no unusual requests, and no reconfiguration.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_short_upgrade_loses_no_payment() {
+    let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
+    let client = upgrade.service.client();
+    let mut wallet = Wallet::open(&client, IN_FLIGHT).await;
+    let (stop, stopped) = watch::channel(false);
+    let mut load = wallet.keep_paying(PAUSE, stopped);
+    let progress = load.progress();
+    load.more(10).await;
+    for replica in upgrade.service.replicas().rev() {
+        upgrade.replace(replica, &mut load).await;
+        released_client_verifies(&upgrade.service, "/total");
+        println!(
+            "  replica {replica} upgraded after {} payments",
+            *progress.borrow()
+        );
+    }
+    stop.send(true).unwrap();
+    wallet.finish(load).await;
+    wallet.check("upgraded").await;
+    wallet.repeat(20).await;
+    upgrade.finish("/balances").await;
+    assert!(client.liars().is_empty(), "{:?}", client.refusals());
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_app_with_provided_determinism_is_upgraded() {
@@ -34,7 +60,12 @@ async fn an_app_with_provided_determinism_is_upgraded() {
     let client = upgrade.service.client();
     let mut load = Load::steady(&client, calls, IN_FLIGHT, PAUSE);
     upgrade.roll(&mut load, journal_requests, "/echo").await;
-    upgrade.adopt_new_http_rules(&mut load).await;
+    if released_behavior() == 1 {
+        upgrade.adopt_new_http_rules().await;
+    } else {
+        upgrade.lower_the_body_limit().await;
+    }
+    upgrade.replay(&mut load).await;
     stop.send(true).unwrap();
     let acknowledged = load.finish().await;
 
@@ -119,6 +150,8 @@ fn released_wallet() -> Vec<String> {
 
 fn journal_requests() -> Vec<Request> {
     let write = || Request::new("POST", "/entries", 201);
+    let beyond_version_1 = if released_behavior() == 1 { 502 } else { 200 };
+    let too_many = if released_behavior() == 1 { 300 } else { 5000 };
     vec![
         write(),
         write().body(&"long ".repeat(10_000)),
@@ -138,12 +171,12 @@ fn journal_requests() -> Vec<Request> {
         Request::new("GET", "/redirect", 303),
         Request::new("GET", "/cookies", 200),
         Request::new("GET", "/long-header?3700", 200),
-        Request::new("POST", "/long-header?5000", 502),
-        Request::new("POST", "/long-header?20000", 502),
+        Request::new("POST", "/long-header?5000", beyond_version_1),
+        Request::new("POST", "/long-header?20000", beyond_version_1),
         Request::new("POST", "/long-header?70000", 502),
         Request::new("POST", "/long-header?200000", 502),
         Request::new("POST", "/many-headers?80", 200),
-        Request::new("POST", "/many-headers?300", 502),
+        Request::new("POST", &format!("/many-headers?{too_many}"), 502),
         Request::new("POST", "/brotli", 502),
         Request::new("POST", "/replica", 502),
     ]
@@ -159,16 +192,17 @@ fn wallet_requests() -> Vec<Request> {
     ]
 }
 
-/// Requests that only behavior version 2 orders. A replica of the release could not execute them.
-fn refused_requests() -> Vec<Request> {
-    let read = |status| Request::new("GET", "/", status);
-    let many = (0..150).fold(read(431), |it, number| {
+/// Requests that only behavior version 2 orders.
+fn version_2_requests() -> Vec<Request> {
+    let read = || Request::new("GET", "/missing", 404);
+    // More fields than the apps' HTTP servers accept.
+    let many = (0..150).fold(Request::new("GET", "/", 431), |it, number| {
         it.header(&format!("x{number}"), "1")
     });
     vec![
-        read(400).header("cookie", "city=Z\u{fc}rich"),
-        read(431).header("cookie", &"c".repeat(20_000)),
-        Request::new("GET", &format!("/{}", "t".repeat(9000)), 400),
+        read().header("cookie", "city=Z\u{fc}rich"),
+        read().header("cookie", &"c".repeat(20_000)),
+        Request::new("GET", &format!("/{}", "t".repeat(9000)), 404),
         many,
     ]
 }
@@ -182,6 +216,9 @@ struct Upgrade {
 impl Upgrade {
     /// The release's `byz run` creates the service; from then on pods run it.
     async fn start(launch: Launch, app: Vec<String>) -> Self {
+        // `byz run` copies its working directory for every replica.
+        let project = tempfile::tempdir().unwrap();
+        let launch = launch.in_project(project.path());
         let mut service = launch.run_by(&released_byz()).beside_others().start().await;
         service.stop().await;
         let mut pods = Vec::new();
@@ -198,20 +235,26 @@ impl Upgrade {
     async fn roll(&mut self, load: &mut Load, requests: fn() -> Vec<Request>, read: &str) {
         self.check(0, requests()).await;
         for replica in self.service.replicas().rev() {
-            let index = usize::from(replica);
-            self.pods.remove(index).stop().await;
-            load.more(10).await;
-            let pod = Pod::start(&self.service, replica, &program("byz"), &self.app).await;
-            self.pods.insert(index, pod);
-            self.service.ready(replica).await;
-            assert_eq!(self.service.status(replica).await.unwrap().behavior, 1);
-            load.more(10).await;
+            self.replace(replica, load).await;
             self.check(4 - replica, requests()).await;
             released_client_verifies(&self.service, read);
-            if replica > 0 {
+            if replica > 0 && is_c1146d4() {
                 nothing_is_approved(&self.service).await;
             }
         }
+    }
+
+    /// Upgrades one pod. While it is down, the load needs all three others, whatever their release.
+    async fn replace(&mut self, replica: u8, load: &mut Load) {
+        let index = usize::from(replica);
+        self.pods.remove(index).stop().await;
+        load.more(10).await;
+        let pod = Pod::start(&self.service, replica, &program("byz"), &self.app).await;
+        self.pods.insert(index, pod);
+        self.service.ready(replica).await;
+        let status = self.service.status(replica).await.unwrap();
+        assert_eq!(status.behavior, released_behavior());
+        load.more(10).await;
     }
 
     /// Replaces a pod with one that has today's sidecar.
@@ -223,8 +266,8 @@ impl Upgrade {
         self.service.ready(replica).await;
     }
 
-    /// Moves the journal app to behavior version 2 and a higher body limit, and replays across that.
-    async fn adopt_new_http_rules(&mut self, load: &mut Load) {
+    /// Moves the journal app to behavior version 2 and a higher body limit.
+    async fn adopt_new_http_rules(&mut self) {
         let large = Request::new("POST", "/entries", 201).body(&"large ".repeat(200_000));
         let host = async |service: &Service| {
             let echo = service
@@ -245,12 +288,27 @@ impl Upgrade {
             after != before && after.as_str().unwrap().starts_with("127.0.0.1"),
             "{after}"
         );
+        println!("  the app's host was {before} and is {after}");
+    }
+
+    /// Leaves a body in the log that the journal app's next configuration refuses.
+    async fn lower_the_body_limit(&mut self) {
+        let large = Request::new("POST", "/entries", 201).body(&"large ".repeat(200_000));
+        self.same_at_every_gateway(&large.clone().key("large"), 0)
+            .await;
+        agree(&self.service, &["--max-body", "1MiB"]).await;
+        all_in(&mut self.service, 1, 0).await;
+        assert_eq!(large.send(&self.service.gateway(0)).await.status, 413);
+    }
+
+    /// Rebuilds one journal app from the calls before and after the reconfiguration.
+    async fn replay(&mut self, load: &mut Load) {
         released_client_verifies(&self.service, "/echo");
         load.more(10).await;
         self.restart(1).await;
         let replayed = async || self.service.status(1).await.unwrap().past.replayed_calls;
         let replayed = until("a replay", replayed, |calls| *calls > 0).await;
-        println!("  the app's host was {before} and is {after}; {replayed} calls were replayed");
+        println!("  {replayed} calls were replayed");
     }
 
     async fn rotate_all_keys(&mut self) {
@@ -282,7 +340,12 @@ impl Upgrade {
             - 60_000;
         let expired = Request::new("POST", "/other", 408).key(&format!("until-{expiry}-a"));
         self.same_at_every_gateway(&expired, upgraded).await;
-        for request in refused_requests() {
+        for (number, request) in (0..).zip(version_2_requests()) {
+            if released_behavior() >= 2 {
+                let request = request.key(&format!("long-{upgraded}-{number}"));
+                self.same_at_every_gateway(&request, number).await;
+                continue;
+            }
             for replica in self.service.replicas() {
                 let received = request.send(&self.service.gateway(replica)).await;
                 let ordered = received.header("byzantine-proof").is_some();
