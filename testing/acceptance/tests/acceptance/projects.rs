@@ -212,8 +212,12 @@ async fn failed_start(script: &str) -> String {
     fs::write(project.path("server.js"), script).unwrap();
     let mut service = project.launch(&["node", "server.js"]).prepare().await;
     service.spawn();
-    printed(&service, "\n  next: ").await;
-    service.console()
+    // On a busy machine, a notice that has its own next step comes before the error.
+    let has_failed = |console: &String| {
+        let error = console.split_once("\n  log: ");
+        error.is_some_and(|(_, rest)| rest.contains("\n  next: "))
+    };
+    until("byz run gives up", async || service.console(), has_failed).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
