@@ -12,20 +12,21 @@ const MAY_LINK: &str = "
     byzantine-journal:
     byzantine-determinism:
     byzantine-resource:
+    byzantine-version:
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
-    byzantine-sidecar: consensus determinism evidence journal proof
-    byzantine-adversary: sidecar consensus determinism evidence journal proof
-    byzantine-migration: sidecar consensus determinism evidence journal proof
-    byz: adversary migration resource sidecar consensus determinism evidence journal proof
-    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof
+    byzantine-sidecar: consensus determinism evidence journal proof version
+    byzantine-adversary: sidecar consensus determinism evidence journal proof version
+    byzantine-migration: sidecar consensus determinism evidence journal proof version
+    byz: adversary migration resource sidecar consensus determinism evidence journal proof version
+    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof version
     byzantine-chart:
     byzantine-models:
-    byzantine-operator: consensus determinism evidence resource proof
+    byzantine-operator: consensus determinism evidence resource proof version
     byzantine-simulator: consensus evidence journal proof
-    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof
+    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof version
     byzantine-e2e-tool:
-    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof
+    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof version
     bank: proof
     index: consensus evidence proof
     wallet:

@@ -116,6 +116,13 @@ fn compiled(name: &str, profile: &str) -> Result<PathBuf, String> {
     let archive = directory()?.join(format!("{name}.tar"));
     let build = Build::new("Dockerfile", name, root()).with("PROGRAMS=compiled");
     let mut build = build.with(&format!("PROFILE={profile}"));
+    // The build context has no Git history. Without Git on the host, the programs name no commit.
+    if profile != "dev"
+        && root().join(".git").exists()
+        && let Ok(commit) = output(&mut command("git rev-parse HEAD"))
+    {
+        build = build.with(&format!("BYZANTINE_COMMIT={commit}"));
+    }
     if let Ok(image) = std::env::var("BYZANTINE_RUST_IMAGE") {
         build = build.with(&format!("RUST_IMAGE={image}"));
     }
