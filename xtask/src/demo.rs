@@ -46,13 +46,6 @@ pub(crate) fn settlement(arguments: &[String]) -> Done {
     run_command(Command::new(program).args(arguments))
 }
 
-/// Runs the benchmark of restarts with programs as they are shipped.
-pub(crate) fn restarts(arguments: &[String]) -> Done {
-    run_command(command(BUILD).arg("--release"))?;
-    let program = built("").join("../release/restarts");
-    run_command(Command::new(program).args(arguments))
-}
-
 /// Runs the long tests, or those whose name has a word in it.
 pub(crate) fn acceptance(arguments: &[String]) -> Done {
     run_command(&mut command(BUILD_ALL))?;

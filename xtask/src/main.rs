@@ -2,7 +2,6 @@
 //!
 //! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
-mod audit;
 mod bench;
 mod bugs;
 mod checksum;
@@ -14,19 +13,14 @@ mod directions;
 mod documents;
 mod fuzz;
 mod images;
-mod ingress;
-mod large_bodies;
 mod modules;
 mod nightly;
 mod options;
-mod reads;
 mod release;
 mod releases;
 mod rules;
 mod scratch;
-mod signatures;
 mod stories;
-mod tentative;
 
 use std::process::ExitCode;
 
@@ -82,14 +76,7 @@ fn main() -> ExitCode {
         Some("programs") => demo::programs(&rest),
         Some("abuse") => demo::abuse(&rest),
         Some("releases") => releases::run(&rest),
-        Some(name @ ("bench" | "endurance")) => bench::run(name, &rest),
-        Some("ingress") => ingress::run(&rest),
-        Some("large-bodies") => large_bodies::run(&rest),
-        Some("audit") => audit::run(&rest),
-        Some("restarts") => demo::restarts(&rest),
-        Some("reads") => reads::run(&rest),
-        Some("signatures") => signatures::run(&rest),
-        Some("tentative") => tentative::run(&rest),
+        Some(name) if let Some(profile) = bench::profile(name) => bench::run(name, profile, &rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest).map(drop),
         Some("release") => release::run(&rest),

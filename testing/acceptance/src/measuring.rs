@@ -1,8 +1,9 @@
-//! What `bench` and `endurance` share: a load generator, the Go programs, and statistics.
+//! What the benchmarks share: a load generator, the Go programs, and statistics.
 
 pub mod clients;
 pub mod machine;
 pub mod tally;
+mod target;
 pub mod workload;
 
 use std::path::Path;
@@ -11,6 +12,7 @@ use std::process::{Command, ExitCode};
 use crate::Launch;
 use crate::installed::run;
 use crate::programs::repository;
+pub use target::{NOISE, Target};
 
 /// The exit code of a shell's child that Ctrl-C ended.
 const INTERRUPTED: u8 = 130;
@@ -63,35 +65,6 @@ pub fn median(values: impl IntoIterator<Item = f64>) -> f64 {
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
 pub const fn float(count: usize) -> f64 {
     count as f64
-}
-
-/// A figure and the bound that it must keep.
-#[derive(Debug)]
-pub struct Target {
-    pub name: &'static str,
-    pub measured: String,
-    pub bound: String,
-    pub met: bool,
-}
-
-impl Target {
-    pub fn table(targets: &[Self]) -> String {
-        let mut lines = vec!["| Target | Measured | Bound | Met |\n|---|---:|---:|---|".to_owned()];
-        lines.extend(targets.iter().map(|it| {
-            let met = if it.met { "Yes" } else { "**No**" };
-            format!("| {} | {} | {} | {met} |", it.name, it.measured, it.bound)
-        }));
-        lines.join("\n")
-    }
-
-    pub fn require(targets: &[Self]) -> Result<(), String> {
-        let missed = targets.iter().filter(|it| !it.met);
-        let missed = missed.map(|it| format!("\n  {}: {} ({})", it.name, it.measured, it.bound));
-        match missed.collect::<String>() {
-            missed if missed.is_empty() => Ok(()),
-            missed => Err(format!("missed targets:{missed}")),
-        }
-    }
 }
 
 #[cfg(test)]

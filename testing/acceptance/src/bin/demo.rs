@@ -39,7 +39,7 @@ async fn main() {
     }));
     println!("A wallet on four replicas, of which any one may crash or lie.");
     let beginning = Instant::now();
-    let mut service = Launch::wallet().beside_others().start().await;
+    let mut service = Launch::wallet().start().await;
     let mut story = Story::begin(&service).await;
     story.open_accounts().await;
     story.pay(0..PAYMENTS).await;

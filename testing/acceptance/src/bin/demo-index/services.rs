@@ -73,7 +73,7 @@ async fn provider(project: &Path, options: &[&str]) -> Service {
 
 async fn start(launch: Launch, replicas: u8) -> Service {
     let launch = launch.with_options(&["--faults", &(replicas / 3).to_string()]);
-    let mut service = launch.beside_others().prepare().await;
+    let mut service = launch.prepare().await;
     service.expect_replicas(replicas);
     service.start().await;
     service

@@ -47,7 +47,7 @@ struct Arguments {
 #[tokio::main]
 async fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let mut service = Launch::wallet_with(SPEC).beside_others().start().await;
+    let mut service = Launch::wallet_with(SPEC).start().await;
     let mut wallet = Wallet::open(&service.client(), IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
     let pause = Duration::from_secs(1) / arguments.rate.max(1);

@@ -9,10 +9,10 @@ mod rounds;
 mod systems;
 
 use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::measuring::{Target, build_go_programs, machine, until_interrupted};
+use byzantine_acceptance::measuring::{Target, build_go_programs, machine};
 use byzantine_acceptance::programs::repository;
 use byzantine_acceptance::traffic::allow_connections;
 use clap::{Parser, value_parser};
@@ -32,8 +32,8 @@ const SMOKE_ROUND: Duration = Duration::from_millis(100);
 /// Measures the bare app, a fan-out proxy, etcd and Byzantine in interleaved rounds, and fails if a
 /// request fails or Byzantine misses a target. A run of all cases rewrites docs/performance.md.
 #[derive(Parser)]
-#[command(name = "cargo xtask bench", bin_name = "cargo xtask bench", after_help = after_help())]
-struct Arguments {
+#[command(after_help = after_help())]
+pub(crate) struct Arguments {
     /// Cases such as clients-200, or dimensions such as body; the default is all
     cases: Vec<String>,
     /// Rounds of each case; the median counts
@@ -47,7 +47,7 @@ struct Arguments {
     output: Option<PathBuf>,
     /// Only check that the benchmark works: one short round, no targets, and no change in docs
     #[arg(long, conflicts_with_all = ["rounds", "seconds"])]
-    smoke: bool,
+    pub(crate) smoke: bool,
 }
 
 fn after_help() -> String {
@@ -57,13 +57,8 @@ fn after_help() -> String {
     )
 }
 
-/// One thread generates the load, and leaves the other cores to the systems.
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
-    until_interrupted(run(Arguments::parse())).await
-}
-
-async fn run(mut arguments: Arguments) -> Result<(), String> {
+/// Only a run that `records` writes the page.
+pub(crate) async fn run(mut arguments: Arguments, records: bool) -> Result<Vec<Target>, String> {
     if arguments.smoke && arguments.cases.is_empty() {
         arguments.cases = SMOKE_CASES.map(String::from).into();
     }
@@ -88,14 +83,14 @@ async fn run(mut arguments: Arguments) -> Result<(), String> {
 
     let report = measure(&arguments, &cases).await?;
     println!("\n{}", report.markdown(false));
-    if let Some(output) = output {
+    if let Some(output) = output.filter(|_| records) {
         let written = report.write(&page()?, &output);
         written.map_err(|error| unwritable(error.to_string()))?;
         eprintln!("\nwrote {} and its plots", output.join(PAGE).display());
     }
     match report.failed() {
-        0 if arguments.smoke => Ok(()),
-        0 => Target::require(&report.targets()),
+        0 if arguments.smoke => Ok(Vec::new()),
+        0 => Ok(report.targets()),
         failed => Err(format!(
             "{failed} requests failed; their rounds above give the causes"
         )),

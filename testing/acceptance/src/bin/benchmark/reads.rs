@@ -1,10 +1,10 @@
 //! Benchmark: the latency of unordered reads, as a share of that of ordered ones.
 
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use byzantine_acceptance::Launch;
 use byzantine_acceptance::exchange::Http;
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::programs::program;
 use byzantine_proof::{PROOF_HEADER, READ_HEADER, READ_PROOF_HEADER};
 use clap::Parser;
@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// unordered reads, and asks the gateways in turn. A read that falls back to ordering counts as an
 /// unordered one. No proof is verified, because clients have their own processors.
 #[derive(Parser)]
-struct Arguments {
+pub(crate) struct Arguments {
     /// Reads of each kind in one round
     #[arg(long, default_value_t = 2000, value_parser = clap::value_parser!(u32).range(1..))]
     requests: u32,
@@ -35,9 +35,8 @@ struct Measured {
     ordered: u32,
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
-    let Arguments { requests, rounds } = Arguments::parse();
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+    let Arguments { requests, rounds } = arguments;
     let launch = Launch::command(&[&program("target").display().to_string()]);
     let options = ["--determinism", "own", "--read-only-path", "/count"];
     let mut service = launch.with_options(&options).start().await;
@@ -64,7 +63,8 @@ async fn main() -> ExitCode {
         100.0 * MAX_RATIO,
         100.0 * fell_back
     );
-    ExitCode::from(u8::from(ratio > MAX_RATIO))
+    let name = "p50 of unordered reads, relative to ordered ones";
+    Ok(vec![Target::at_most(name, ratio, MAX_RATIO)])
 }
 
 async fn measure(http: &Http, urls: &[String], count: u32, unordered: bool) -> Measured {

@@ -1,8 +1,9 @@
 //! Benchmark: how the time and the memory of `byz audit --replay` grow with the log.
 
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::programs::program;
 use byzantine_acceptance::{Call, Launch, Load, Service};
 use clap::Parser;
@@ -16,15 +17,14 @@ const MAX_MEMORY_RATIO: f64 = 1.25;
 
 /// Audits a public ledger after a tenth of the calls and after all of them.
 #[derive(Parser)]
-struct Arguments {
+pub(crate) struct Arguments {
     /// The length of the long log
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(10..))]
     calls: u32,
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
-    let calls = Arguments::parse().calls;
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+    let calls = arguments.calls;
     let app = program("examples/counter").display().to_string();
     let options = ["--faults", "0", "--public-ledger", "--no-project"];
     let launch = Launch::command(&[&app]).with_options(&options);
@@ -42,9 +42,19 @@ async fn main() -> ExitCode {
         costs.push((took.as_secs_f64() / f64::from(length), f64::from(kibibytes)));
     }
     let (time, memory) = (costs[1].0 / costs[0].0, costs[1].1 / costs[0].1);
-    println!("time per call: ratio {time:.2} (at most {MAX_TIME_RATIO})");
-    println!("memory: ratio {memory:.2} (at most {MAX_MEMORY_RATIO})");
-    ExitCode::from(u8::from(time > MAX_TIME_RATIO || memory > MAX_MEMORY_RATIO))
+    Ok(vec![
+        Target::at_most(
+            "Time per call, relative to the short log",
+            time,
+            MAX_TIME_RATIO,
+        ),
+        Target::at_most(
+            "Memory, relative to the short log",
+            memory,
+            MAX_MEMORY_RATIO,
+        )
+        .required(),
+    ])
 }
 
 /// The time of an audit that passes, and its peak resident memory.

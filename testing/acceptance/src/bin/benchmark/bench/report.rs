@@ -4,10 +4,10 @@ use std::path::Path;
 
 use byzantine_acceptance::measuring::{Target, machine};
 
-use crate::cases::{Kind, MANY_CLIENTS, ONE_CLIENT, Section};
-use crate::floor::Costs;
-use crate::plot::Plot;
-use crate::rounds::{Figures, Measured};
+use crate::bench::cases::{Kind, MANY_CLIENTS, ONE_CLIENT, Section};
+use crate::bench::floor::Costs;
+use crate::bench::plot::Plot;
+use crate::bench::rounds::{Figures, Measured};
 
 /// Byzantine's throughput with many clients, as a share of the fan-out's.
 const MIN_RATE_RATIO: f64 = 1.0;
@@ -60,16 +60,18 @@ impl Report {
             Some(ours / figure(self.figures(case, Kind::FanOut)?))
         };
         let rate = ratio(MANY_CLIENTS, |it| it.rate).map(|ratio| Target {
-            name: "Throughput with 200 clients, relative to the fan-out",
+            name: "Throughput with 200 clients, relative to the fan-out".into(),
             measured: format!("{:.0}%", (100.0 * ratio).floor()),
             bound: format!("at least {:.0}%", 100.0 * MIN_RATE_RATIO),
             met: ratio >= MIN_RATE_RATIO,
+            slowness: Some(ratio.recip()),
         });
         let latency = ratio(ONE_CLIENT, |it| it.p50).map(|ratio| Target {
-            name: "p50 with one client, relative to the fan-out",
+            name: "p50 with one client, relative to the fan-out".into(),
             measured: format!("{:.1}×", (10.0 * ratio).ceil() / 10.0),
             bound: format!("at most {MAX_LATENCY_RATIO}×"),
             met: ratio <= MAX_LATENCY_RATIO,
+            slowness: Some(ratio),
         });
         rate.into_iter().chain(latency).collect()
     }
@@ -202,7 +204,7 @@ pub(crate) fn number(value: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cases::CASES;
+    use crate::bench::cases::CASES;
 
     /// The fan-out does 1,000 requests per second in 1 ms each, in every case.
     fn report(rate: f64, p50: f64) -> Report {

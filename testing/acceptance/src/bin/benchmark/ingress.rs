@@ -3,9 +3,9 @@
 //! `cargo xtask ingress` builds and runs it. It exits with 1 if a target is missed.
 
 use std::net::SocketAddr;
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::programs::program;
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::traffic::{Idle, Kind, Outcome, Traffic, Until, allow_connections};
@@ -26,7 +26,7 @@ const WARM_UP: Duration = Duration::from_secs(2);
 
 /// Measures a gateway with many connections from one address
 #[derive(Parser)]
-struct Arguments {
+pub(crate) struct Arguments {
     /// Busy connections
     #[arg(long, default_value_t = 2000)]
     busy: usize,
@@ -57,9 +57,7 @@ struct Row {
     measured: Duration,
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     allow_connections(arguments.busy + arguments.idle);
     let app = program("target").display().to_string();
     let mut service = Launch::command(&[&app]).start().await;
@@ -97,7 +95,7 @@ async fn main() -> ExitCode {
     }
     let memory = peak_memory_mib(&service);
     service.stop().await;
-    report(&rows, ratio, memory)
+    Ok(report(&rows, ratio, memory))
 }
 
 /// Measures both loads in turn, so that they see the same machine.
@@ -185,7 +183,7 @@ fn peak_memory_mib(service: &Service) -> u64 {
     kib.max().unwrap_or_default().div_ceil(1024)
 }
 
-fn report(rows: &[Row], ratio: f64, memory: u64) -> ExitCode {
+fn report(rows: &[Row], ratio: f64, memory: u64) -> Vec<Target> {
     println!("\n| load | requests | requests/s | p50 ms | p99 ms | errors |");
     println!("|---|---:|---:|---:|---:|---:|");
     for row in rows {
@@ -201,15 +199,15 @@ fn report(rows: &[Row], ratio: f64, memory: u64) -> ExitCode {
         }
     }
     let errors: usize = rows.iter().map(|row| row.outcome.error_count()).sum();
-    let throughput = format!("throughput ratio {ratio:.2} (target: at least {MIN_RATIO})");
-    let peak = format!("peak sidecar memory {memory} MiB (target: under {MAX_MEMORY_MIB})");
-    let targets = [
-        (errors == 0, format!("{errors} errors (target: none)")),
-        (ratio >= MIN_RATIO, throughput),
-        (memory < MAX_MEMORY_MIB, peak),
-    ];
-    for (met, target) in &targets {
-        println!("{}: {target}", if *met { "met" } else { "MISSED" });
-    }
-    ExitCode::from(u8::from(!targets.iter().all(|(met, _)| *met)))
+    vec![
+        Target::none("Errors", errors),
+        Target::at_least("Throughput, relative to few connections", ratio, MIN_RATIO),
+        Target {
+            name: "Peak memory of a sidecar".into(),
+            measured: format!("{memory} MiB"),
+            bound: format!("under {MAX_MEMORY_MIB} MiB"),
+            met: memory < MAX_MEMORY_MIB,
+            slowness: None,
+        },
+    ]
 }

@@ -1,7 +1,6 @@
 //! Benchmark: the restart time of third-party servers as `Directory` apps, and their restart points.
 
-use std::process::ExitCode;
-
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::servers::{RestartReport, SERVERS};
 use clap::Parser;
 
@@ -14,7 +13,7 @@ const MAX_RATIO: f64 = 2.0;
 /// Kills one app after a tenth of the requests and after all of them, and compares the times until
 /// its replica is ready. With the defaults, both kills have the longest possible replay.
 #[derive(Parser)]
-struct Arguments {
+pub(crate) struct Arguments {
     /// Which servers; both if none is named
     #[arg(value_parser = LOADS.map(|(name, _)| name))]
     names: Vec<String>,
@@ -26,14 +25,13 @@ struct Arguments {
     restart_every: u64,
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     let Arguments {
         names,
         requests,
         restart_every,
-    } = Arguments::parse();
-    let mut passed = true;
+    } = arguments;
+    let mut targets = Vec::new();
     for (name, path) in LOADS {
         if !names.is_empty() && !names.iter().any(|one| one == name) {
             continue;
@@ -41,18 +39,15 @@ async fn main() -> ExitCode {
         let server = SERVERS.iter().find(|server| server.name == name);
         let server = server.expect("the catalog has the server");
         let lengths = [requests / 10, requests];
-        if let Some(report) = server.measure_restarts(path, &lengths, restart_every).await {
-            passed &= print(name, &report);
-        } else {
-            println!("{name}: NOT CHECKED: it cannot be installed");
-            passed = false;
-        }
+        let report = server.measure_restarts(path, &lengths, restart_every).await;
+        let report = report.ok_or_else(|| format!("{name} cannot be installed"))?;
+        targets.extend(print(name, &report));
     }
-    ExitCode::from(u8::from(!passed))
+    Ok(targets)
 }
 
-/// Prints a report, and returns whether it meets the targets.
-fn print(name: &str, report: &RestartReport) -> bool {
+/// Prints a report, and returns its targets.
+fn print(name: &str, report: &RestartReport) -> [Target; 2] {
     println!("{name}");
     for restart in &report.restarts {
         println!(
@@ -77,5 +72,12 @@ fn print(name: &str, report: &RestartReport) -> bool {
         "  bodies are kept from sequence {} of {}",
         report.bodies.0, report.bodies.1
     );
-    ratio <= MAX_RATIO && report.failed == 0
+    [
+        Target::at_most(
+            &format!("Second restart of {name}, relative to the first"),
+            ratio,
+            MAX_RATIO,
+        ),
+        Target::none(&format!("Failed requests to {name}"), report.failed),
+    ]
 }

@@ -8,8 +8,8 @@ use byzantine_acceptance::measuring::workload::Workload;
 use byzantine_acceptance::measuring::{launch_counter, launch_wallet};
 use byzantine_acceptance::programs::program;
 
-use crate::cases::{Case, Kind, Section};
-use crate::processes::Processes;
+use crate::bench::cases::{Case, Kind, Section};
+use crate::bench::processes::Processes;
 
 /// Dropping it ends all of them.
 pub(crate) struct Systems<'a> {

@@ -1,14 +1,11 @@
 //! `byz bench` of two `byz` programs in turns, so that both see the same machine.
-//!
-//! ```sh
-//! cargo build --release --package byz --bins --examples
-//! cargo run --bin compare -- OLD/byz target/release/byz target/release/examples/counter
-//! ```
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use byzantine_acceptance::Launch;
+use byzantine_acceptance::measuring::{NOISE, Target};
+use byzantine_acceptance::programs::program;
 use clap::Parser;
 use serde_json::Value;
 
@@ -24,13 +21,13 @@ const FIGURES: [(&str, &str); 3] = [
 
 /// Measures two byz programs in turns, each time on a new service, and compares their medians.
 #[derive(Parser)]
-struct Arguments {
-    /// The byz to compare with
-    before: PathBuf,
-    /// The byz to be judged
-    after: PathBuf,
+pub(crate) struct Arguments {
+    /// The byz to compare with; with --against-release, that of the last release
+    before: Option<PathBuf>,
+    /// The byz to be judged; the default is a new build
+    after: Option<PathBuf>,
     /// The program that cli/examples/counter.rs is built to
-    counter: String,
+    counter: Option<PathBuf>,
     /// How often each is measured
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     rounds: u8,
@@ -42,13 +39,21 @@ struct Arguments {
     duration: String,
 }
 
-#[tokio::main]
-async fn main() {
-    let arguments = Arguments::parse();
+/// Against a `baseline`, a worse p50 or throughput fails. The p99 varies too much for that.
+pub(crate) async fn run(
+    arguments: Arguments,
+    baseline: Option<&Path>,
+) -> Result<Vec<Target>, String> {
+    let old = arguments
+        .before
+        .clone()
+        .or(baseline.map(|it| it.join("byz")));
+    let old = old.ok_or("name the byz to compare with, or pass --against-release")?;
+    let new = arguments.after.clone().unwrap_or_else(|| program("byz"));
     let (mut before, mut after) = (Vec::new(), Vec::new());
     for _ in 0..arguments.rounds {
-        before.push(bench(&arguments.before, &arguments).await);
-        after.push(bench(&arguments.after, &arguments).await);
+        before.push(bench(&old, &arguments).await);
+        after.push(bench(&new, &arguments).await);
     }
     println!("\n| | before | after | after / before |\n|---|---:|---:|---:|");
     for (name, place) in FIGURES {
@@ -58,10 +63,25 @@ async fn main() {
             after / before
         );
     }
+    if baseline.is_none() {
+        return Ok(Vec::new());
+    }
+    let [p50, rate, _] = FIGURES.map(|(_, place)| median(&after, place) / median(&before, place));
+    Ok(vec![
+        Target::at_most("p50, relative to the last release", p50, NOISE).required(),
+        Target::at_least(
+            "Throughput, relative to the last release",
+            rate,
+            NOISE.recip(),
+        )
+        .required(),
+    ])
 }
 
 async fn bench(byz: &Path, arguments: &Arguments) -> Value {
-    let mut service = Launch::command(&[&arguments.counter])
+    let counter = arguments.counter.clone();
+    let counter = counter.unwrap_or_else(|| program("examples/counter"));
+    let mut service = Launch::command(&[&counter.to_string_lossy()])
         .run_by(byz)
         .start()
         .await;

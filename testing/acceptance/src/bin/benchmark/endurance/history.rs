@@ -48,16 +48,18 @@ impl History {
                 new,
             ),
             Target {
-                name: "Largest growth of a sidecar's memory",
+                name: "Largest growth of a sidecar's memory".into(),
                 measured: format!("{:.1} MiB (to {after:.1} MiB)", after - before),
                 bound: format!("at most {MAX_GROWTH_MIB} MiB"),
                 met: after - before <= MAX_GROWTH_MIB,
+                slowness: None,
             },
             Target {
-                name: "Restart time at the end, relative to that after a tenth",
+                name: "Restart time at the end, relative to that after a tenth".into(),
                 measured: format!("{:.2}× ({late:.2} s, {early:.2} s)", late / early),
                 bound: format!("at most {MAX_RESTART_RATIO}×"),
                 met: late <= MAX_RESTART_RATIO * early,
+                slowness: Some(late / early),
             },
         ]
     }
@@ -80,10 +82,11 @@ impl History {
 fn kept_rate(name: &'static str, last: f64, baseline: f64) -> Target {
     let percent = (100.0 * last / baseline).floor();
     Target {
-        name,
+        name: name.into(),
         measured: format!("{percent:.0}% ({last:.0}/s, {baseline:.0}/s)"),
         bound: format!("at least {:.0}%", 100.0 * MIN_RATE_RATIO),
         met: last >= MIN_RATE_RATIO * baseline,
+        slowness: Some(baseline / last),
     }
 }
 

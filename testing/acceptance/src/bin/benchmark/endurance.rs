@@ -3,12 +3,11 @@
 mod history;
 mod run;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
 use byzantine_acceptance::measuring::workload::Workload;
 use byzantine_acceptance::measuring::{
-    Target, build_go_programs, launch_counter, launch_wallet, machine, until_interrupted,
+    Target, build_go_programs, launch_counter, launch_wallet, machine,
 };
 use byzantine_acceptance::traffic::allow_connections;
 use clap::{Parser, value_parser};
@@ -25,9 +24,8 @@ const LATE_VICTIM: u8 = 2;
 /// Sends many requests to four replicas with default settings. It fails if a request fails, the
 /// throughput falls, a sidecar's memory grows, or a restart takes longer as the ledger grows.
 #[derive(Parser)]
-#[command(name = "cargo xtask endurance", bin_name = "cargo xtask endurance")]
 #[command(after_help = "With --programs DIR, the programs in DIR are used instead of a new build.")]
-struct Arguments {
+pub(crate) struct Arguments {
     /// Requests before the last measurements; the first restarts follow a tenth of them
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u32).range(100..=1_000_000_000))]
     requests: u32,
@@ -42,15 +40,10 @@ struct Arguments {
     wallet: bool,
     /// Only check that the benchmark works: a few requests, and no targets
     #[arg(long, conflicts_with_all = ["requests", "clients", "seconds"])]
-    smoke: bool,
+    pub(crate) smoke: bool,
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
-    until_interrupted(measure(Arguments::parse())).await
-}
-
-async fn measure(arguments: Arguments) -> Result<(), String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     let (requests, clients, window, restarts) = if arguments.smoke {
         (100, 8, Duration::from_millis(100), 1)
     } else {
@@ -78,8 +71,7 @@ async fn measure(arguments: Arguments) -> Result<(), String> {
     let early_restart = run.restarts(EARLY_VICTIM, restarts).await?;
     run.load_until(requests).await?;
     eprintln!("alternating with a new service");
-    // The first service holds the lock that keeps other services off the machine.
-    let mut new = Run::start(launch.beside_others(), workload, clients).await?;
+    let mut new = Run::start(launch, workload, clients).await?;
     run.alternate_with(&mut new, window).await?;
     let late_restart = run.restarts(LATE_VICTIM, restarts).await?;
 
@@ -94,10 +86,9 @@ async fn measure(arguments: Arguments) -> Result<(), String> {
         "\n{conditions} Requests: {}, from {clients} clients.",
         run.sent
     );
-    println!("\n{}", Target::table(&targets));
     if arguments.smoke {
-        Ok(())
-    } else {
-        Target::require(&targets)
+        println!("\n{}", Target::table(&targets));
+        return Ok(Vec::new());
     }
+    Ok(targets.into())
 }

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use byzantine_acceptance::large_bodies::{
     begin_upload, file_store, first_status, peak_memory, sidecar_peaks,
 };
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::programs::program;
 use byzantine_acceptance::servers::Proxy;
 use byzantine_acceptance::{Call, Client, Service};
@@ -25,7 +26,7 @@ const MAX_RATIO: f64 = 12.0;
 
 #[derive(Parser)]
 #[command(about = "Uploads and downloads large files on four replicas")]
-struct Arguments {
+pub(crate) struct Arguments {
     /// The size of the smaller file in MB. The replicas store about 180 times as much
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=100))]
     megabytes: u64,
@@ -38,9 +39,12 @@ enum Route<'a> {
     Proxy(SocketAddr),
 }
 
-#[tokio::main]
-async fn main() -> io::Result<()> {
-    let megabytes = Arguments::parse().megabytes;
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+    let targets = transfer(arguments.megabytes).await;
+    targets.map_err(|error| format!("a transfer failed: {error}"))
+}
+
+async fn transfer(megabytes: u64) -> io::Result<Vec<Target>> {
     let (project, files) = (tempfile::tempdir()?, tempfile::tempdir()?);
     let launch = file_store(project.path()).with_options(&["--max-body", "1GiB"]);
     let mut service = launch.start().await;
@@ -72,8 +76,9 @@ async fn main() -> io::Result<()> {
     service.stop().await;
     assert_eq!(view, Some(0), "the primary was replaced");
     assert!(peaks.iter().all(|peak| *peak <= MAX_MEMORY));
-    assert!(ratios.iter().all(|ratio| *ratio <= MAX_RATIO));
-    Ok(())
+    let name = "Time of the larger file, relative to the smaller";
+    let worst = ratios.into_iter().fold(0.0, f64::max);
+    Ok(vec![Target::at_most(name, worst, MAX_RATIO)])
 }
 
 /// Prints one row, and returns the time up and down.

@@ -10,7 +10,7 @@ use byzantine_acceptance::measuring::{float, median};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Launch, Service};
 
-use crate::history::Slice;
+use crate::endurance::history::Slice;
 
 const SLICE: Duration = Duration::from_secs(5);
 

@@ -1,9 +1,9 @@
 //! Benchmark: the latency that tentative execution saves, as a share of the delay of a link.
 
-use std::process::ExitCode;
 use std::time::Duration;
 
 use byzantine_acceptance::Call;
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::relayed::Relayed;
 use clap::Parser;
 
@@ -20,7 +20,7 @@ const MIN_SAVING: f64 = 0.8;
 /// Runs two services of four replicas, one with tentative execution and one without, on links with
 /// 5 ms of delay. One client alternates between them, and verifies every response.
 #[derive(Parser)]
-struct Arguments {
+pub(crate) struct Arguments {
     /// Requests to each service in one round
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..))]
     requests: u16,
@@ -29,13 +29,11 @@ struct Arguments {
     rounds: u8,
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     let launch = Relayed::launch(&["--state", "none"]);
     let without = Relayed::start(launch.clone(), DELAY).await;
     let launch = launch.with_options(&["--tentative-execution"]);
-    let with = Relayed::start(launch.beside_others(), DELAY).await;
+    let with = Relayed::start(launch, DELAY).await;
     for service in [&without, &with] {
         latency(service, FAST_APP, 10).await;
     }
@@ -49,7 +47,8 @@ async fn main() -> ExitCode {
         100.0 * saving,
         100.0 * MIN_SAVING
     );
-    ExitCode::from(u8::from(saving < MIN_SAVING))
+    let name = "Saving of tentative execution, in link delays";
+    Ok(vec![Target::at_least(name, saving, MIN_SAVING)])
 }
 
 /// Prints the latencies for one app, and returns the saving in link delays.

@@ -7,8 +7,8 @@ use byzantine_acceptance::measuring::clients::{Clients, Pace};
 use byzantine_acceptance::measuring::median;
 use byzantine_acceptance::measuring::tally::Tally;
 
-use crate::cases::{Case, Kind};
-use crate::systems::Systems;
+use crate::bench::cases::{Case, Kind};
+use crate::bench::systems::Systems;
 
 /// The warm-up, and the pause in which the previous system finishes its writes, as parts of a round.
 const WARM_UP: u32 = 4;

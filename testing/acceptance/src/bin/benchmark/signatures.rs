@@ -1,11 +1,11 @@
 //! Benchmark: the throughput of signed writes, as a share of that of unsigned ones.
 
-use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use byzantine_acceptance::exchange::Http;
+use byzantine_acceptance::measuring::Target;
 use byzantine_acceptance::programs::program;
 use byzantine_acceptance::signing::{post, to_http};
 use byzantine_acceptance::{Launch, Service};
@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// Runs four replicas of an app that does almost nothing, and alternates between unsigned and signed
 /// writes. Requests are signed in advance, because clients have their own processors.
 #[derive(Parser)]
-struct Arguments {
+pub(crate) struct Arguments {
     /// Requests in flight
     #[arg(long, default_value_t = 64)]
     clients: usize,
@@ -36,9 +36,7 @@ struct Arguments {
     rounds: u8,
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     let launch = Launch::command(&[&program("target").display().to_string()]);
     let mut service = launch.with_options(&["--client-signatures"]).start().await;
     let origin = service.policy().origin().clone();
@@ -60,7 +58,8 @@ async fn main() -> ExitCode {
         100.0 * MIN_RATIO
     );
     println!("one verification takes {:.0?}", verification(&origin));
-    ExitCode::from(u8::from(ratio < MIN_RATIO))
+    let name = "Throughput of signed writes, relative to unsigned ones";
+    Ok(vec![Target::at_least(name, ratio, MIN_RATIO)])
 }
 
 /// Writes that are signed for `origin`, each by another client, or unsigned ones.
