@@ -189,6 +189,6 @@ fn launch(name: &str, administrator: &Identity, directory: &Path) -> Launch {
     let path = directory.join(format!("{name}.yaml"));
     let text = text.replace("ADMINISTRATOR_KEY", &administrator.key());
     std::fs::write(&path, text).expect("a temporary file can be written");
-    let launch = Launch::command(&[]).beside_others();
+    let launch = Launch::command(&[]);
     launch.with_options(&["--no-project", "-f", &path.to_string_lossy()])
 }

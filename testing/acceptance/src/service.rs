@@ -116,12 +116,6 @@ impl Launch {
         launch
     }
 
-    /// Other stories may run meanwhile: for a service that runs for long and is not in a hurry.
-    #[must_use]
-    pub fn beside_others(self) -> Self {
-        self
-    }
-
     #[must_use]
     pub fn in_directory(self, place: &Path) -> Self {
         let place = Some(place.to_owned());

@@ -95,7 +95,7 @@ impl Server {
         let command = workspace.server_command();
         let words: Vec<_> = command.iter().map(String::as_str).collect();
         let launch = Launch::command(&words).in_project(&workspace.project());
-        launch.with_options(&["--name", self.name]).beside_others()
+        launch.with_options(&["--name", self.name])
     }
 }
 

@@ -27,7 +27,6 @@ fn till(variables: &[&str], options: &[&str]) -> Launch {
 
 /// One replica, which is as good as four that agree, and light enough to run beside other tests.
 async fn single(launch: Launch) -> Service {
-    let launch = launch.beside_others();
     let mut service = launch.with_options(&["--faults", "0"]).prepare().await;
     service.expect_replicas(1);
     service.start().await;

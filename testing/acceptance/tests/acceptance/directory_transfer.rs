@@ -140,7 +140,7 @@ fn shelf(project: &Path) -> Launch {
     });
     fs::write(project.join("shelf.yaml"), manifest.to_string()).unwrap();
     let launch = Launch::command(&[]).with_options(&["-f", "shelf.yaml"]);
-    launch.in_project(project).beside_others()
+    launch.in_project(project)
 }
 
 async fn upload(service: &Service, uploads: &mut usize, bytes: usize, count: usize) {

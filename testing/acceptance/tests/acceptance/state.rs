@@ -45,7 +45,7 @@ const FORGOTTEN: Duration = Duration::from_mins(4);
 async fn lost_data_and_a_lost_ledger_come_back_whatever_a_liar_offers() {
     let launch = Launch::wallet_with(SPEC).with_fault(LIAR, Fault::FalseSnapshot);
     // Most of its time it waits for bodies to grow old.
-    let (mut service, mut wallet) = forgetful(launch.beside_others()).await;
+    let (mut service, mut wallet) = forgetful(launch).await;
     an_app_loses_its_data(&mut service, &mut wallet).await;
     a_replica_loses_all_but_its_keys(&mut service, &mut wallet).await;
     no_app_answers_wrongly(&service).await;
@@ -107,7 +107,7 @@ async fn a_replica_loses_all_but_its_keys(service: &mut Service, wallet: &mut Wa
 #[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn disks_hold_no_more_than_what_proofs_stand_on() {
     // Most of its time it waits for bodies to grow old.
-    let mut service = Launch::wallet_with(SPEC).beside_others().start().await;
+    let mut service = Launch::wallet_with(SPEC).start().await;
     let started = Instant::now();
     let (mut sizes, mut round) = (Vec::new(), 0);
     while started.elapsed() < STEADY {

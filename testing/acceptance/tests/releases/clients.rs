@@ -121,7 +121,7 @@ async fn check(byz: &Path, behavior: u32, transport: &str) {
     std::fs::write(&file, manifest.to_string()).unwrap();
     let launch = Launch::command(&[&journal_app()]).with_options(&["-f", file.to_str().unwrap()]);
     let launch = launch.in_project(directory.path());
-    let mut service = launch.run_by(byz).beside_others().start().await;
+    let mut service = launch.run_by(byz).start().await;
     assert_eq!(service.status(0).await.unwrap().behavior, behavior);
 
     let mut failures = String::new();

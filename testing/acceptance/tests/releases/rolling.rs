@@ -219,7 +219,7 @@ impl Upgrade {
         // `byz run` copies its working directory for every replica.
         let project = tempfile::tempdir().unwrap();
         let launch = launch.in_project(project.path());
-        let mut service = launch.run_by(&released_byz()).beside_others().start().await;
+        let mut service = launch.run_by(&released_byz()).start().await;
         service.stop().await;
         let mut pods = Vec::new();
         for replica in service.replicas() {
