@@ -1,7 +1,7 @@
 //! The operator's chart: installed once for all stories, upgraded by those that are about that.
 
-use std::fs;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::Write as _;
 use std::sync::OnceLock;
 
 use crate::cluster::Cluster;
@@ -12,7 +12,7 @@ pub const NAMESPACE: &str = "byzantine-system";
 /// The release, and the name of the operator's objects.
 pub const RELEASE: &str = "byzantine-operator";
 
-/// Names a file that exists once an earlier test process of this run has installed the chart.
+/// Names a file that is empty until a test process of this run has installed the chart.
 const MARKER: &str = "BYZANTINE_CHART_MARKER";
 
 pub fn path() -> String {
@@ -26,15 +26,27 @@ pub fn installed() -> Cluster {
     static INSTALLED: OnceLock<Cluster> = OnceLock::new();
     *INSTALLED.get_or_init(|| {
         let cluster = Cluster::find();
-        let marker = std::env::var_os(MARKER).map(PathBuf::from);
-        if !marker.as_ref().is_some_and(|file| file.exists()) {
+        let Some(path) = std::env::var_os(MARKER) else {
             upgrade(&[]);
-            if let Some(file) = marker {
-                fs::write(file, "").expect("the marker can be written");
-            }
+            return cluster;
+        };
+        let marker = File::options().create(true).append(true).open(path);
+        let mut marker = marker.expect("the marker can be opened");
+        // Two tests must not install the chart at once.
+        marker.lock().expect("the marker can be locked");
+        if marker.metadata().expect("the marker is open").len() == 0 {
+            upgrade(&[]);
+            writeln!(marker, "installed").expect("the marker can be written");
         }
         cluster
     })
+}
+
+/// Makes the next test install the chart again, because a failed one may have left it changed.
+pub(crate) fn invalidate() {
+    if let Some(path) = std::env::var_os(MARKER) {
+        let _ = File::create(path);
+    }
 }
 
 /// Installs or upgrades the release with these settings, and waits until it is ready.

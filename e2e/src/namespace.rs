@@ -41,6 +41,7 @@ impl Drop for Namespace {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("left for you to look at: namespace {}", self.name);
+            chart::invalidate();
             return;
         }
         let arguments = ["delete", "namespace", &self.name, "--wait=false"];

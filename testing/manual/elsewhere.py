@@ -13,12 +13,12 @@ CLUSTER_CALL = "testing/manual/run.py --kubernetes"
 
 
 def step_commands(repository: Path) -> list[list[str]]:
-    """The words of each command in `STEPS`, whose lines are `name: command`."""
-    table = re.search(r'const STEPS: &str = "(.*?)";', (repository / STEPS).read_text(), re.DOTALL)
-    if not table:
-        raise ManualError(f"{STEPS}: found no `const STEPS`")
-    lines = table[1].replace("\\\n", "").splitlines()
-    return [line.partition(": ")[2].split() for line in lines if ": " in line]
+    """The words of each command in `STEPS`, whose entries are `step("name", limit, "command")`."""
+    table = (repository / STEPS).read_text().replace("\\\n", "")
+    commands = re.findall(r'^ *step\("[^"]+", \d+, "([^"]+)"', table, re.MULTILINE)
+    if not commands:
+        raise ManualError(f"{STEPS}: found no step")
+    return [command.split() for command in commands]
 
 
 def check_steps(block: Block, repository: Path) -> None:

@@ -69,7 +69,7 @@ class Runner(unittest.TestCase):
 
     def test_attribution_needs_the_same_text_in_ci(self) -> None:
         (self.directory / STEPS).parent.mkdir(parents=True)
-        table = 'const STEPS: &str = "\n a: cargo test \\\n --locked\n b: cargo xtask e2e";'
+        table = 'step("a", 1, "cargo test \\\n --locked"),\n step("b", 1, "cargo xtask e2e"),'
         (self.directory / STEPS).write_text(table)
         [same] = read_blocks("page", console("$ cargo test --locked  # a comment"))
         [shorter] = read_blocks("page", console("$ cargo test"))

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Instant;
 
 use crate::Done;
 
@@ -77,37 +76,6 @@ fn typed(command: &Command) -> String {
     let words = program.into_iter().chain(command.get_args());
     let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
     words.join(" ")
-}
-
-/// Runs a command after printing it. Returns a line for a summary, and whether it succeeded.
-pub(crate) fn timed(name: &str, command: &mut Command) -> (String, bool) {
-    println!("\n== {name}\n$ {}", typed(command));
-    let started = Instant::now();
-    let done = run(command).map_err(|error| eprintln!("{error}")).is_ok();
-    let line = result(name, done, started);
-    println!("{line}");
-    (line, done)
-}
-
-/// The same beside other commands: what there is to print comes back first.
-pub(crate) fn timed_beside(name: &str, command: &mut Command) -> (String, String, bool) {
-    let started = Instant::now();
-    let (done, said) = match command.output() {
-        Ok(output) => (
-            output.status.success(),
-            [output.stdout, output.stderr].concat(),
-        ),
-        Err(error) => (false, error.to_string().into_bytes()),
-    };
-    let (line, said) = (result(name, done, started), String::from_utf8_lossy(&said));
-    let text = format!("\n== {name}\n$ {}\n{said}{line}", typed(command));
-    (text, line, done)
-}
-
-fn result(name: &str, done: bool, started: Instant) -> String {
-    let mark = if done { "ok" } else { "XX" };
-    let seconds = started.elapsed().as_secs_f64();
-    format!("{mark} {seconds:>8.1} s  {name}")
 }
 
 /// What a command prints, if it can be started and succeeds.

@@ -1,9 +1,10 @@
 //! The programs and tests of `testing/acceptance/`, after what they start is built.
 
+use std::env;
 use std::process::Command;
 
-use crate::Done;
 use crate::command::{BUILD_ALL, built, command, run as run_command};
+use crate::{Done, options, suite};
 
 /// The programs that the soak test runs.
 const BUILD: &str =
@@ -46,30 +47,24 @@ pub(crate) fn settlement(arguments: &[String]) -> Done {
     run_command(Command::new(program).args(arguments))
 }
 
-/// Runs the long tests, or those whose name has a word in it.
-pub(crate) fn acceptance(arguments: &[String]) -> Done {
-    run_command(&mut command(BUILD_ALL))?;
-    let line = "cargo test --locked --workspace --test acceptance --";
-    run_command(command(line).args(arguments))
-}
-
-/// Runs the attacks, against other programs where `--programs DIRECTORY` names some.
-pub(crate) fn abuse(arguments: &[String]) -> Done {
-    run_command(&mut command(BUILD_ALL))?;
-    let mut tests = command("cargo test --locked --workspace --test abuse --");
-    match arguments {
-        [option, directory, rest @ ..] if option == "--programs" => {
-            let directory = std::path::absolute(directory);
-            let directory = directory.map_err(|error| format!("no such directory: {error}"))?;
-            // The attacked service is taken from beside the tests where it lacks; `byz` must not be.
-            if !directory.join("byz").is_file() {
-                let directory = directory.display();
-                return Err(format!(
-                    "{directory} has no program `byz`: build it there, or name another"
-                ));
-            }
-            run_command(tests.args(rest).env("BYZANTINE_PROGRAMS", directory))
+/// Runs a suite with real processes, on other programs if `--programs DIRECTORY` names some.
+pub(crate) fn tests(name: &str, arguments: &[String]) -> Done {
+    let (programs, arguments) = options::take(arguments, "--programs")?;
+    let mut tests = suite::tests(name, &arguments);
+    if let Some(directory) = programs {
+        let path = std::path::absolute(&directory);
+        let path = path.map_err(|error| format!("{directory}: {error}"))?;
+        // A missing app is taken from beside the tests; `byz` must not be.
+        if !path.join("byz").is_file() {
+            return Err(format!(
+                "{directory} has no program `byz`: build it there, or name another"
+            ));
         }
-        _ => run_command(tests.args(arguments)),
+        let others = env::var_os("PATH").unwrap_or_default();
+        let search = env::join_paths(env::split_paths(&others).chain([built("")]));
+        tests.env("PATH", search.map_err(|error| format!("PATH: {error}"))?);
+        tests.env("BYZANTINE_PROGRAMS", path);
     }
+    run_command(&mut command(BUILD_ALL))?;
+    run_command(&mut tests)
 }

@@ -2,6 +2,7 @@
 //!
 //! What cargo, clippy, cargo-deny and others do is theirs; a task here puts commands together.
 
+mod api;
 mod bench;
 mod bugs;
 mod checksum;
@@ -20,7 +21,9 @@ mod release;
 mod releases;
 mod rules;
 mod scratch;
+mod steps;
 mod stories;
+mod suite;
 
 use std::process::ExitCode;
 
@@ -36,11 +39,11 @@ Usage: cargo xtask TASK
   acceptance [WORD]              the long tests, with real processes
   programs [NAME...]             unmodified third-party programs on four replicas
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
-  releases [OPTIONS] [WORD]      upgrade a service of the last release; run its clients on a new one
-                                 (--programs DIR: use its byz and wallet from there)
+  fixtures [WORD]                the stored data and proofs of every release
+  releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one
+                                 (--release COMMIT; --programs DIR: use its byz and wallet from there)
   bench [OPTIONS] [CASE...]      benchmark: Byzantine beside the bare app, a fan-out proxy and etcd
   endurance [OPTIONS]            benchmark: throughput, memory and restarts over 1,000,000 requests
-                                 (both take --programs DIR: use the programs from there)
   ingress [OPTIONS]              benchmark: thousands of connections from one address
   large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
   audit [OPTIONS]                benchmark: time and memory of an audit by replay as the log grows
@@ -48,6 +51,11 @@ Usage: cargo xtask TASK
   reads [OPTIONS]                benchmark: latency of unordered and of ordered reads
   signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
   tentative [OPTIONS]            benchmark: latency with and without tentative execution
+  determinism [OPTIONS]          benchmark: latency with the agreed clock and with the app's own
+  fairness [OPTIONS]             benchmark: one client's latency while others overload the service
+  compare [OPTIONS] [OLD_BYZ]    benchmark: latency and throughput of two builds
+                                 (all take --programs DIR: use the programs from there, and
+                                 --against-release: fail on speed only if the last release is faster)
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
   images [--release]             the container images, and an archive of each
                                  (--in-container: compile in the Dockerfile; the default off Linux)
@@ -55,11 +63,12 @@ Usage: cargo xtask TASK
                                  (--output DIR, --profile NAME, --registry HOST/PATH)
   kind up|load|down              a kind cluster with the images
   check                          dependency order; paths in documents, rules and bugs
+  api                            the public Rust API, compared with the last release's
   rules                          the functions that implement each rule of the protocol
   models                         small models of the rules, checked exhaustively
   bugs [NAME...]                 built-in bugs: each must be found
-  ci                             everything that must pass before a change lands
-  nightly                        everything that searches for faults
+  ci [--list] [STEP...]          everything that must pass before a change lands
+  nightly [--list] [STEP...]     everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
   settlement [OPTIONS]           5,000 random orders among three banks, under faults and kills
   soak [OPTIONS]                 a long run of the wallet under load and kills";
@@ -72,11 +81,11 @@ fn main() -> ExitCode {
     let rest: Vec<String> = arguments.collect();
     let done = match task.as_deref() {
         Some("demo") => demo::run(&rest),
-        Some("acceptance") => demo::acceptance(&rest),
+        Some(name @ ("acceptance" | "abuse" | "fixtures")) => demo::tests(name, &rest),
         Some("programs") => demo::programs(&rest),
-        Some("abuse") => demo::abuse(&rest),
         Some("releases") => releases::run(&rest),
         Some(name) if let Some(profile) = bench::profile(name) => bench::run(name, profile, &rest),
+        Some("api") => api::run(&rest),
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest).map(drop),
         Some("release") => release::run(&rest),
@@ -85,8 +94,8 @@ fn main() -> ExitCode {
         Some("rules") => rules::run(),
         Some("models") => command::run(&mut command::command(MODELS)),
         Some("bugs") => bugs::run(&rest),
-        Some("ci") => ci::run(),
-        Some("nightly") => nightly::run(),
+        Some("ci") => ci::run(&rest),
+        Some("nightly") => nightly::run(&rest),
         Some("fuzz") => fuzz::run(&rest),
         Some("settlement") => demo::settlement(&rest),
         Some("soak") => demo::soak(&rest),

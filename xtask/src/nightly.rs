@@ -3,66 +3,95 @@
 //! Each search is a command of its own. What one finds leaves a recorded seed, an input or a test
 //! behind, and these guard every change from then on.
 
-use crate::{Done, ci};
+use crate::Done;
+use crate::steps::{self, Step, step};
 
-const SEARCHES: &str = "
-    schedules: {sim} swarm --n 4,4,5,4,6,4,7,4,9,4,10 --schedules 200000 --jobs 2 --from {seed}
-    reconfigurations: {sim} swarm --reconfigure --with kill --schedules 100000 --jobs 2 --from {seed}
-    a single provider: {sim} swarm --n 1 --schedules 50000 --jobs 2 --from {seed}
-    attacks: {sim} attack --all --n 4 --seeds 25 --measured 10
-    built-in bugs: cargo xtask bugs
-    models: cargo xtask models
-    reconciles: env BYZANTINE_RECONCILES=100000 cargo test --workspace --test operator scripted::
-    schedules of banks: env BYZANTINE_SCHEDULES=300 cargo test --workspace --test banks schedules::
-    faults under load: env BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes:: \
-     --include-ignored
-    HTTP against a bare app: env BYZANTINE_FULL=1 cargo xtask acceptance differential::
-    byz as it is shipped: cargo build --locked --release --package byz
-    packages build: cargo package --locked --allow-dirty --workspace {shipped}
-    a rude client: env BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd
-    speed: cargo xtask bench --output target/bench
-    endurance: cargo xtask endurance
-    many connections: cargo xtask ingress
-    large bodies: cargo xtask large-bodies
-    signed writes: cargo xtask signatures
-    tentative execution: cargo xtask tentative
-    unordered reads: cargo xtask reads
-    kills of a Directory app: env BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills
-    disk use under steady load: cargo xtask acceptance state:: --ignored
-    refused and interrupted switches: cargo xtask acceptance run_switch:: --ignored
-    audit of a long log: cargo xtask audit
-    regret of the agent: python3 -B examples/index/python/regret.py
-    a thousand keys against an index: cargo xtask demo index --keys 1000
-    restarts of Directory apps: cargo xtask restarts
-    a faulty replica: env BYZANTINE_SECONDS=300 cargo xtask abuse --programs target/release faulty
-    unmodified programs: cargo xtask programs
-    launcher and Go releases: env BYZANTINE_GO=go1.22.12,go1.23.12,go1.24.9,go1.25.5,go1.26.8,go1.27.0 \
-     cargo test --locked --workspace --test launcher -- --ignored --skip fuzzing
-    fuzzing the launcher: cargo test --locked --workspace --test launcher -- --ignored fuzzing
-    Directory apps on a cluster: env BYZANTINE_REQUESTS=100000 cargo xtask e2e s12_long
-    kills of a migration: env BYZANTINE_FULL=1 cargo test --locked --workspace --test fixtures interrupted
-    reconfigurations on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s13_long
-    Helm with default timeouts: env BYZANTINE_REQUESTS=1 cargo xtask e2e s2_long
-    rollouts on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s4_long
-    httpbin on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s11_long
-    switches on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s14_long
-    several operators on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s15_long_two_operators
-    pull secrets on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s20_long
-    drains, restarts and chart upgrades: env BYZANTINE_REQUESTS=1 cargo xtask e2e s19_long
-    recovery on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s15_long_re
-    adoption with deleted pods: env BYZANTINE_REQUESTS=1 cargo xtask e2e s16_long
-    convictions on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s21_long
-    banks on a cluster: env BYZANTINE_REQUESTS=1 cargo xtask e2e s22_long
-    upgrades and old clients: cargo xtask releases
-    JavaScript client: env BYZANTINE_FULL=1 sh clients/js/check
-    bank page: env BYZANTINE_FULL=1 sh examples/bank/page/check
-    Python client: env BYZANTINE_FULL=1 bash clients/python/check -s
-    mutants: cargo mutants --shard 0/20
-    fuzzing: cargo xtask fuzz 5
-    orders among banks: cargo xtask settlement --seed {seed}
-    soak: cargo xtask soak";
+/// All are in one lane, so that benchmarks have the machine to themselves. Each limit, in minutes,
+/// includes the step's builds.
+#[rustfmt::skip]
+const STEPS: &[Step] = &[
+    step("schedules", 240, "{sim} swarm --n 4,4,5,4,6,4,7,4,9,4,10 --schedules 200000 --jobs 2 \
+        --from {seed}"),
+    step("reconfigurations", 240, "{sim} swarm --reconfigure --with kill --schedules 100000 \
+        --jobs 2 --from {seed}"),
+    step("single-provider", 60, "{sim} swarm --n 1 --schedules 50000 --jobs 2 --from {seed}"),
+    step("attacks", 60, "{sim} attack --all --n 4 --seeds 25 --measured 10"),
+    step("bugs", 300, "cargo xtask bugs"),
+    step("models", 120, "cargo xtask models"),
+    step("reconciles", 90, "BYZANTINE_RECONCILES=100000 cargo test --workspace --test \
+        operator scripted::"),
+    step("bank-schedules", 60, "BYZANTINE_SCHEDULES=300 cargo test --workspace --test banks \
+        schedules::"),
+    step("faults", 90, "BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes:: \
+        --include-ignored"),
+    step("differential", 60, "BYZANTINE_FULL=1 cargo xtask acceptance differential::"),
+    step("release-build", 30, "cargo build --locked --release --package byz"),
+    step("packages", 60, "cargo package --locked --allow-dirty --workspace {shipped}"),
+    step("crowd", 40, "BYZANTINE_SECONDS=180 cargo xtask abuse --programs {target}/release \
+        crowd").needs(&["release-build"]),
+    step("regression", 90, "cargo xtask compare --against-release"),
+    step("bench", 120, "cargo xtask bench --output target/bench --against-release"),
+    step("endurance", 180, "cargo xtask endurance --against-release"),
+    step("ingress", 60, "cargo xtask ingress --against-release"),
+    step("large-bodies", 60, "cargo xtask large-bodies --against-release"),
+    step("signatures", 60, "cargo xtask signatures --against-release"),
+    step("tentative", 60, "cargo xtask tentative --against-release"),
+    step("reads", 60, "cargo xtask reads --against-release"),
+    step("determinism", 60, "cargo xtask determinism --against-release"),
+    step("clock", 30, "cargo test --locked --workspace --test programs -- --ignored \
+        --nocapture a_look_at_the_clock"),
+    step("fairness", 60, "cargo xtask fairness --against-release"),
+    step("directory-kills", 90, "BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills"),
+    step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),
+    step("switches", 40, "cargo xtask acceptance run_switch:: --ignored"),
+    step("audit", 60, "cargo xtask audit --against-release"),
+    step("regret", 30, "python3 -B examples/index/python/regret.py"),
+    step("index-keys", 40, "cargo xtask demo index --keys 1000"),
+    step("restarts", 240, "cargo xtask restarts --against-release"),
+    step("faulty-replica", 40, "BYZANTINE_SECONDS=300 cargo xtask abuse --programs \
+        {target}/release faulty").needs(&["release-build"]),
+    step("programs", 120, "cargo xtask programs"),
+    step("launcher-go", 60,
+        "BYZANTINE_GO=go1.22.12,go1.23.12,go1.24.9,go1.25.5,go1.26.8,go1.27.0 cargo test --locked \
+        --workspace --test launcher -- --ignored --skip fuzzing"),
+    step("launcher-fuzzing", 40, "cargo test --locked --workspace --test launcher -- --ignored \
+        fuzzing"),
+    step("e2e-directory", 240, "BYZANTINE_REQUESTS=100000 cargo xtask e2e s12_long"),
+    step("migration-kills", 90, "BYZANTINE_FULL=1 cargo test --locked --workspace --test \
+        fixtures interrupted"),
+    step("e2e-reconfigurations", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s13_long"),
+    step("e2e-helm", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s2_long"),
+    step("e2e-rollouts", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s4_long"),
+    step("e2e-httpbin", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s11_long"),
+    step("e2e-switches", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s14_long"),
+    step("e2e-operators", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s15_long_two_operators"),
+    step("e2e-pull-secrets", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s20_long"),
+    step("e2e-operations", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s19_long"),
+    step("e2e-recovery", 90, "BYZANTINE_REQUESTS=1 cargo xtask e2e s15_long_re"),
+    step("e2e-adoption", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s16_long"),
+    step("e2e-convictions", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s21_long"),
+    step("e2e-banks", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s22_long"),
+    step("releases", 90, "cargo xtask releases"),
+    step("debug-build", 30, "cargo build --locked --workspace --bins --examples"),
+    step("js-client", 40, "BYZANTINE_FULL=1 sh clients/js/check").needs(&["debug-build"]),
+    step("bank-page", 40, "BYZANTINE_FULL=1 sh \
+        examples/bank/page/check").needs(&["debug-build"]),
+    step("python-client", 60, "BYZANTINE_FULL=1 bash clients/python/check \
+        -s").needs(&["debug-build"]),
+    step("mutants", 300, "cargo mutants --shard 0/20"),
+    step("fuzzing", 300, "cargo xtask fuzz 5"),
+    step("settlement", 60, "cargo xtask settlement --seed {seed}"),
+    step("soak", 90, "cargo xtask soak"),
+];
 
-/// Runs all searches, and goes on where one found something.
-pub(crate) fn run() -> Done {
-    ci::run_all(SEARCHES)
+pub(crate) fn run(arguments: &[String]) -> Done {
+    steps::run("nightly", STEPS, arguments)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn steps_need_only_earlier_steps() {
+        crate::steps::assert_ordered(super::STEPS);
+    }
 }

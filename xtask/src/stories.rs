@@ -1,16 +1,13 @@
 //! `cargo xtask e2e`: the stories of `e2e/` on a real cluster.
 
-use std::path::PathBuf;
-use std::process::Command;
-use std::sync::Mutex;
-use std::{fs, thread};
+use std::thread;
 
 use crate::checksum::files_below;
 use crate::cluster::Cluster;
-use crate::command::{command, output, target, timed, timed_beside};
+use crate::command::{command, output, target};
 use crate::release::Release;
 use crate::scratch::Scratch;
-use crate::{Done, images};
+use crate::{Done, images, suite};
 
 /// As for all other tests: another selection of crates would compile what they share anew.
 const TEST: &str = "cargo test --locked --workspace --test stories --";
@@ -20,24 +17,6 @@ const README: &str = "readme";
 
 /// Includes the long tests, and sets their number of requests.
 const REQUESTS: &str = "BYZANTINE_REQUESTS";
-
-/// Tests that run two at a time, longest first. Each stays in namespaces of its own, leaves the
-/// operator and the CRD alone, and asserts no speed. Only one of them may use the node's pod.
-const SHARING: &[&str] = &[
-    "s16_a_deployment_of_pypiserver_is_adopted_and_released",
-    "s13_a_lost_replica_is_replaced_and_keys_rotate",
-    "s11_json_server_from_npm_answers_alike",
-    "s12_go_and_pypiserver_survive_kills",
-    "s7_prometheus_scrapes_by_annotations_alone",
-    "s2_helm_waits_for_a_good_service_and_fails_for_bad_ones",
-    "s5_ownership_drift_deletion_and_neighbours",
-    "s10_a_refused_write_stops_nothing_else",
-    "s8_changes_that_cannot_be_are_refused",
-    "s2_conditions_name_cause_and_next_step",
-    "s9_helm_test_asks_a_quorum_and_checks_the_proof",
-    "s22_three_banks_settle_an_order",
-    "s21_a_single_provider_serves",
-];
 
 /// Images that only some tests need, and parts of those tests' names. All other images of the
 /// project are always loaded.
@@ -52,9 +31,6 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
     ("orders", &["s12_go_", "launcher_that_gives_up"]),
     ("django", &["django"]),
 ];
-
-/// A test's name, its line in the summary, and whether it passed.
-type Outcome<'a> = (&'a str, String, bool);
 
 /// Tells the stories, or those whose name has a word in it.
 pub(crate) fn run(arguments: &[String]) -> Done {
@@ -144,77 +120,18 @@ fn run_readme(cluster: &Cluster) -> Done {
 }
 
 fn tell(cluster: &Cluster, names: &[&str]) -> Done {
-    let place = |name: &&str| SHARING.iter().position(|it| name.ends_with(it));
-    let (mut sharing, mut alone): (Vec<_>, Vec<_>) =
-        names.iter().partition(|name| place(name).is_some());
-    sharing.sort_by_key(place);
-    if alone.is_empty() && !sharing.is_empty() {
-        // Two tests must not install the chart at once.
-        alone.push(sharing.remove(0));
-    }
-    let mut outcomes = one_at_a_time(cluster, &alone);
-    if marker().exists() {
-        outcomes.extend(two_at_a_time(cluster, &sharing));
-    } else {
-        outcomes.extend(one_at_a_time(cluster, &sharing));
-    }
-    summarize(&outcomes)
-}
-
-/// Exists while the chart is installed and no test has failed since, which may have changed it.
-fn marker() -> PathBuf {
-    target().join("images/chart-installed")
-}
-
-fn test(cluster: &Cluster, name: &str) -> Command {
-    let mut test = command(TEST);
-    test.env("BYZANTINE_CHART_MARKER", marker());
-    test.args(["--exact", "--include-ignored", "--nocapture", name]);
-    cluster.environment(&mut test);
-    test
-}
-
-fn one_at_a_time<'a>(cluster: &Cluster, names: &[&'a str]) -> Vec<Outcome<'a>> {
-    let _ = fs::remove_file(marker());
-    let run = |name: &&'a str| {
-        let (line, done) = timed(name, &mut test(cluster, name));
-        if !done {
-            let _ = fs::remove_file(marker());
-        }
-        (*name, line, done)
-    };
-    names.iter().map(run).collect()
-}
-
-fn two_at_a_time<'a>(cluster: &Cluster, names: &[&'a str]) -> Vec<Outcome<'a>> {
-    let waiting = Mutex::new(names.iter());
-    let work = || {
-        let next = || waiting.lock().expect("no holder panics").next();
-        let run = |name: &&'a str| {
-            let (printed, line, done) = timed_beside(name, &mut test(cluster, name));
-            println!("{printed}");
-            (*name, line, done)
-        };
-        std::iter::from_fn(next).map(run).collect::<Vec<_>>()
-    };
-    thread::scope(|scope| {
-        let other = scope.spawn(work);
-        [work(), other.join().expect("running a test does not panic")].concat()
-    })
-}
-
-fn summarize(outcomes: &[Outcome<'_>]) -> Done {
-    let summary: Vec<_> = outcomes.iter().map(|(_, line, _)| line.as_str()).collect();
-    let failed = outcomes.iter().filter(|(.., done)| !done);
-    let failed: Vec<_> = failed.map(|(name, ..)| *name).collect();
-    println!("\n{}", summary.join("\n"));
-    if failed.is_empty() {
+    if names.is_empty() {
         return Ok(());
     }
-    Err(format!(
-        "failed: {}\nTheir namespaces are left to look at.",
-        failed.join(", ")
-    ))
+    // The long tests print their measurements.
+    let shown = names.iter().all(|name| name.contains("_long_"));
+    let options = ["--exact", "--include-ignored"].into_iter();
+    let options = options.chain(shown.then_some("--nocapture"));
+    let options: Vec<_> = options.map(String::from).collect();
+    let (mut tests, scratch) = (suite::tests("stories", &options), Scratch::new("chart")?);
+    tests.env("BYZANTINE_CHART_MARKER", scratch.path().join("installed"));
+    let done = crate::command::run(cluster.environment(tests.args(names)));
+    done.map_err(|error| format!("{error} The namespaces of failed tests were not deleted."))
 }
 
 #[cfg(test)]

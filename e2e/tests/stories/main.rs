@@ -1,6 +1,6 @@
 //! Tests on a real cluster: `cargo xtask e2e` finds the cluster, gives it the images, and runs them.
 //! They share one operator, and each leaves nothing behind. A test has the cluster to itself unless
-//! it is listed in `SHARING` in `xtask/src/stories.rs`.
+//! `.config/nextest.toml` puts it in the group `cluster`.
 
 mod s10_not_blind;
 mod s11_unmodified;

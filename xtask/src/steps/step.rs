@@ -1,0 +1,92 @@
+//! The declaration of a step.
+
+use std::time::Duration;
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Step {
+    pub(super) name: &'static str,
+    /// A Bash command, run in the root of the workspace.
+    pub(super) line: &'static str,
+    pub(super) limit: Duration,
+    pub(super) lane: Lane,
+    /// Earlier steps that must pass first.
+    pub(super) needs: &'static [&'static str],
+}
+
+/// Lanes run concurrently. Each starts its ready steps in the order of the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lane {
+    /// One step at a time, because test suites choose their ports independently.
+    Main,
+    /// One more step, which starts no service on the host's ports.
+    Side,
+    /// Two steps that only compute, on the processor time that the other lanes leave unused.
+    Idle,
+}
+
+impl Lane {
+    pub(super) const fn width(self) -> usize {
+        match self {
+            Self::Main | Self::Side => 1,
+            Self::Idle => 2,
+        }
+    }
+}
+
+/// A step in the main lane, which fails if it takes longer than `minutes`.
+pub(crate) const fn step(name: &'static str, minutes: u64, line: &'static str) -> Step {
+    Step {
+        name,
+        line,
+        limit: Duration::from_mins(minutes),
+        lane: Lane::Main,
+        needs: &[],
+    }
+}
+
+impl Step {
+    pub(crate) const fn lane(self, lane: Lane) -> Self {
+        Self { lane, ..self }
+    }
+
+    pub(crate) const fn needs(self, needs: &'static [&'static str]) -> Self {
+        Self { needs, ..self }
+    }
+}
+
+/// The named steps and those that they need, or all if none is named. The error is an unknown name.
+pub(super) fn select<'a>(table: &[Step], names: &[&'a str]) -> Result<Vec<Step>, &'a str> {
+    let is_unknown = |name: &&&str| table.iter().all(|step| step.name != **name);
+    if let Some(name) = names.iter().find(is_unknown) {
+        return Err(name);
+    }
+    let mut wanted = names.to_vec();
+    for step in table.iter().rev() {
+        if wanted.contains(&step.name) {
+            wanted.extend(step.needs);
+        }
+    }
+    let is_wanted = |step: &Step| names.is_empty() || wanted.contains(&step.name);
+    Ok(table.iter().copied().filter(is_wanted).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_selection_includes_what_it_needs_and_refuses_unknown_names() {
+        let table = [
+            step("a", 1, ""),
+            step("b", 1, "").needs(&["a"]),
+            step("c", 1, ""),
+            step("d", 1, "").needs(&["b"]),
+        ];
+        let selected = |names: &[&'static str]| {
+            select(&table, names).map(|steps| steps.iter().map(|it| it.name).collect::<String>())
+        };
+        assert_eq!(selected(&["d"]).unwrap(), "abd");
+        assert_eq!(selected(&[]).unwrap(), "abcd");
+        assert_eq!(selected(&["c", "e"]), Err("e"));
+    }
+}
