@@ -1,4 +1,4 @@
-# Publishes a release for a tag such as v0.1.0: images and chart to the GitHub container registry,
+# Publishes a release for a tag such as v0.2.0: images and chart to the GitHub container registry,
 # and the release folder of each architecture to the repository's releases.
 name: Release
 
@@ -17,7 +17,11 @@ defaults:
     shell: bash
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yaml
+
   build:
+    needs: ci
     strategy:
       matrix:
         include:
@@ -49,7 +53,7 @@ jobs:
           tar --create --gzip --file "$folder.tar.gz" --directory target "$folder"
       - uses: actions/upload-artifact@v5
         with:
-          name: ${{ matrix.architecture }}
+          name: release-${{ matrix.architecture }}
           path: byzantine-*.tar.gz
           if-no-files-found: error
 
@@ -63,6 +67,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@v5
         with:
+          pattern: release-*
           merge-multiple: true
       - uses: azure/setup-helm@v4
       - name: Unpack and check the release folders

@@ -1,0 +1,57 @@
+# Runs .ci/run for every change. The nightly and release workflows call it too.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+    inputs:
+      nightly-step:
+        description: A step of `cargo xtask nightly` to run instead of CI
+        type: string
+        default: ""
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    # Naming the shell turns on pipefail.
+    shell: bash
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.nightly-step && 360 || 90 }}
+    env:
+      STEP: ${{ inputs.nightly-step }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Earlier releases are built from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: azure/setup-helm@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Free disk space
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      - name: Allow unprivileged user namespaces
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Start kind, with a route to its pods for Prometheus
+        if: ${{ !inputs.nightly-step || startsWith(inputs.nightly-step, 'e2e') }}
+        run: |
+          kind create cluster --wait 120s --config kind-config.yaml
+          node=$(docker inspect --format '{{.NetworkSettings.Networks.kind.IPAddress}}' byzantine-control-plane)
+          sudo ip route add 10.244.0.0/16 via "$node"
+      - name: Run the checks
+        env:
+          BYZANTINE_SUDO: "1"
+        run: .ci/run ${STEP:+nightly "$STEP"}
+      - uses: actions/upload-artifact@v5
+        if: ${{ !cancelled() }}
+        with:
+          name: logs-${{ inputs.nightly-step || 'ci' }}
+          path: target/logs
