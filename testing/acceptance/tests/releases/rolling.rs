@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 const IN_FLIGHT: usize = 4;
 
-/// Short enough for CI: no unusual requests, and no reconfiguration.
+/// The shortest upgrade: no unusual requests, and no reconfiguration.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_short_upgrade_loses_no_payment() {
     let mut upgrade = Upgrade::start(Launch::wallet_as_released(), released_wallet()).await;
@@ -254,6 +254,15 @@ impl Upgrade {
         self.service.ready(replica).await;
         let status = self.service.status(replica).await.unwrap();
         assert_eq!(status.behavior, released_behavior());
+        // It must continue from its own data: with that of its peers, all else would pass too.
+        let set_aside = self
+            .service
+            .replica_directory(replica)
+            .join("ledger/damaged");
+        let mut observed = status.observations.iter();
+        let damaged = observed.any(|it| it.kind == ObservationKind::DamagedJournal);
+        let restored = status.past.restored_sequence.is_some();
+        assert!(!set_aside.exists() && !damaged && !restored, "{status:#?}");
         load.more(10).await;
     }
 
