@@ -27,9 +27,13 @@ impl Stalled {
     async fn new(options: &[&str], call: Call) -> Self {
         let relayed = Relayed::start(Relayed::launch(options), Duration::ZERO).await;
         let (service, client) = (relayed.service(), relayed.service().client());
-        client.call(&post("/first"), 0).await;
+        let sequence = client.call(&post("/first"), 0).await.verified.leaf.sequence;
         let before = eventually("all have executed it in one view", async || {
-            let first = service.status(0).await?;
+            // The sequences in a status can lag behind its ordinal.
+            let first = service
+                .status(0)
+                .await
+                .filter(|it| it.executed_sequence >= sequence)?;
             for replica in service.replicas() {
                 let status = service.status(replica).await?;
                 let votes = status.view == first.view && !status.sits_out && !status.in_view_change;
