@@ -31,18 +31,13 @@ pub async fn round(service: &Service, round: usize, time: Duration) -> Vec<Durat
 async fn be_polite(service: &Service, round: usize, end: Instant) -> Vec<Duration> {
     let gateways = service.replicas().map(|replica| service.gateway(replica));
     let client = Client::new(gateways.collect(), service.policy()).at(POLITE);
-    let mut took = Vec::new();
-    while Instant::now() < end {
-        let (started, number) = (Instant::now(), took.len());
+    super::latencies(end, async |number| {
         let call = Call::post("/x", &number.into(), format!("polite-{round}-{number}"));
         let answer = client.once(&call, number % 4).await;
         let answer = answer.unwrap_or_else(|why| panic!("{call:?} at {number}: {why:?}"));
         assert_eq!(answer.leaf.status, 200);
-        took.push(started.elapsed());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    took.sort_unstable();
-    took
+    })
+    .await
 }
 
 async fn attack(service: &Service, round: usize, end: Instant) {

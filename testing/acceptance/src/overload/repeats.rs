@@ -35,14 +35,11 @@ pub async fn round(service: &Service) -> Vec<Duration> {
             }
         });
     }
-    let mut took = Vec::new();
-    while Instant::now() < end {
-        let started = Instant::now();
-        let call = Call::get("/", format!("polite-{}", took.len()));
+    let took = super::latencies(end, async |number| {
+        let call = Call::get("/", format!("polite-{number}"));
         assert_eq!(client.call(&call, 0).await.status(), 200);
-        took.push(started.elapsed());
-    }
+    })
+    .await;
     repeating.join_all().await;
-    took.sort_unstable();
     took
 }

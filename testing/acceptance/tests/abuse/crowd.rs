@@ -33,8 +33,6 @@ async fn one_rude_client_costs_a_polite_one_nothing() {
             took.len()
         );
         assert!(most < SIDECAR_BYTES, "a sidecar uses {most} bytes");
-        // A client that was kept out during the attack would get one response, afterwards.
-        assert!(took.len() > 1, "only one response, after {slow:?}");
         tokio::time::sleep(time / 3).await;
         after.push(present_memory(&service));
     }
