@@ -79,8 +79,10 @@ impl Target {
                 continue;
             };
             let line = format!("{target}; the last release has {}", old.measured);
-            match target.slowness.zip(old.slowness) {
-                Some((new, old)) if new <= NOISE * old => excused.push(line),
+            match target.slowness {
+                Some(new) if old.slowness.is_none_or(|old| new <= NOISE * old) => {
+                    excused.push(line);
+                }
                 _ => failed.push(line),
             }
         }
@@ -111,6 +113,7 @@ mod tests {
         };
         assert_eq!(excused(1.1, 2.0), Some(0));
         assert_eq!(excused(0.5, 0.52), Some(1));
+        assert_eq!(excused(0.5, -0.1), Some(1));
         for worse in [0.4, 0.0, -1.0, f64::NAN] {
             assert_eq!(excused(worse, 0.52), None, "{worse}");
         }
