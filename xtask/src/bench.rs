@@ -7,12 +7,13 @@ use crate::command::{command, run as run_command, target};
 use crate::{Done, options, releases};
 
 /// Each benchmark, and the Cargo profile that it measures.
-const PROFILES: [(&str, &str); 12] = [
+const PROFILES: [(&str, &str); 13] = [
     ("audit", "release"),
     ("bench", "dist"),
     ("compare", "release"),
     ("determinism", "release"),
     ("endurance", "dist"),
+    ("failover", "dist"),
     ("fairness", "release"),
     ("ingress", "release"),
     ("large-bodies", "release"),

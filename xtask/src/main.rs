@@ -52,6 +52,7 @@ Usage: cargo xtask TASK
   signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
   tentative [OPTIONS]            benchmark: latency with and without tentative execution
   determinism [OPTIONS]          benchmark: latency with the agreed clock and with the app's own
+  failover [OPTIONS]             benchmark: how long clients wait when the primary is killed
   fairness [OPTIONS]             benchmark: one client's latency while others overload the service
   compare [OPTIONS] [OLD_BYZ]    benchmark: latency and throughput of two builds
                                  (all take --programs DIR: use the programs from there, and

@@ -40,6 +40,7 @@ const STEPS: &[Step] = &[
     step("determinism", 60, "cargo xtask determinism --against-release"),
     step("clock", 30, "cargo test --locked --workspace --test programs -- --ignored \
         --nocapture a_look_at_the_clock"),
+    step("failover", 90, "cargo xtask failover --against-release"),
     step("fairness", 60, "cargo xtask fairness --against-release"),
     step("directory-kills", 90, "BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills"),
     step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),

@@ -18,6 +18,7 @@ pub mod comeback;
 pub mod console;
 pub mod eventually;
 pub mod exchange;
+pub mod failover;
 pub mod go_servers;
 pub mod group;
 pub mod hostile;

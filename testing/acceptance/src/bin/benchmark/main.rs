@@ -5,6 +5,7 @@ mod bench;
 mod compare;
 mod determinism;
 mod endurance;
+mod failover;
 mod fairness;
 mod ingress;
 mod large_bodies;
@@ -49,6 +50,7 @@ enum Benchmark {
     Compare(compare::Arguments),
     Determinism(determinism::Arguments),
     Endurance(endurance::Arguments),
+    Failover(failover::Arguments),
     Fairness(fairness::Arguments),
     Ingress(ingress::Arguments),
     LargeBodies(large_bodies::Arguments),
@@ -87,6 +89,7 @@ impl Run {
             Benchmark::Compare(it) => compare::run(it, self.baseline.as_deref()).await,
             Benchmark::Determinism(it) => determinism::run(it).await,
             Benchmark::Endurance(it) => endurance::run(it).await,
+            Benchmark::Failover(it) => failover::run(it).await,
             Benchmark::Fairness(it) => fairness::run(it).await,
             Benchmark::Ingress(it) => ingress::run(it).await,
             Benchmark::LargeBodies(it) => large_bodies::run(it).await,
