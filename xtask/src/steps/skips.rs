@@ -36,7 +36,7 @@ impl Skips {
         let is_switch = |name: &String| SWITCHES.iter().any(|start| name.starts_with(start));
         let switches = variables.into_iter().filter(is_switch);
         Self {
-            allowed: allowed.to_owned(),
+            allowed: allowed.trim_start_matches('\u{feff}').replace('\r', "\n"),
             steps: steps.to_owned(),
             switches: switches.map(|name| &*name.leak()).collect(),
         }
@@ -44,7 +44,7 @@ impl Skips {
 
     /// The verdict on a step that is to be skipped.
     pub(super) fn of_step(&self, name: &str) -> Option<Verdict> {
-        let is_skipped = self.steps.split(',').any(|one| one.trim() == name);
+        let is_skipped = self.steps.split([',', ' ']).any(|one| one.trim() == name);
         is_skipped.then(|| self.verdict(name))
     }
 
@@ -58,7 +58,7 @@ impl Skips {
         let mut entries = self.allowed.lines().filter_map(|it| it.split_once(':'));
         match entries.find(|(listed, reason)| listed.trim() == name && !reason.trim().is_empty()) {
             Some((_, reason)) => Verdict::Skipped(reason.trim().to_owned()),
-            None => Verdict::Failed(format!("skipped, but {LIST} gives no reason for that")),
+            None => Verdict::Failed(format!("skipped, but {LIST} has no line `{name}: REASON`")),
         }
     }
 }
@@ -69,7 +69,11 @@ mod tests {
 
     #[test]
     fn only_a_listed_skip_with_a_reason_is_allowed() {
-        let skips = Skips::new("a: offline\r\nb: \n# c: no\ne: unused", ",a,b,c,d", []);
+        let skips = Skips::new(
+            "\u{feff}a: offline\rb: \n# c: no\ne: unused",
+            ",a,b,c,d",
+            [],
+        );
         assert_eq!(skips.of_step("a"), Some(Verdict::Skipped("offline".into())));
         for name in ["b", "c", "d"] {
             assert!(matches!(skips.of_step(name), Some(Verdict::Failed(_))));
