@@ -38,6 +38,8 @@ impl Ran {
 pub fn run(program: &str, arguments: &[&str], input: &str) -> Ran {
     let mut command = Command::new(program);
     command.args(arguments).env("NO_COLOR", "1");
+    // The tests start kubectl thousands of times, and garbage collection is a third of each start.
+    command.envs([("GOGC", "off"), ("GOMEMLIMIT", "512MiB")]);
     command.stdin(Stdio::piped());
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let line = format!("{program} {}", arguments.join(" "));

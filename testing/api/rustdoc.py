@@ -39,7 +39,7 @@ def document_workspace(root: Path) -> list[Json]:
     common = ["--locked", f"--manifest-path={root / 'Cargo.toml'}"]
     # With the examples, dependencies get the same features as with `--all-targets`. The arguments
     # after `--` must equal those in CI, or Clippy starts over.
-    clippy = ["cargo", "clippy", *common, f"--target-dir={root / 'target/lints'}", "--workspace"]
+    clippy = ["cargo", "clippy", *common, "--workspace"]
     clippy += ["--lib", "--examples", "--message-format=json-render-diagnostics"]
     lines = _output([*clippy, "--", "--deny", "warnings"], {}).splitlines()
     messages = [json.loads(line) for line in lines]

@@ -17,21 +17,10 @@ const INSTALLED: &[&str] = &["test-programs", "installation"];
 #[rustfmt::skip]
 const STEPS: &[Step] = &[
     step("programs", 25, "cargo build --locked --workspace --bins --examples").lane(Side),
-    step("test-programs", 25, "cargo test --locked --workspace --no-run --tests \
-        --test acceptance --test abuse --test stories --test fixtures")
-        .lane(Side).needs(&["programs"]),
+    step("test-programs", 25, "cargo test --locked --workspace --no-run --tests && \
+        cargo test --locked --workspace --no-run --test acceptance --test abuse --test stories \
+        --test fixtures").lane(Side).needs(&["programs"]),
     step("e2e", 55, "cargo xtask e2e").lane(Side).needs(BUILT),
-
-    step("simulations", 70, "{sim} ci --schedules 10000 --jobs 2 --minutes 75 --from {seed}")
-        .lane(Idle).needs(&["installation"]),
-    step("lints", 70, "{clippy} --workspace --all-targets -- --deny warnings").lane(Idle),
-    step("lints-long-tests", 40, "{clippy} --workspace --test acceptance --test abuse \
-        --test stories --test fixtures --test releases -- --deny warnings")
-        .lane(Idle).needs(&["lints"]),
-    // `cargo xtask` would hold the lock of `target/debug` at the lowest priority.
-    step("api", 50, "{target}/debug/xtask api").lane(Idle).needs(&["lints"]),
-    step("windows", 50, "{clippy} --package byz --target x86_64-pc-windows-gnu -- --deny warnings")
-        .lane(Idle),
 
     step("format", 5, "cargo fmt --all --check"),
     step("packages", 5, "cargo package --locked --no-verify --allow-dirty --workspace {shipped}"),
@@ -45,6 +34,18 @@ const STEPS: &[Step] = &[
     step("bank-page", 15, "sh examples/bank/page/check").needs(&["programs"]),
     step("python-client", 20, "bash clients/python/check").needs(&["programs"]),
     step("installation", 35, "cargo install --locked --path cli"),
+    // With `byz` selected, the build reuses what the installation has compiled.
+    step("simulations", 60, "cargo build --locked --release --package byz \
+        --package byzantine-simulator --bin sim && \
+        {target}/release/sim ci --schedules 10000 --jobs 2 --minutes 50 --from {seed}")
+        .lane(Idle).needs(&["installation"]),
+    // Clippy reuses the macros and the C libraries of the debug build.
+    step("lints", 20, "cargo clippy --locked --workspace --all-targets -- --deny warnings && \
+        cargo clippy --locked --workspace --test acceptance --test abuse --test stories \
+        --test fixtures --test releases -- --deny warnings"),
+    step("api", 15, "cargo xtask api"),
+    step("windows", 15, "cargo clippy --locked --package byz --target x86_64-pc-windows-gnu -- \
+        --deny warnings"),
     step("check", 5, "cargo xtask check").needs(BUILT),
     step("tests", 25, "cargo test").needs(BUILT),
     step("preload-musl", 5, "cargo test --locked --workspace --test preload -- --ignored musl::")

@@ -15,12 +15,9 @@ use crate::command::{command, output, target};
 use skips::Skips;
 pub(crate) use step::{Lane, Step, step};
 
-/// The simulator at its fastest. With `byz` selected, it reuses what `cargo install` has compiled.
-const SIM: &str = "cargo build --locked --release --package byz --package byzantine-simulator \
-     --features byzantine-simulator/jemalloc --bin sim && {target}/release/sim";
-
-/// Cargo locks its target directory, so the lints have their own.
-const CLIPPY: &str = "cargo clippy --locked --target-dir target/lints";
+/// The simulator at its fastest. Building jemalloc pays off only in long runs.
+const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
+     --features jemalloc --";
 
 /// Leaves the crates of the workspace that are shipped.
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
@@ -29,6 +26,13 @@ const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart 
 
 /// Runs or lists the steps that `arguments` name, or all steps.
 pub(crate) fn run(task: &str, table: &[Step], arguments: &[String]) -> Done {
+    if arguments.iter().any(|it| it == "--help" || it == "-h") {
+        println!(
+            "Usage: cargo xtask {task} [--list] [STEP...]\n\nRuns or lists the named steps and those \
+             that they need, or all steps. See docs/internals/ci.md."
+        );
+        return Ok(());
+    }
     let (list, names): (Vec<_>, Vec<_>) = arguments
         .iter()
         .map(String::as_str)
@@ -39,7 +43,6 @@ pub(crate) fn run(task: &str, table: &[Step], arguments: &[String]) -> Done {
     let seed = seed()?;
     let expand = |line: &str| {
         line.replace("{sim}", SIM)
-            .replace("{clippy}", CLIPPY)
             .replace("{shipped}", SHIPPED)
             .replace("{seed}", &seed)
             .replace("{target}", "\"${CARGO_TARGET_DIR:-target}\"")
@@ -66,7 +69,7 @@ pub(crate) fn run(task: &str, table: &[Step], arguments: &[String]) -> Done {
         return Ok(());
     }
     Err(format!(
-        "failed: {}\nTo repeat a step, run `cargo xtask {task} NAME`.",
+        "failed: {}\nTo repeat a step, run `cargo xtask {task} STEP`. `.ci/run` installs the tools.",
         failed.join(", ")
     ))
 }

@@ -70,8 +70,7 @@ fn blocked(step: &Step, ended: &[Outcome]) -> Option<Verdict> {
 
 fn may_start(step: &Step, running: &[Process], ended: &[Outcome]) -> bool {
     let has_ended = |name: &&str| ended.iter().any(|it| it.name == *name);
-    let in_lane = running.iter().filter(|it| it.lane() == step.lane);
-    step.needs.iter().all(has_ended) && in_lane.count() < step.lane.width()
+    step.needs.iter().all(has_ended) && running.iter().all(|it| it.lane() != step.lane)
 }
 
 #[cfg(test)]

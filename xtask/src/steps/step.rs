@@ -13,24 +13,15 @@ pub(crate) struct Step {
     pub(super) needs: &'static [&'static str],
 }
 
-/// Lanes run concurrently. Each starts its ready steps in the order of the table.
+/// Lanes run concurrently. Each runs its ready steps one at a time, in the order of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lane {
-    /// One step at a time, because test suites choose their ports independently.
+    /// All tests on the host: those of the clients and of the sidecar reserve no ports.
     Main,
-    /// One more step, which starts no service on the host's ports.
+    /// A step that starts no service on the host's ports.
     Side,
-    /// Two steps that only compute, on the processor time that the other lanes leave unused.
+    /// A step that only computes, on the processor time that the other lanes leave unused.
     Idle,
-}
-
-impl Lane {
-    pub(super) const fn width(self) -> usize {
-        match self {
-            Self::Main | Self::Side => 1,
-            Self::Idle => 2,
-        }
-    }
 }
 
 /// A step in the main lane, which fails if it takes longer than `minutes`.
