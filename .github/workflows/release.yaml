@@ -20,8 +20,13 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yaml
 
+  upgrades:
+    uses: ./.github/workflows/ci.yaml
+    with:
+      nightly-step: releases
+
   build:
-    needs: ci
+    needs: [ci, upgrades]
     strategy:
       matrix:
         include:
