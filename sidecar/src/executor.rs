@@ -10,6 +10,7 @@
 mod app_state;
 mod caller;
 mod client;
+mod data_marks;
 pub mod determinism;
 mod failure;
 mod health;
@@ -62,6 +63,7 @@ use crate::switch::Roles;
 
 use caller::{CallResult, Caller, CallerParts};
 use client::AppClient;
+use data_marks::DataMarks;
 use determinism::Inputs;
 use failure::CallFailure;
 use health::Health;
@@ -157,6 +159,7 @@ impl Executor {
         };
         let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
+        let marks = DataMarks::open(&parts.left_out.with_file_name("."), parts.app.state.kind);
         let replayer = Replayer::new(
             Arc::clone(&parts.history),
             (Arc::clone(&parts.blobs), Arc::clone(&parts.snapshots)),
@@ -185,7 +188,7 @@ impl Executor {
             port: parts.port,
             reads: ReadQueue::default(),
             app,
-            recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots), idle),
+            recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots), idle, marks),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 parts.room,

@@ -5,6 +5,7 @@
 //! nothing that it cannot check: entries by certificates, chunks by digests, and a snapshot's
 //! digest because f+1 replicas offer it, or a certified leaf names the state.
 
+mod certifying;
 mod directory;
 mod fetching;
 mod following;
@@ -23,6 +24,7 @@ use tokio::time::MissedTickBehavior;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::{Manifest, Snapshots};
+use certifying::Poll;
 use directory::{Exchange, Outbox};
 use fetching::Fetching;
 use following::Following;
@@ -77,6 +79,7 @@ pub struct Transfer {
     /// What each peer offers.
     offers: BTreeMap<ReplicaId, Vec<Manifest>>,
     following: Option<Following>,
+    poll: Option<Poll>,
     fetching: Fetching,
     /// Takes the place of `fetching` for a `Directory` app.
     directory: Option<Exchange>,
@@ -106,6 +109,7 @@ impl Transfer {
             bodies: BTreeMap::new(),
             offers: BTreeMap::new(),
             following: None,
+            poll: None,
             fetching: Fetching::default(),
         };
         (transfer, deliver, received)
@@ -137,6 +141,7 @@ impl Transfer {
                     if self.directory.is_some() {
                         self.exchange(|exchange| exchange.tick(Instant::now())).await?;
                     } else {
+                        self.check_certifying().await?;
                         self.check_fetching().await?;
                     }
                 }
@@ -222,11 +227,16 @@ impl Transfer {
         }
     }
 
+    async fn ask_for_offers(&self) -> Result<(), Ended> {
+        for peer in &self.others {
+            self.send(*peer, Message::AskSnapshots).await?;
+        }
+        Ok(())
+    }
+
     async fn offer(&self, to: ReplicaId) -> Result<(), Ended> {
-        let stored = self.parts.snapshots.newest_first().into_iter();
-        // What is still to be shown is nobody's to offer.
-        let offered = stored.filter(|stored| stored.expected.is_none());
-        let manifests = offered.map(|stored| stored.manifest).collect();
+        let mut manifests = self.parts.snapshots.offered();
+        manifests.truncate(MAX_OFFERS);
         self.send(to, Message::Snapshots(manifests)).await
     }
 

@@ -7,6 +7,7 @@
 
 mod directory;
 mod reading;
+mod restoring;
 mod resuming;
 mod version;
 
@@ -18,6 +19,7 @@ use byzantine_consensus::Sequence;
 
 use super::app_state::AppState;
 use super::caller::Caller;
+use super::data_marks::DataMarks;
 use super::failure::{CallFailure, Setback};
 use super::health::Health;
 use super::idle_record::IdleRecord;
@@ -26,7 +28,6 @@ use super::probe::LONGEST_PAUSE;
 use super::rebuild_backoff::RebuildBackoff;
 use super::replay::{Replay, Replayer};
 use super::restart_points::RestartPoints;
-use super::snapshot_restore::restore;
 use crate::config::{ReplayCheck, StateKind};
 use crate::error::LedgerError;
 use crate::storage::snapshots::Snapshots;
@@ -64,8 +65,10 @@ pub(super) struct Recovery {
     /// A divergence before this batch concerned an earlier instance of the app.
     rebuilt_from: Sequence,
     health_checked: Instant,
-    /// A durable app that has executed this call has a wrong state on its disk.
-    diverged_at: Option<u64>,
+    marks: DataMarks,
+    /// After a divergence, a snapshot is used only if bodies are pruned: even a certified one lacks
+    /// whatever every replica's app omits from it.
+    prefers_replay: bool,
     /// Why a replay last stopped at a differing write.
     mismatch: Option<String>,
     /// Whether the next `Memory` instance that is found must be restarted before its use.
@@ -78,6 +81,7 @@ impl Recovery {
         replayer: Replayer,
         snapshots: Arc<Snapshots>,
         idle: IdleRecord,
+        marks: DataMarks,
     ) -> Self {
         Self {
             state: AppState::Unknown,
@@ -92,7 +96,8 @@ impl Recovery {
             starting: true,
             rebuilt_from: Sequence(0),
             health_checked: Instant::now(),
-            diverged_at: None,
+            marks,
+            prefers_replay: false,
             mismatch: None,
             distrusts_instance: false,
         }
@@ -331,6 +336,7 @@ impl Recovery {
         }
         tracing::info!("rebuilding a new app instance");
         app.instances().mark_used(&instance);
+        self.marks.end_restore();
         self.rebuilt_from = self.executing;
         self.replayer.start_over(&mut self.health);
         self.state.set_applied(instance.clone(), 0);
@@ -349,7 +355,14 @@ impl Recovery {
         if let Some(detail) = self.replayer.stored_mismatch(applied) {
             return self.halt(instance, detail);
         }
-        match self.diverged_at {
+        if self.marks.diverged_at().is_some() {
+            // The process that wrote the mark may have got no further.
+            self.distrust_snapshots();
+        }
+        if applied == 0 {
+            self.marks.note_empty();
+        }
+        match self.marks.diverged_at() {
             Some(ordinal) if applied >= ordinal => {
                 let detail = format!(
                     "The app's data has differed from the other replicas' since call \
@@ -364,7 +377,7 @@ impl Recovery {
                 });
             }
             _ => {
-                self.diverged_at = None;
+                self.marks.clear_diverged();
                 self.state.set_applied(instance.clone(), applied);
                 self.rebuild(app, &instance, end).await;
             }
@@ -374,19 +387,23 @@ impl Recovery {
     /// Restores a snapshot, if one is ahead of the app, and replays what came after.
     async fn rebuild(&mut self, app: &mut Caller, instance: &Instance, end: u64) {
         if let Some(floor) = self.unmet_floor(app) {
-            self.restore_floor(app, instance, floor).await;
-        } else {
-            restore(
-                &self.snapshots,
-                (app, instance),
-                &mut self.state,
-                &self.health,
-            )
-            .await;
+            self.await_snapshot(app, instance, floor.sequence, floor.ordinal)
+                .await;
+        } else if let Some(applied) = self.applied().filter(|_| !self.prefers_replay) {
+            self.restore(app, instance, applied.saturating_add(1)).await;
+        }
+        if self.marks.is_restoring() {
+            self.await_snapshot(app, instance, Sequence(0), 0).await;
         }
         if let Some(applied) = self.applied() {
             self.replay(app, instance, applied + 1, end).await;
         }
+        self.prefers_replay &= self.applied().is_none();
+    }
+
+    fn distrust_snapshots(&mut self) {
+        self.snapshots.distrust();
+        self.prefers_replay = true;
     }
 
     /// Replays the calls `first..end`, and handles a failure.
@@ -426,47 +443,18 @@ impl Recovery {
             return;
         }
         match setback {
-            Setback::History(LedgerError::Pruned { first, .. }) => match self.restart_points {
-                Some(_) => self.await_directory_snapshot(Sequence(first)).await,
-                None => self.await_snapshot(app, instance, Sequence(first)).await,
-            },
+            Setback::History(LedgerError::Pruned { first, .. })
+                if self.restart_points.is_some() =>
+            {
+                self.await_directory_snapshot(Sequence(first)).await;
+            }
+            Setback::History(LedgerError::Pruned { first, .. }) => {
+                let next = self.applied().map_or(0, |applied| applied + 1);
+                let wanted = Sequence(first.saturating_sub(1));
+                self.await_snapshot(app, instance, wanted, next).await;
+            }
             Setback::Mismatch(detail) => self.halt(instance.clone(), detail),
             setback => self.replay_failed(app, instance.clone(), &setback).await,
-        }
-    }
-
-    /// The calls before `first` were pruned. Waits for a snapshot from another replica, or for
-    /// another instance of the app.
-    async fn await_snapshot(&mut self, app: &Caller, instance: &Instance, first: Sequence) {
-        let mut changes = self.snapshots.changes();
-        let detail = if app.snapshot_path().is_some() {
-            "Waiting for a snapshot from the other replicas."
-        } else {
-            "Earlier calls were pruned, and without app.state.snapshotPath there is nothing \
-             else to rebuild the app from. Give this replica a copy of another replica's app \
-             data."
-        };
-        while let Some(applied) = self.applied() {
-            changes.mark_unchanged();
-            restore(
-                &self.snapshots,
-                (app, instance),
-                &mut self.state,
-                &self.health,
-            )
-            .await;
-            if self.applied().is_some_and(|now| now > applied) {
-                self.snapshots.satisfied();
-                return;
-            }
-            if app.instances().current().as_ref() != Some(instance) {
-                self.state = AppState::Unknown;
-                return;
-            }
-            self.health.rebuilding(detail);
-            self.snapshots.want(Sequence(first.0.saturating_sub(1)));
-            // A timeout only leads to another round.
-            let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
         }
     }
 
@@ -531,8 +519,9 @@ impl Recovery {
             (StateKind::Memory, AppState::Current { instance, .. })
                 if sequence >= self.rebuilt_from =>
             {
-                self.snapshots.give_up();
-                self.request_restart(app, instance.clone(), OUTVOTED_IN_MEMORY);
+                let instance = instance.clone();
+                self.distrust_snapshots();
+                self.request_restart(app, instance, OUTVOTED_IN_MEMORY);
             }
             (StateKind::Directory, AppState::Current { instance, .. })
                 if sequence >= self.rebuilt_from =>
@@ -540,10 +529,9 @@ impl Recovery {
                 self.directory_diverged(app, instance.clone()).await;
             }
             (StateKind::Durable, _) => {
-                self.snapshots.give_up();
                 let ordinal = self.replayer.first_ordinal(sequence).await;
-                let first = self.diverged_at.map_or(ordinal, |first| first.min(ordinal));
-                self.diverged_at = Some(first);
+                self.marks.set_diverged(ordinal);
+                self.distrust_snapshots();
                 self.state = AppState::Unknown;
             }
             _ => {}

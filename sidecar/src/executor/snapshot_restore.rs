@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use byzantine_proof::Digest;
 
-use super::app_state::AppState;
 use super::caller::Caller;
-use super::health::Health;
 use super::instance::Instance;
 use super::snapshot_io::BulkFailure;
 use crate::config::StateKind;
@@ -14,63 +12,30 @@ use crate::runtime::tasks::beside;
 use crate::storage::snapshots::{Snapshots, Stored};
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
-const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
+pub(super) const LOG_TARGET: &str = "byzantine_sidecar::executor::snapshotting";
 
 /// Why a snapshot was not restored.
 pub(super) struct Failure {
     pub(super) why: String,
-    /// Whether another attempt would fail too.
-    pub(super) permanent: bool,
+    pub(super) cause: Cause,
 }
 
-impl Failure {
-    const fn permanent(why: String) -> Self {
-        Self {
-            why,
-            permanent: true,
-        }
-    }
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The app got nothing.
+    Unreadable,
+    /// The app responded with an error status.
+    Refused,
+    /// The app accepted the snapshot, and then reported another state.
+    Mismatch,
+    /// The app may hold part of it, or have exited.
+    Interrupted,
 }
 
-/// Restores the newest usable snapshot that is ahead of the app, if there is one.
-pub(super) async fn restore(
-    snapshots: &Arc<Snapshots>,
-    (app, instance): (&Caller, &Instance),
-    state: &mut AppState,
-    health: &Health,
-) {
-    if let Some(applied) = state.applied() {
-        restore_from(snapshots, (app, instance, applied + 1), state, health).await;
+impl Cause {
+    const fn because(self, why: String) -> Failure {
+        Failure { why, cause: self }
     }
-}
-
-/// Restores the newest usable snapshot that has the call `ordinal`, and returns whether it did.
-pub(super) async fn restore_from(
-    snapshots: &Arc<Snapshots>,
-    (app, instance, ordinal): (&Caller, &Instance, u64),
-    state: &mut AppState,
-    health: &Health,
-) -> bool {
-    for stored in snapshots.newest_first() {
-        if stored.manifest.ordinal < ordinal || app.snapshot_path().is_none() {
-            break;
-        }
-        health.rebuilding("Restoring a snapshot.");
-        let Err(Failure { why, permanent }) = upload(snapshots, &stored, app, instance).await
-        else {
-            state.set_applied(instance.clone(), stored.manifest.ordinal);
-            return true;
-        };
-        let sequence = stored.manifest.sequence.0;
-        tracing::warn!(target: LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
-        if !permanent {
-            // The app may hold half of it.
-            *state = AppState::Unknown;
-            break;
-        }
-        snapshots.discard(&stored, &why);
-    }
-    false
 }
 
 /// Gives the app a snapshot, and checks what it reports afterwards.
@@ -83,15 +48,15 @@ pub(super) async fn upload(
     let (manifest, path) = (&stored.manifest, app.snapshot_path().unwrap_or_default());
     let (shared, wanted) = (Arc::clone(snapshots), manifest.clone());
     let file = beside(move || shared.checked(&wanted)).await;
-    let file = file.map_err(|error| Failure::permanent(error.to_string()))?;
+    let file = file.map_err(|error| Cause::Unreadable.because(error.to_string()))?;
     let (body, to) = ((file, manifest.bytes), (app.instances(), instance));
     let uploaded = app.client().upload(path, body, to).await;
-    let state = uploaded.map_err(|failure| Failure {
-        permanent: matches!(failure, BulkFailure::Refused { .. }),
-        why: failure.to_string(),
+    let state = uploaded.map_err(|failure| match failure {
+        BulkFailure::Refused { .. } => Cause::Refused.because(failure.to_string()),
+        _ => Cause::Interrupted.because(failure.to_string()),
     })?;
     if let Some(expected) = stored.expected.filter(|_| stored.expected != state) {
-        return Err(Failure::permanent(mismatch(expected, state)));
+        return Err(Cause::Mismatch.because(mismatch(expected, state)));
     }
     check_applied(app, manifest.ordinal).await?;
     if let Err(error) = snapshots.confirm(stored) {
@@ -108,14 +73,12 @@ async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
     if app.kind() != StateKind::Durable {
         return Ok(());
     }
-    let applied = app.prober().ask_applied().await.map_err(|why| Failure {
-        why,
-        permanent: false,
-    })?;
+    let applied = app.prober().ask_applied().await;
+    let applied = applied.map_err(|why| Cause::Interrupted.because(why))?;
     if applied == ordinal {
         return Ok(());
     }
-    Err(Failure::permanent(format!(
+    Err(Cause::Mismatch.because(format!(
         "the app restored a snapshot taken after call {ordinal}, but reports that it has \
          applied call {applied}"
     )))

@@ -2,15 +2,17 @@
 //! taken over from others.
 //!
 //! A snapshot is there once its manifest is, which is written last; both are synced before they
-//! get their names. What is here is acceptable: own ones until the app is found to have diverged,
-//! others' because f+1 replicas offered the same bytes, or because a leaf names the state.
+//! get their names. Only a newer snapshot displaces one: whatever goes wrong here may go wrong on
+//! every replica at once, so no failure relies on the others' copies.
 
+mod catalog;
 mod floor;
 mod manifest;
 mod part;
+mod trust;
 mod writer;
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,7 +25,9 @@ use tokio::sync::watch;
 use super::directory_snapshots::DirectorySnapshots;
 use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
+use catalog::{Catalog, Trust};
 
+pub(crate) use catalog::Defect;
 pub(crate) use floor::Floor;
 pub use manifest::{CHUNK_BYTES, MAX_SNAPSHOT_BYTES, Manifest};
 pub use part::Part;
@@ -31,8 +35,24 @@ pub use writer::SnapshotWriter;
 
 pub use crate::error::SnapshotError;
 
-/// How many are kept: while a peer takes one over, the next one must not replace it.
-const KEPT: usize = 2;
+/// The extensions of a snapshot's files: its bytes, and its manifest.
+const DATA: &str = "snapshot";
+const MANIFEST: &str = "manifest";
+
+/// A copy of the manifest, once a quorum has the snapshot.
+const CERTIFIED: &str = "certified";
+
+/// The manifest of a doubtful snapshot is renamed to this.
+const DOUBTFUL: &str = "doubtful";
+
+/// The files of a snapshot in the order of their removal: without a manifest, the bytes are none.
+const FILES: [&str; 4] = [CERTIFIED, MANIFEST, DOUBTFUL, DATA];
+
+/// A snapshot that is being fetched.
+const PART: &str = "part";
+
+/// The name of the candidate's file.
+const CANDIDATE: &str = "candidate";
 
 /// A whole snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,26 +89,13 @@ pub struct Snapshots {
 
 #[derive(Default)]
 struct State {
-    stored: BTreeMap<Sequence, Stored>,
+    catalog: Catalog,
+    /// A single peer's snapshot, which the app has yet to verify. It displaces no other, and is
+    /// fetched again after a restart.
+    candidate: Option<Stored>,
     /// Counts how often all were given up, so that one that is being written then is not kept.
     generation: u64,
-    /// Its snapshot is kept in addition to the newest ones.
-    floor: Option<Floor>,
     report: SnapshotReport,
-}
-
-impl State {
-    /// The sequences of the snapshots that may be dropped, ascending.
-    fn unpinned(&self) -> Vec<Sequence> {
-        let pinned = self.floor.map(|floor| floor.sequence);
-        let all = self.stored.keys().copied();
-        all.filter(|sequence| Some(*sequence) != pinned).collect()
-    }
-
-    fn admits(&self, manifest: &Manifest) -> bool {
-        self.floor
-            .is_none_or(|floor| floor.admits(manifest.sequence, manifest.digest()))
-    }
 }
 
 impl Snapshots {
@@ -119,23 +126,31 @@ impl Snapshots {
     }
 
     fn read(&self) -> Result<(), SnapshotError> {
-        let entries = fs::read_dir(&self.directory).map_err(failed(&self.directory))?;
-        let mut found = BTreeMap::new();
-        for entry in entries.flatten() {
-            let path = entry.path();
-            if path.extension().is_some_and(|name| name == "manifest") {
-                let manifest = Manifest::read(&path);
-                let whole = manifest.filter(|it| self.data_length(it) == Some(it.bytes));
-                if let Some(manifest) = whole {
-                    let expected = None;
-                    found.insert(manifest.sequence, Stored { manifest, expected });
-                }
-            }
+        let (mut state, mut all_read) = (lock(&self.state), true);
+        for entry in fs::read_dir(&self.directory).map_err(failed(&self.directory))? {
+            let path = entry.map_err(failed(&self.directory))?.path();
+            let doubtful = match path.extension().and_then(|name| name.to_str()) {
+                Some(MANIFEST) => false,
+                Some(DOUBTFUL) if !path.with_extension(MANIFEST).exists() => true,
+                _ => continue,
+            };
+            let whole = Manifest::read(&path).filter(|it| self.data_length(it) == Some(it.bytes));
+            let Some(manifest) = whole else {
+                tracing::warn!(path = %path.display(), "cannot read a snapshot; check the disk");
+                all_read = false;
+                continue;
+            };
+            let trust = if doubtful {
+                Trust::Doubtful
+            } else {
+                self.recorded_trust(&manifest)
+            };
+            state.catalog.insert(manifest, trust);
         }
-        let mut state = lock(&self.state);
-        state.report.newest = newest(&found);
-        state.stored = found;
-        self.remove_strangers(&state);
+        // An error may pass, so those files stay until there is a new snapshot.
+        if all_read {
+            self.remove_strangers(&state);
+        }
         Ok(())
     }
 
@@ -146,23 +161,30 @@ impl Snapshots {
 
     /// Takes away what belongs to no snapshot that is kept; parts of others' stay, to go on with.
     fn remove_strangers(&self, state: &State) {
+        let sequences = state.catalog.all().map(|it| it.manifest.sequence);
+        let known = sequences.flat_map(|sequence| FILES.map(|it| self.file(sequence, it)));
+        let known: Vec<PathBuf> = known.collect();
+        self.remove_files(|path| !known.contains(path) && !is_part(path));
+    }
+
+    fn remove_files(&self, unwanted: impl Fn(&PathBuf) -> bool) {
         let entries = fs::read_dir(&self.directory).into_iter().flatten();
-        for path in entries.flatten().map(|entry| entry.path()) {
-            let known = state
-                .stored
-                .keys()
-                .any(|sequence| path == self.data(*sequence) || path == self.names(*sequence));
-            let part = path.extension().is_some_and(|name| name == "part");
-            if !known && !part {
-                // It is tried again with the next one.
-                let _ = fs::remove_file(path);
-            }
+        for path in entries.flatten().map(|entry| entry.path()).filter(unwanted) {
+            // It is tried again with the next one.
+            let _ = fs::remove_file(path);
         }
     }
 
-    /// All, the newest first.
+    /// All that may be given to the app, the newest first.
     pub fn newest_first(&self) -> Vec<Stored> {
-        lock(&self.state).stored.values().rev().cloned().collect()
+        let state = lock(&self.state);
+        let usable = state.catalog.usable().map(|it| Stored {
+            manifest: it.manifest.clone(),
+            expected: None,
+        });
+        let mut all: Vec<Stored> = usable.chain(state.candidate.clone()).collect();
+        all.sort_by_key(|it| Reverse(it.manifest.sequence));
+        all
     }
 
     /// The sequence up to which no replay needs bodies: that of the older one of two. The newer one
@@ -171,10 +193,7 @@ impl Snapshots {
         if let Some(directories) = &self.directories {
             return directories.covered();
         }
-        let state = lock(&self.state);
-        let shown = state.stored.values().filter(|it| it.expected.is_none());
-        let covered = shown.rev().nth(KEPT - 1);
-        covered.map(|stored| stored.manifest.sequence)
+        lock(&self.state).catalog.covered()
     }
 
     /// The sequence of the newest one that is shown to be right.
@@ -182,10 +201,7 @@ impl Snapshots {
         if let Some(directories) = &self.directories {
             return directories.certified();
         }
-        let state = lock(&self.state);
-        let mut shown = state.stored.values().rev();
-        let newest = shown.find(|stored| stored.expected.is_none());
-        newest.map(|stored| stored.manifest.sequence)
+        lock(&self.state).catalog.reliable().next()
     }
 
     /// Begins one.
@@ -200,27 +216,43 @@ impl Snapshots {
 
     /// Keeps one whose data lie, synced, in `data`, unless all were given up since it was begun.
     fn keep(&self, data: &Path, stored: Stored, generation: u64) -> Result<(), SnapshotError> {
-        let sequence = stored.manifest.sequence;
         let mut state = lock(&self.state);
-        if state.generation != generation || !state.admits(&stored.manifest) {
+        if state.generation != generation || !state.catalog.admits(&stored.manifest) {
             let _ = fs::remove_file(data);
             return Ok(());
         }
-        let (place, names) = (self.data(sequence), self.names(sequence));
-        atomic_file::rename(data, &place).map_err(failed(&place))?;
-        // A state that is still to be shown is kept in memory only: without it, it is fetched anew.
-        if stored.expected.is_none() {
-            stored.manifest.write(&names).map_err(failed(&names))?;
+        if stored.expected.is_some() {
+            let place = self.directory.join(CANDIDATE);
+            fs::rename(data, &place).map_err(failed(&place))?;
+            state.candidate = Some(stored);
+        } else {
+            self.accept(&mut state, data, stored.manifest)?;
         }
-        state.stored.insert(sequence, stored);
-        for old in state.unpinned().iter().rev().skip(KEPT) {
-            state.stored.remove(old);
-        }
-        state.report.newest = newest(&state.stored);
-        state.report.trouble = None;
-        self.remove_strangers(&state);
         drop(state);
         self.changed.send_modify(|count| *count += 1);
+        Ok(())
+    }
+
+    /// Makes a snapshot durable, and only then deletes those that it supersedes.
+    fn accept(
+        &self,
+        state: &mut State,
+        data: &Path,
+        manifest: Manifest,
+    ) -> Result<(), SnapshotError> {
+        let sequence = manifest.sequence;
+        let (place, names) = (self.data(sequence), self.names(sequence));
+        atomic_file::rename(data, &place).map_err(failed(&place))?;
+        state.catalog.remove(sequence);
+        manifest.write(&names).map_err(failed(&names))?;
+        // If it stays, the manifest takes precedence.
+        let _ = fs::remove_file(self.file(sequence, DOUBTFUL));
+        let trust = self.recorded_trust(&manifest);
+        state.catalog.insert(manifest, trust);
+        (state.candidate, state.report.trouble) = (None, None);
+        let superseded = state.catalog.superseded();
+        self.remove(state, &superseded);
+        self.remove_strangers(state);
         Ok(())
     }
 
@@ -233,34 +265,36 @@ impl Snapshots {
 
     /// The app has shown that it is right: from now on it is like an own one.
     pub fn confirm(&self, shown: &Stored) -> Result<(), SnapshotError> {
-        let names = self.names(shown.manifest.sequence);
         let mut state = lock(&self.state);
-        let stored = state.stored.get_mut(&shown.manifest.sequence);
-        let open = stored.filter(|stored| stored.expected.is_some());
-        let Some(stored) = open else { return Ok(()) };
-        stored.manifest.write(&names).map_err(failed(&names))?;
-        stored.expected = None;
+        let Some(shown) = state.candidate.take_if(|it| it == shown) else {
+            return Ok(());
+        };
+        let sequence = shown.manifest.sequence;
+        self.accept(&mut state, &self.directory.join(CANDIDATE), shown.manifest)?;
+        drop(state);
+        self.remove_doubtful_before(sequence);
         Ok(())
     }
 
-    /// Gives up one that turned out to be of no use.
+    /// Deletes one. After pruning, only a snapshot that was never verified can be deleted safely.
     pub fn discard(&self, stored: &Stored, why: &str) {
         let mut state = lock(&self.state);
-        state.stored.remove(&stored.manifest.sequence);
-        state.report.newest = newest(&state.stored);
         state.report.trouble = Some(why.to_owned());
-        // The manifest first: without it the data are none.
-        let _ = fs::remove_file(self.names(stored.manifest.sequence));
-        self.remove_strangers(&state);
+        if stored.expected.is_some() {
+            self.remove_candidate(&mut state, |it| it == stored);
+        } else {
+            self.remove(&mut state, &[stored.manifest.sequence]);
+        }
     }
 
-    /// Gives up all but the floor: the app that made them was found to have diverged, nobody knows
-    /// since when.
+    /// Deletes all but the floor, including one that is being written.
     pub fn give_up(&self) {
         let mut state = lock(&self.state);
-        state.generation += 1;
-        let unpinned = state.unpinned();
+        (state.generation, state.candidate) = (state.generation + 1, None);
+        let unpinned = state.catalog.unpinned().map(|it| it.manifest.sequence);
+        let unpinned: Vec<Sequence> = unpinned.collect();
         self.remove(&mut state, &unpinned);
+        self.remove_strangers(&state);
     }
 
     /// Gives up those of either kind.
@@ -274,9 +308,12 @@ impl Snapshots {
     /// Rule 48: pins the first snapshot of this version, and drops those that do not continue it.
     pub(crate) fn set_floor(&self, floor: Floor) -> Result<(), SnapshotError> {
         let mut state = lock(&self.state);
-        state.floor = Some(floor);
-        let manifests = state.stored.values().map(|stored| &stored.manifest);
-        let refused = manifests.filter(|manifest| !state.admits(manifest));
+        state.catalog.floor = Some(floor);
+        self.remove_candidate(&mut state, |it| {
+            !floor.admits(it.manifest.sequence, it.manifest.digest())
+        });
+        let manifests = state.catalog.all().map(|entry| &entry.manifest);
+        let refused = manifests.filter(|manifest| !state.catalog.admits(manifest));
         let refused: Vec<Sequence> = refused.map(|manifest| manifest.sequence).collect();
         self.remove(&mut state, &refused);
         drop(state);
@@ -285,11 +322,12 @@ impl Snapshots {
     }
 
     pub(crate) fn floor(&self) -> Option<Floor> {
-        lock(&self.state).floor
+        lock(&self.state).catalog.floor
     }
 
     pub(crate) fn stored_at(&self, sequence: Sequence) -> Option<Stored> {
-        lock(&self.state).stored.get(&sequence).cloned()
+        let mut all = self.newest_first().into_iter();
+        all.find(|it| it.manifest.sequence == sequence)
     }
 
     /// The digest of the snapshot of either kind at a sequence.
@@ -302,16 +340,25 @@ impl Snapshots {
 
     fn remove(&self, state: &mut State, sequences: &[Sequence]) {
         for sequence in sequences {
-            state.stored.remove(sequence);
-            let _ = fs::remove_file(self.names(*sequence));
+            state.catalog.remove(*sequence);
+            for extension in FILES {
+                let _ = fs::remove_file(self.file(*sequence, extension));
+            }
         }
-        state.report.newest = newest(&state.stored);
-        self.remove_strangers(state);
+    }
+
+    fn remove_candidate(&self, state: &mut State, unwanted: impl FnOnce(&mut Stored) -> bool) {
+        if state.candidate.take_if(unwanted).is_some() {
+            let _ = fs::remove_file(self.directory.join(CANDIDATE));
+        }
     }
 
     /// Opens one to be read from its start, after checking every byte of it.
     pub fn checked(&self, manifest: &Manifest) -> Result<File, SnapshotError> {
-        let path = self.data(manifest.sequence);
+        let path = match &lock(&self.state).candidate {
+            Some(it) if it.manifest == *manifest => self.directory.join(CANDIDATE),
+            _ => self.data(manifest.sequence),
+        };
         let file = File::open(&path).map_err(failed(&path))?;
         let damaged = (0..manifest.count()).any(|index| manifest.chunk_of(&file, index).is_none());
         if damaged {
@@ -352,7 +399,13 @@ impl Snapshots {
 
     /// What is told of them.
     pub fn report(&self) -> SnapshotReport {
-        let mut report = lock(&self.state).report.clone();
+        let state = lock(&self.state);
+        let newest = state.catalog.usable().next().map(|it| &it.manifest);
+        let mut report = SnapshotReport {
+            newest: newest.map(|it| (it.sequence, it.bytes)),
+            ..state.report.clone()
+        };
+        drop(state);
         if let Some(directories) = &self.directories {
             let newest = directories.newest_summary();
             report.newest = newest.map(|summary| (summary.point.sequence, summary.bytes));
@@ -383,27 +436,30 @@ impl Snapshots {
 
     /// Where the part of one lies that comes in.
     pub fn part(&self, manifest: Manifest) -> Result<Part, SnapshotError> {
-        let path = self
-            .directory
-            .join(format!("{:020}.part", manifest.sequence.0));
+        let path = self.file(manifest.sequence, PART);
+        // One is fetched at a time, so any other part was abandoned.
+        self.remove_files(|other| is_part(other) && *other != path);
         Part::open(path, manifest)
     }
 
     fn data(&self, sequence: Sequence) -> PathBuf {
-        self.directory.join(format!("{:020}.snapshot", sequence.0))
+        self.file(sequence, DATA)
     }
 
     fn names(&self, sequence: Sequence) -> PathBuf {
-        self.directory.join(format!("{:020}.manifest", sequence.0))
+        self.file(sequence, MANIFEST)
+    }
+
+    fn file(&self, sequence: Sequence, extension: &str) -> PathBuf {
+        self.directory
+            .join(format!("{:020}.{extension}", sequence.0))
     }
 }
 
-fn newest(stored: &BTreeMap<Sequence, Stored>) -> Option<(Sequence, u64)> {
-    let (sequence, newest) = stored.last_key_value()?;
-    Some((*sequence, newest.manifest.bytes))
+fn is_part(path: &Path) -> bool {
+    path.extension().is_some_and(|name| name == PART)
 }
 
-/// For `map_err` behind whatever is done with a file.
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> SnapshotError {
     move |source| SnapshotError::File {
         path: path.to_owned(),
@@ -415,13 +471,13 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> SnapshotError {
 mod tests {
     use super::*;
 
-    fn store(snapshots: &Arc<Snapshots>, sequence: u64, bytes: &[u8]) -> Manifest {
+    pub(super) fn store(snapshots: &Arc<Snapshots>, sequence: u64, bytes: &[u8]) -> Manifest {
         let mut writer = snapshots.begin(Sequence(sequence), sequence * 10).unwrap();
         writer.write(bytes).unwrap();
         writer.finish().unwrap()
     }
 
-    fn sequences(snapshots: &Snapshots) -> Vec<u64> {
+    pub(super) fn sequences(snapshots: &Snapshots) -> Vec<u64> {
         let stored = snapshots.newest_first();
         stored.iter().map(|it| it.manifest.sequence.0).collect()
     }

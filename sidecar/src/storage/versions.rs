@@ -34,6 +34,12 @@ pub(crate) const LEFT_OUT: &str = "left-out";
 /// Exists if a durable app has stored a call whose replay differed.
 pub(crate) const REPLAY_MISMATCH: &str = "replay-mismatch";
 
+/// Names the call from which a durable app's data differs from the other replicas'.
+pub(crate) const DIVERGED: &str = "app-diverged";
+
+/// Exists from before a durable app gets a snapshot until the result is verified.
+pub(crate) const RESTORING: &str = "app-restoring";
+
 const VERSIONS: &str = "versions";
 const SNAPSHOTS: &str = "snapshots";
 
@@ -115,6 +121,8 @@ impl Versions {
                 MORE_OUTCOMES,
                 LEFT_OUT,
                 REPLAY_MISMATCH,
+                DIVERGED,
+                RESTORING,
             ];
             unused.extend(stores.iter().chain(&files).map(|it| self.data.join(it)));
             open.remove(&self.data);

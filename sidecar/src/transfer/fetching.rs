@@ -1,5 +1,6 @@
 //! Bringing a snapshot over: whom to believe, and chunk by chunk from all who offer it.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -16,6 +17,9 @@ const ASK_INTERVAL: Duration = Duration::from_secs(1);
 /// After this long a chunk is asked for elsewhere.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A snapshot is given up when each of its sources has timed out this often in a row.
+const MAX_TIMEOUTS: u32 = 3;
+
 /// Chunks that each peer is asked for at a time.
 const CHUNKS_AT_ONCE: usize = 4;
 
@@ -30,6 +34,8 @@ pub(super) struct Fetching {
     current: Option<Current>,
     /// Who sent wrong bytes; nobody asks it again.
     liars: BTreeSet<ReplicaId>,
+    /// The last peer whose snapshot was fetched on its word alone.
+    last_single: Option<ReplicaId>,
 }
 
 struct Current {
@@ -37,23 +43,48 @@ struct Current {
     part: Part,
     sources: Vec<ReplicaId>,
     asked: BTreeMap<u32, (ReplicaId, Instant)>,
+    /// How often each peer has timed out since its last chunk.
+    timeouts: BTreeMap<ReplicaId, u32>,
     expected: Option<Digest>,
+}
+
+impl Current {
+    /// Forgets unanswered requests, and moves their peers behind the other sources.
+    fn expire_requests(&mut self) {
+        let expired = self.asked.extract_if(.., |_, (peer, since)| {
+            since.elapsed() >= CHUNK_TIMEOUT || !self.sources.contains(peer)
+        });
+        for peer in expired.map(|(_, (peer, _))| peer).collect::<BTreeSet<_>>() {
+            *self.timeouts.entry(peer).or_default() += 1;
+        }
+        self.sources.sort_by_key(|peer| self.timeouts.get(peer));
+    }
+
+    fn is_stalled(&self) -> bool {
+        let is_silent = |peer| self.timeouts.get(peer) >= Some(&MAX_TIMEOUTS);
+        self.sources.iter().all(is_silent)
+    }
 }
 
 impl Transfer {
     /// Asks for offers and chunks while a snapshot is wanted.
     pub(super) async fn check_fetching(&mut self) -> Result<(), Ended> {
         let Some(wanted) = self.parts.snapshots.wanted() else {
-            self.fetching = Fetching::default();
+            self.fetching = Fetching {
+                last_single: self.fetching.last_single,
+                ..Fetching::default()
+            };
             return Ok(());
         };
+        if self.fetching.wanted_since.is_none() {
+            // Their peers may have diverged since.
+            self.offers.clear();
+        }
         let since = *self.fetching.wanted_since.get_or_insert_with(Instant::now);
         let last = self.fetching.asked_for_offers;
         if last.is_none_or(|last| last.elapsed() > ASK_INTERVAL) {
             self.fetching.asked_for_offers = Some(Instant::now());
-            for peer in &self.others {
-                self.send(*peer, Message::AskSnapshots).await?;
-            }
+            self.ask_for_offers().await?;
         }
         self.choose(wanted, since).await?;
         self.ask_for_chunks().await
@@ -66,33 +97,36 @@ impl Transfer {
 
     /// The newest snapshot that may be believed, where another one is being fetched or none.
     async fn choose(&mut self, wanted: Sequence, since: Instant) -> Result<(), Ended> {
-        let mut chosen = self.agreed(wanted);
-        if chosen.is_none() && since.elapsed() > GRACE {
-            chosen = self.provable(wanted).await?;
+        let agreed = self.agreed(wanted);
+        if let Some(mut current) = self.fetching.current.take() {
+            current.sources = self.sources(current.snapshot);
+            // One that still comes in gives way only if a single peer vouches for it.
+            let outranked = current.expected.is_some() && agreed.is_some();
+            if !current.is_stalled() && !outranked {
+                self.fetching.current = Some(current);
+                return Ok(());
+            }
+            if current.is_stalled() {
+                // Those peers that still run will offer again.
+                self.offers
+                    .retain(|peer, _| !current.sources.contains(peer));
+                return Ok(());
+            }
         }
-        let Some((manifest, expected)) = chosen else {
-            return Ok(());
-        };
-        let snapshot = manifest.digest();
-        let sources = self.sources(snapshot);
-        if let Some(current) = &mut self.fetching.current
-            && current.snapshot == snapshot
+        if let Some(manifest) = agreed {
+            self.begin(manifest, None);
+        } else if since.elapsed() > GRACE
+            && let Some((peer, manifest, state)) = self.provable(wanted).await?
         {
-            current.sources = sources;
-            return Ok(());
+            self.fetching.last_single = Some(peer);
+            self.begin(manifest, Some(state));
         }
-        // One that still comes in is not given up for a newer one.
-        let served = |current: &Current| !self.sources(current.snapshot).is_empty();
-        if self.fetching.current.as_ref().is_some_and(served) {
-            return Ok(());
-        }
-        self.begin(manifest, sources, expected);
         Ok(())
     }
 
-    fn begin(&mut self, manifest: Manifest, sources: Vec<ReplicaId>, expected: Option<Digest>) {
+    fn begin(&mut self, manifest: Manifest, expected: Option<Digest>) {
         let (snapshot, sequence) = (manifest.digest(), manifest.sequence.0);
-        let bytes = manifest.bytes;
+        let (bytes, sources) = (manifest.bytes, self.sources(snapshot));
         match self.parts.snapshots.part(manifest) {
             Ok(part) => {
                 let missing = part.missing().len();
@@ -102,6 +136,7 @@ impl Transfer {
                     part,
                     sources,
                     asked: BTreeMap::new(),
+                    timeouts: BTreeMap::new(),
                     expected,
                 });
             }
@@ -111,20 +146,27 @@ impl Transfer {
 
     /// What f+1 replicas offer with equal bytes: one of them is correct, and its app is not known
     /// to have diverged, or it would not offer it.
-    fn agreed(&self, wanted: Sequence) -> Option<(Manifest, Option<Digest>)> {
-        let mut votes: BTreeMap<Digest, (usize, &Manifest)> = BTreeMap::new();
-        for offered in self.offers.values() {
-            let named: BTreeMap<Digest, &Manifest> =
-                offered.iter().map(|it| (it.digest(), it)).collect();
-            for (digest, manifest) in named {
-                votes.entry(digest).or_insert((0, manifest)).0 += 1;
-            }
-        }
-        let agreed = votes.into_values().filter(|(count, manifest)| {
-            *count >= self.weak_quorum() && manifest.sequence >= wanted
-        });
-        let newest = agreed.max_by_key(|(_, manifest)| manifest.sequence);
-        newest.map(|(_, manifest)| (manifest.clone(), None))
+    fn agreed(&self, wanted: Sequence) -> Option<Manifest> {
+        let useful = self.useful(wanted).into_iter().map(|(_, it)| it);
+        useful
+            .filter(|it| self.is_agreed(it))
+            .max_by_key(|it| it.sequence)
+            .cloned()
+    }
+
+    fn is_agreed(&self, manifest: &Manifest) -> bool {
+        let peers = self.offers.values().filter(|it| it.contains(manifest));
+        peers.count() >= self.weak_quorum()
+    }
+
+    /// The offers that are recent enough. Another copy of one that is here would not help.
+    fn useful(&self, wanted: Sequence) -> Vec<(ReplicaId, &Manifest)> {
+        let here = self.parts.snapshots.offered();
+        let offers = self.offers.iter();
+        let offers = offers.flat_map(|(peer, all)| all.iter().map(|it| (*peer, it)));
+        offers
+            .filter(|(_, it)| it.sequence >= wanted && !here.contains(it))
+            .collect()
     }
 
     /// What the app itself can show to be right: the certified leaf of the last call names the
@@ -132,15 +174,21 @@ impl Transfer {
     async fn provable(
         &self,
         wanted: Sequence,
-    ) -> Result<Option<(Manifest, Option<Digest>)>, Ended> {
-        let offered = self.offers.values().flatten();
-        let mut candidates: Vec<&Manifest> = offered
-            .filter(|manifest| manifest.sequence >= wanted)
-            .collect();
-        candidates.sort_unstable_by_key(|manifest| std::cmp::Reverse(manifest.sequence));
-        for manifest in candidates {
+    ) -> Result<Option<(ReplicaId, Manifest, Digest)>, Ended> {
+        // If the app fails to load an agreed snapshot, that is no reason to try a faulty peer's.
+        let mut here = self.parts.snapshots.offered().into_iter();
+        if here.any(|it| it.sequence >= wanted && self.is_agreed(&it)) {
+            return Ok(None);
+        }
+        let mut candidates = self.useful(wanted);
+        // Peers take turns, or a faulty one could offer a new false snapshot for ever.
+        candidates.sort_unstable_by_key(|(peer, manifest)| {
+            let had_its_turn = Some(*peer) <= self.fetching.last_single;
+            (had_its_turn, *peer, Reverse(manifest.sequence))
+        });
+        for (peer, manifest) in candidates {
             if let Some(state) = self.certified_state(manifest).await? {
-                return Ok(Some((manifest.clone(), Some(state))));
+                return Ok(Some((peer, manifest.clone(), state)));
             }
         }
         Ok(None)
@@ -167,9 +215,7 @@ impl Transfer {
         let Some(current) = &mut self.fetching.current else {
             return Ok(());
         };
-        current.asked.retain(|_, (peer, since)| {
-            since.elapsed() < CHUNK_TIMEOUT && current.sources.contains(peer)
-        });
+        current.expire_requests();
         let mut room: Vec<ReplicaId> = Vec::new();
         for peer in &current.sources {
             let busy = current.asked.values().filter(|(asked, _)| asked == peer);
@@ -205,11 +251,16 @@ impl Transfer {
         let Some(current) = &mut self.fetching.current else {
             return Ok(());
         };
-        if current.snapshot != snapshot || current.asked.remove(&index).is_none() {
+        if current.snapshot != snapshot
+            || self.fetching.liars.contains(&from)
+            || current.asked.remove(&index).is_none()
+        {
             return Ok(());
         }
         match current.part.put(index, bytes) {
-            Ok(true) => {}
+            Ok(true) => {
+                current.timeouts.remove(&from);
+            }
             Ok(false) => {
                 tracing::warn!(%from, index, "a snapshot chunk does not match its manifest");
                 self.fetching.liars.insert(from);

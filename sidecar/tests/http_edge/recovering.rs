@@ -153,6 +153,22 @@ async fn a_durable_app_is_resumed_exactly_where_it_is() {
 }
 
 #[tokio::test]
+async fn diverged_durable_data_is_not_used_again_after_the_sidecar_restarted() {
+    let mut bench = Bench::new(StateKind::Durable).await;
+    let app = bench.start_app(&Shared::default()).await;
+    bench.run(&["POST /a"]).await;
+    bench.diverged.send(Some(Sequence(1))).unwrap();
+    bench.until(|health| health.diverged.is_some()).await;
+    bench.restart_executor();
+    assert_eq!(bench.run(&["POST /b"]).await, ["lost"]);
+    app.kill().await;
+    let _app = bench.start_app(&Shared::default()).await;
+    bench.until(|health| health.healthy).await;
+    bench.restart_executor();
+    assert_eq!(bench.run(&["POST /c"]).await, ["200 3"]);
+}
+
+#[tokio::test]
 async fn a_durable_app_survives_a_restart_of_the_sidecar() {
     let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
     let _app = bench.start_app(&disk).await;

@@ -11,8 +11,6 @@ use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
 use crate::executor::health::Health;
 use crate::executor::instance::Instance;
-use crate::executor::probe::LONGEST_PAUSE;
-use crate::executor::snapshot_restore::restore_from;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use crate::storage::snapshots::{Floor, Snapshots};
@@ -78,26 +76,6 @@ impl Recovery {
             .floor()
             .filter(|_| app.kind() != StateKind::None)?;
         (self.applied()? <= floor.ordinal).then_some(floor)
-    }
-
-    /// Restores the floor or a later snapshot, and waits for one if there is none.
-    pub(super) async fn restore_floor(&mut self, app: &Caller, instance: &Instance, floor: Floor) {
-        let mut changes = self.snapshots.changes();
-        while self.applied().is_some() {
-            changes.mark_unchanged();
-            let target = (app, instance, floor.ordinal);
-            if restore_from(&self.snapshots, target, &mut self.state, &self.health).await {
-                return self.snapshots.satisfied();
-            }
-            if app.instances().current().as_ref() != Some(instance) {
-                return self.forget_state();
-            }
-            self.health
-                .rebuilding("Waiting for a snapshot from the other replicas.");
-            self.snapshots.want(floor.sequence);
-            // A timeout only leads to another round.
-            let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
-        }
     }
 
     /// Lets a `Directory` app shut down; false if it crashed instead. Other apps keep running.

@@ -13,7 +13,7 @@ use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::recovery::Recovery;
 use crate::executor::restart_points::MAX_STARTS;
-use crate::executor::snapshot_restore::upload;
+use crate::executor::snapshot_restore::{Cause, upload};
 use crate::executor::snapshot_schedule::take_snapshot;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::RestartPoint;
@@ -287,7 +287,9 @@ impl<'a> Candidate<'a> {
             }
             match upload(store, stored, self.app, &instance).await {
                 Ok(()) => return Ok(instance),
-                Err(it) if it.permanent || attempts == MAX_STARTS => return Err(it.why),
+                Err(it) if it.cause != Cause::Interrupted || attempts == MAX_STARTS => {
+                    return Err(it.why);
+                }
                 Err(_) => attempts += 1,
             }
         }

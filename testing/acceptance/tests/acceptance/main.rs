@@ -33,6 +33,7 @@ mod saving;
 mod sidecars;
 mod signatures;
 mod single;
+mod snapshots;
 mod stages;
 mod state;
 mod stopping;

@@ -1,0 +1,141 @@
+//! What is known against the app's data. A `Durable` app's data outlives the sidecar, so for it
+//! the marks are files.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use crate::config::StateKind;
+use crate::runtime::atomic_file;
+use crate::storage::versions::{DIVERGED, RESTORING};
+
+/// Where a snapshot comes from, in order of rising doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Source {
+    Trusted,
+    SinglePeer,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct DataMarks {
+    /// Present for a `Durable` app.
+    directory: Option<PathBuf>,
+    diverged_at: Option<u64>,
+    restoring: Option<Source>,
+}
+
+impl DataMarks {
+    /// A file that cannot be read counts against the data.
+    pub(super) fn open(directory: &Path, kind: StateKind) -> Self {
+        if kind != StateKind::Durable {
+            return Self::default();
+        }
+        let read = |name| match fs::read_to_string(directory.join(name)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            text => Some(text.unwrap_or_else(|_| "unreadable".to_owned())),
+        };
+        Self {
+            directory: Some(directory.to_owned()),
+            diverged_at: read(DIVERGED).map(|text| text.trim().parse().unwrap_or(1)),
+            restoring: read(RESTORING).map(|text| match text.as_str() {
+                "" => Source::Trusted,
+                _ => Source::SinglePeer,
+            }),
+        }
+    }
+
+    /// An app that has executed this call has a wrong state.
+    pub(super) const fn diverged_at(&self) -> Option<u64> {
+        self.diverged_at
+    }
+
+    pub(super) fn set_diverged(&mut self, ordinal: u64) {
+        if self.diverged_at.is_some_and(|first| first <= ordinal) {
+            return;
+        }
+        self.diverged_at = Some(ordinal);
+        // On a full disk, an empty file may still fit.
+        let written = self.write(DIVERGED, &ordinal.to_string());
+        if let Err(error) = written.or_else(|_| self.write(DIVERGED, "")) {
+            tracing::error!(%error, "cannot record that the app has diverged; remove its data \
+                before you restart this replica");
+        }
+    }
+
+    pub(super) fn clear_diverged(&mut self) {
+        if self.diverged_at.take().is_some() {
+            self.remove(DIVERGED);
+        }
+    }
+
+    /// Whether the app may hold a false snapshot, or part of one. Nothing that it reports counts
+    /// until another restore has replaced its whole state.
+    pub(super) const fn is_restoring(&self) -> bool {
+        self.restoring.is_some()
+    }
+
+    /// Must succeed before the app gets the first byte of a snapshot.
+    pub(super) fn begin_restore(&mut self, source: Source) -> io::Result<()> {
+        if self.restoring < Some(source) {
+            let text = match source {
+                Source::Trusted => "",
+                Source::SinglePeer => "unverified",
+            };
+            self.write(RESTORING, text)?;
+            self.restoring = Some(source);
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_restore(&mut self) {
+        if self.restoring.take().is_some() {
+            self.remove(RESTORING);
+        }
+    }
+
+    /// The app reports that it has no data. A false snapshot can make it say so too.
+    pub(super) fn note_empty(&mut self) {
+        if self.restoring == Some(Source::Trusted) {
+            self.end_restore();
+        }
+    }
+
+    fn write(&self, name: &str, text: &str) -> io::Result<()> {
+        let file = self.directory.as_ref().map(|it| it.join(name));
+        file.map_or(Ok(()), |it| atomic_file::write(&it, text.as_bytes()))
+    }
+
+    /// A file that stays costs another rebuild after the next restart.
+    fn remove(&self, name: &str) {
+        let Some(directory) = &self.directory else {
+            return;
+        };
+        let removed = fs::remove_file(directory.join(name));
+        if let Err(error) = removed.and_then(|()| File::open(directory)?.sync_all()) {
+            tracing::warn!(%error, name, "cannot remove a mark on the app's data; check the disk");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_app_is_believed_unless_it_got_a_single_peers_snapshot() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || DataMarks::open(directory.path(), StateKind::Durable);
+        for (source, stays) in [
+            (Source::Trusted, false),
+            (Source::SinglePeer, true),
+            (Source::Trusted, true),
+        ] {
+            open().begin_restore(source).unwrap();
+            assert!(open().is_restoring());
+            open().note_empty();
+            assert_eq!(open().is_restoring(), stays);
+        }
+        open().end_restore();
+        assert!(!open().is_restoring());
+    }
+}

@@ -1,0 +1,199 @@
+//! Records what a replica learns about its snapshots.
+
+use byzantine_consensus::Sequence;
+
+use super::catalog::{Defect, Trust};
+use super::manifest::Manifest;
+use super::{CERTIFIED, DOUBTFUL, SnapshotError, Snapshots, failed};
+use crate::runtime::atomic_file;
+use crate::runtime::tasks::lock;
+
+impl Snapshots {
+    /// Those that peers may fetch, the newest first. There is no need to fetch any of them.
+    pub(crate) fn offered(&self) -> Vec<Manifest> {
+        let state = lock(&self.state);
+        let intact = state
+            .catalog
+            .usable()
+            .filter(|it| it.defect != Some(Defect::Unreadable));
+        intact.map(|it| it.manifest.clone()).collect()
+    }
+
+    /// Those that a divergence would make doubtful, the newest first.
+    pub(crate) fn uncertified(&self) -> Vec<Manifest> {
+        let state = lock(&self.state);
+        let accepted = state
+            .catalog
+            .unpinned()
+            .filter(|it| it.trust == Trust::Accepted);
+        accepted.map(|it| it.manifest.clone()).collect()
+    }
+
+    /// A quorum has this snapshot, so it is right whatever this replica's app does later.
+    pub(crate) fn certify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
+        let mut state = lock(&self.state);
+        let entry = state.catalog.find(manifest);
+        let Some(entry) = entry.filter(|it| it.trust == Trust::Accepted) else {
+            return Ok(());
+        };
+        entry.trust = Trust::Certified;
+        // The driver takes the lock too, and must not wait for the disk.
+        drop(state);
+        let path = self.file(manifest.sequence, CERTIFIED);
+        manifest.write(&path).map_err(failed(&path))?;
+        self.remove_doubtful_before(manifest.sequence);
+        Ok(())
+    }
+
+    /// A verified snapshot replaces older doubtful ones, whose space the next one may need.
+    pub(super) fn remove_doubtful_before(&self, verified: Sequence) {
+        let mut state = lock(&self.state);
+        let doubtful = state
+            .catalog
+            .unpinned()
+            .filter(|it| it.trust == Trust::Doubtful);
+        let sequences = doubtful.map(|it| it.manifest.sequence);
+        let older: Vec<Sequence> = sequences.filter(|it| *it < verified).collect();
+        self.remove(&mut state, &older);
+    }
+
+    /// The app has diverged, and nobody knows since when: only the floor and certified snapshots
+    /// stay in use.
+    pub(crate) fn distrust(&self) {
+        lock(&self.state).generation += 1;
+        for manifest in self.uncertified() {
+            let mut state = lock(&self.state);
+            let entry = state.catalog.find(&manifest);
+            let Some(entry) = entry.filter(|it| it.trust == Trust::Accepted) else {
+                continue;
+            };
+            entry.trust = Trust::Doubtful;
+            let path = self.file(manifest.sequence, DOUBTFUL);
+            let renamed = atomic_file::rename(&self.names(manifest.sequence), &path);
+            let path = path.display();
+            match renamed {
+                Ok(()) => {
+                    tracing::warn!(%path, "set aside an uncertified snapshot of a diverged app");
+                }
+                Err(error) => {
+                    tracing::error!(%error, %path, "cannot mark a snapshot as doubtful; check the disk");
+                }
+            }
+        }
+    }
+
+    /// Records how a restore went. No bodies are pruned on a snapshot while it has a defect.
+    pub(crate) fn set_defect(&self, manifest: &Manifest, defect: Option<Defect>) {
+        let mut state = lock(&self.state);
+        if let Some(entry) = state.catalog.find(manifest)
+            && std::mem::replace(&mut entry.defect, defect).is_some()
+            && defect.is_none()
+        {
+            state.report.trouble = None;
+        }
+    }
+
+    pub(super) fn recorded_trust(&self, manifest: &Manifest) -> Trust {
+        match Manifest::read(&self.file(manifest.sequence, CERTIFIED)) {
+            Some(certified) if certified == *manifest => Trust::Certified,
+            _ => Trust::Accepted,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::sync::Arc;
+
+    use byzantine_proof::Digest;
+    use tempfile::{TempDir, tempdir};
+
+    use super::super::tests::{sequences, store};
+    use super::*;
+
+    fn open(directory: &TempDir) -> Arc<Snapshots> {
+        Arc::new(Snapshots::open(directory.path().to_owned()).unwrap())
+    }
+
+    #[test]
+    fn a_divergence_spares_certified_snapshots_and_sets_the_others_aside() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        let certified = store(&snapshots, 8, b"right");
+        snapshots.certify(&certified).unwrap();
+        // A certificate counts only for the bytes that it names.
+        snapshots.certify(&store(&snapshots, 16, b"right")).unwrap();
+        let own = store(&snapshots, 16, b"maybe");
+        open(&directory).distrust();
+
+        let snapshots = open(&directory);
+        assert_eq!(snapshots.offered(), [certified]);
+        assert_eq!(sequences(&snapshots), [8]);
+        assert_eq!(snapshots.newest(), Some(Sequence(8)));
+        assert_eq!(snapshots.chunk(own.digest(), 0), None);
+
+        // The runbook's way to use it after all.
+        let doubtful = snapshots.file(own.sequence, DOUBTFUL);
+        fs::rename(doubtful, snapshots.names(own.sequence)).unwrap();
+        assert_eq!(open(&directory).chunk(own.digest(), 0).unwrap(), b"maybe");
+    }
+
+    #[test]
+    fn a_doubtful_one_goes_when_a_newer_one_is_certified() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        let doubtful = snapshots.data(store(&snapshots, 8, b"maybe").sequence);
+        snapshots.distrust();
+        let newer = store(&snapshots, 16, b"right");
+        assert!(doubtful.exists());
+        snapshots.certify(&newer).unwrap();
+        assert!(!doubtful.exists());
+    }
+
+    #[test]
+    fn one_that_failed_to_load_allows_no_pruning_and_displaces_none() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        store(&snapshots, 8, b"state");
+        let refused = store(&snapshots, 16, b"state");
+        snapshots.set_defect(&refused, Some(Defect::NotLoaded));
+        assert_eq!(snapshots.newest(), Some(Sequence(8)));
+        store(&snapshots, 24, b"state");
+        assert_eq!(sequences(&snapshots), [24, 16, 8]);
+        assert_eq!(snapshots.covered(), Some(Sequence(8)));
+    }
+
+    #[test]
+    fn a_single_peers_snapshot_displaces_nothing_before_it_is_verified() {
+        let (here, there) = (tempdir().unwrap(), tempdir().unwrap());
+        let (snapshots, peer) = (open(&here), open(&there));
+        let own = [16, 8].map(|sequence| store(&snapshots, sequence, b"right"));
+        let fetch = |sequence| {
+            let mut part = snapshots.part(store(&peer, sequence, b"other")).unwrap();
+            part.put(0, b"other").unwrap();
+            snapshots.take_over(part, Some(Digest::of(b""))).unwrap();
+            let mut all = snapshots.newest_first().into_iter();
+            all.find(|it| it.expected.is_some()).unwrap()
+        };
+        for sequence in [16, 24] {
+            snapshots.discard(&fetch(sequence), "another state");
+            assert_eq!(snapshots.offered(), own);
+            assert!(own.iter().all(|it| snapshots.checked(it).is_ok()));
+        }
+        snapshots.confirm(&fetch(24)).unwrap();
+        assert_eq!(sequences(&open(&here)), [24, 16]);
+    }
+
+    #[test]
+    fn one_that_is_unreadable_at_a_start_is_found_at_the_next() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        let path = snapshots.names(store(&snapshots, 8, b"state").sequence);
+        let bytes = fs::read(&path).unwrap();
+        fs::write(&path, b"").unwrap();
+        assert!(sequences(&open(&directory)).is_empty());
+        fs::write(&path, bytes).unwrap();
+        assert_eq!(sequences(&open(&directory)), [8]);
+    }
+}

@@ -1,0 +1,222 @@
+//! Once bodies are pruned, snapshots are the only copy of the state. No fault of the apps deletes
+//! them, and no single peer falsifies or blocks a rebuild.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use byzantine_acceptance::eventually::{eventually, until, within};
+use byzantine_acceptance::programs::repository;
+use byzantine_acceptance::service::Part;
+use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_sidecar::status::Status;
+use serde_json::json;
+use tempfile::TempDir;
+
+/// The sequences between two snapshots.
+const INTERVAL: u64 = 128;
+
+const FAULTY: u8 = 0;
+const LAGGING: u8 = 3;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshots_outlast_a_refusal_by_every_app() {
+    let mut counter = Counter::start("Memory", &[]).await;
+    counter.prune_without_the_lagging_replica().await;
+    counter.set_fault("refuse", true);
+    for replica in 0..LAGGING {
+        counter.service.kill(replica, Part::App);
+    }
+    for replica in 0..LAGGING {
+        counter
+            .until(replica, |it| {
+                it.app.detail.contains("Waiting for a snapshot")
+            })
+            .await;
+        assert_eq!(counter.files(replica, "snapshot").len(), 2);
+    }
+    counter.until(1, |it| it.app.detail.contains("503")).await;
+    counter.set_fault("refuse", false);
+    counter.service.kill(LAGGING, Part::Sidecar);
+    counter.is_whole().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_offers_a_snapshot_and_sends_nothing_blocks_no_transfer() {
+    let mut counter = Counter::start("Memory", &[]).await;
+    counter.prune_without_the_lagging_replica().await;
+    for file in counter.files(FAULTY, "snapshot") {
+        fs::write(file, "").unwrap();
+    }
+    counter.service.kill(LAGGING, Part::Sidecar);
+    counter.until(LAGGING, is_restored).await;
+    counter.is_whole().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_certified_snapshot_outlasts_a_divergence_of_every_app() {
+    let mut counter = Counter::start("Memory", &[]).await;
+    counter.add(INTERVAL + 1).await;
+    for replica in counter.service.replicas() {
+        let certified = async || counter.files(replica, "certified").pop();
+        eventually("the snapshot is certified", certified).await;
+    }
+    for replica in counter.service.replicas() {
+        let odd = Call::get(format!("/odd/{replica}"), format!("odd-{replica}"));
+        counter.service.client().call(&odd, 0).await;
+        // Nothing is pruned, so this rebuild takes no snapshot, and the next fetches none.
+        counter
+            .until(replica, |it| it.ready && it.past.replayed_calls > INTERVAL)
+            .await;
+    }
+    for replica in counter.service.replicas() {
+        counter.service.kill(replica, Part::App);
+        counter.until(replica, is_restored).await;
+    }
+    counter.is_whole().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_false_snapshot_in_an_app_is_replaced_although_its_sidecar_restarts() {
+    let mut counter = Counter::start("Durable", &["unequal", &format!("forge-{FAULTY}")]).await;
+    counter.prune_without_the_lagging_replica().await;
+    assert!(counter.files(FAULTY, "certified").is_empty());
+    // For now, only the faulty replica can deliver a snapshot.
+    let hidden = [1, 2].map(|it| counter.files(it, "snapshot")).concat();
+    for file in &hidden {
+        fs::rename(file, file.with_extension("hidden")).unwrap();
+    }
+    counter.service.kill(LAGGING, Part::Sidecar);
+    let data = counter
+        .service
+        .replica_directory(LAGGING)
+        .join("app/counter.json");
+    let stored = async || fs::read_to_string(&data).unwrap_or_default();
+    until("the app loads it", stored, |it| it.contains(": -1,")).await;
+    counter.service.kill(LAGGING, Part::Sidecar);
+    for file in &hidden {
+        fs::rename(file.with_extension("hidden"), file).unwrap();
+    }
+    counter
+        .until(LAGGING, |status| {
+            assert!(
+                status.past.restored_sequence.is_some() || status.past.replayed_calls == 0,
+                "the false data got calls"
+            );
+            is_restored(status)
+        })
+        .await;
+    counter.is_whole().await;
+}
+
+fn is_restored(status: &Status) -> bool {
+    status.ready && status.past.restored_sequence.is_some()
+}
+
+/// A service of `apps/fallible.py`.
+struct Counter {
+    service: Service,
+    faults: TempDir,
+    acknowledged: u64,
+}
+
+impl Counter {
+    async fn start(kind: &str, initial_faults: &[&str]) -> Self {
+        let faults = tempfile::tempdir().unwrap();
+        for name in initial_faults {
+            fs::write(faults.path().join(name), "").unwrap();
+        }
+        let mut state = json!({"type": kind, "snapshotPath": "/snapshot"});
+        if kind == "Durable" {
+            state["appliedPath"] = json!("/applied");
+            state["mountPath"] = json!("/data");
+        }
+        let manifest = json!({
+            "apiVersion": "byzantine.dev/v1alpha1",
+            "kind": "ByzantineService",
+            "metadata": {"name": "counter"},
+            "spec": {
+                "app": {"image": "counter", "determinism": "Own", "state": state},
+                "consensus": {"checkpointInterval": 8},
+                "http": {"keyRetention": "1m"},
+                "storage": {"ledger": {"keepBodies": "1m"}},
+            },
+        });
+        let file = faults.path().join("service.yaml");
+        fs::write(&file, manifest.to_string()).unwrap();
+        let app = repository().join("testing/acceptance/apps/fallible.py");
+        let [app, file, directory] = [&*app, &*file, faults.path()].map(|it| it.to_str().unwrap());
+        let launch = Launch::command(&["python3", app, kind, "{data}", directory]);
+        let launch = launch.with_options(&["--no-project", "-f", file]);
+        Self {
+            service: launch.start().await,
+            faults,
+            acknowledged: 0,
+        }
+    }
+
+    fn set_fault(&self, name: &str, on: bool) {
+        let file = self.faults.path().join(name);
+        if on {
+            fs::write(file, "")
+        } else {
+            fs::remove_file(file)
+        }
+        .unwrap();
+    }
+
+    async fn add(&mut self, count: u64) {
+        let client = self.service.client();
+        for _ in 0..count {
+            self.acknowledged += 1;
+            let call = Call::post("/add", &json!(1), format!("add-{}", self.acknowledged));
+            let response = client.call(&call, 1).await;
+            assert_eq!(
+                response.verified.body,
+                self.acknowledged.to_string().as_bytes()
+            );
+        }
+    }
+
+    /// Leaves that replica's sidecar paused.
+    async fn prune_without_the_lagging_replica(&mut self) {
+        self.service.pause(LAGGING);
+        self.add(2 * INTERVAL + 1).await;
+        within(Duration::from_mins(4), "bodies are pruned", async || {
+            // Bodies must be a minute old, and agreed time advances only with requests.
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            self.add(1).await;
+            for replica in 0..LAGGING {
+                let past = self.service.status(replica).await?.past;
+                (past.first_bodies > INTERVAL / 2).then_some(())?;
+            }
+            Some(())
+        })
+        .await;
+    }
+
+    async fn until(&self, replica: u8, holds: impl Fn(&Status) -> bool) {
+        let status = async || self.service.status(replica).await;
+        let what = format!("replica {replica} has the expected status");
+        until(&what, status, |it| it.as_ref().is_some_and(&holds)).await;
+    }
+
+    fn files(&self, replica: u8, extension: &str) -> Vec<PathBuf> {
+        let directory = self.service.replica_directory(replica);
+        let entries = fs::read_dir(directory.join("ledger/snapshots")).unwrap();
+        let paths = entries.map(|entry| entry.unwrap().path());
+        paths
+            .filter(|it| it.extension() == Some(extension.as_ref()))
+            .collect()
+    }
+
+    /// With one replica paused, the next count is certified only if all other apps have it.
+    async fn is_whole(&mut self) {
+        for replica in self.service.replicas() {
+            self.service.ready(replica).await;
+        }
+        self.service.pause(2);
+        self.add(1).await;
+    }
+}
