@@ -163,11 +163,12 @@ impl Executor {
         };
         let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
-        let marks = DataMarks::open(&parts.left_out.with_file_name("."), parts.app.state.kind);
+        let kind = parts.app.state.kind;
+        let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
         let replayer = Replayer::new(
             Arc::clone(&parts.history),
             (Arc::clone(&parts.blobs), Arc::clone(&parts.snapshots)),
-            ReplayChecker::new(mode, parts.app.state.kind, marker),
+            ReplayChecker::new(mode, kind, marker),
             SkippedCalls::open(parts.left_out),
         );
         let client = AppClient::new(
@@ -193,7 +194,13 @@ impl Executor {
             port: parts.port,
             reads: ReadQueue::default(),
             app,
-            recovery: Recovery::new(health, replayer, Arc::clone(&parts.snapshots), idle, marks),
+            recovery: Recovery::new(
+                kind,
+                health,
+                replayer,
+                Arc::clone(&parts.snapshots),
+                (idle, marks),
+            ),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 Arc::clone(&parts.room),

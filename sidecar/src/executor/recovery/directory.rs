@@ -7,108 +7,155 @@ use std::time::Instant;
 
 use byzantine_consensus::Sequence;
 
-use super::Recovery;
+use super::tracker::Tracker;
+use crate::error::LedgerError;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
 use crate::executor::failure::Setback;
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
+use crate::executor::rebuild_backoff::RebuildBackoff;
 use crate::executor::restart_points::RestartPoints;
 use crate::storage::directory_snapshots::RestartPoint;
 
-impl Recovery {
-    pub(in crate::executor) fn set_restart_points(&mut self, points: RestartPoints) {
-        self.restart_points = Some(points);
+pub(super) struct Directory {
+    points: RestartPoints,
+    rebuilds: RebuildBackoff,
+    /// How often the app has returned to a certified snapshot since its last rebuild.
+    fallbacks: u32,
+}
+
+impl Directory {
+    pub(super) fn new(points: RestartPoints) -> Self {
+        Self {
+            points,
+            rebuilds: RebuildBackoff::default(),
+            fallbacks: 0,
+        }
     }
 
-    /// Whether a restart point lies between the running app's start and this call.
-    pub(super) fn needs_restart_before(&self, ordinal: u64) -> bool {
-        let points = self.restart_points.as_ref();
-        points.is_some_and(|points| points.last_call() < ordinal)
+    pub(super) const fn points(&mut self) -> &mut RestartPoints {
+        &mut self.points
+    }
+
+    /// The last call before the next restart point.
+    pub(super) const fn last_call(&self) -> u64 {
+        self.points.last_call()
     }
 
     /// Restores the files, starts a new instance, and replays the calls before `end`.
-    pub(super) async fn reconcile_directory(&mut self, app: &mut Caller, end: u64) {
-        let Some(points) = &mut self.restart_points else {
-            return;
-        };
+    pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         app.cancel_late_call();
-        self.replayer.suspect(app.take_dropped());
-        let (instance, applied) = points.restore(app, &self.health).await;
+        tracker.replayer.suspect(app.take_dropped());
+        let (instance, applied) = self.points.restore(app, &tracker.health).await;
         tracing::info!(applied, "restored the app's files and started it");
-        self.rebuilt_from = self.executing;
-        self.replayer.start_over(&mut self.health);
-        self.state.set_applied(instance, applied);
-        self.replay_directory(app, end).await;
-        if self.applied().is_some() {
+        tracker.begin_rebuild(instance, applied);
+        self.replay(tracker, app, end).await;
+        if tracker.applied().is_some() {
             self.fallbacks = 0;
             self.rebuilds.agrees(Instant::now());
         }
     }
 
     /// Replays the calls before `end`, and passes the restart points between them.
-    pub(super) async fn replay_directory(&mut self, app: &mut Caller, end: u64) {
-        let end = if end == u64::MAX { self.due + 1 } else { end };
-        while let (AppState::Current { instance, applied }, Some(points)) =
-            (&self.state, &self.restart_points)
+    pub(super) async fn replay(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
+        let end = if end == u64::MAX {
+            tracker.due + 1
+        } else {
+            end
+        };
+        while let AppState::Current { instance, applied } = &tracker.state
             && applied + 1 < end
         {
-            let (instance, next, last) = (instance.clone(), applied + 1, points.last_call());
+            let (instance, next, last) = (instance.clone(), applied + 1, self.last_call());
             if last < next {
-                self.pass_restart_point(app, &instance).await;
+                self.pass_restart_point(tracker, app, &instance).await;
             } else {
                 let calls = next..end.min(last + 1);
-                self.replay_calls(app, &instance, calls).await;
+                if let Err(setback) = tracker.replay_calls(app, &instance, calls).await {
+                    self.handle_setback(tracker, app, instance, setback).await;
+                }
             }
         }
     }
 
     /// Passes the next restart point. The call after it has been ordered, and supplies the time.
-    pub(super) async fn pass_restart_point(&mut self, app: &mut Caller, instance: &Instance) {
-        let (Some(points), Some(applied)) = (&mut self.restart_points, self.state.applied()) else {
+    pub(super) async fn pass_restart_point(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: &Instance,
+    ) {
+        let Some(applied) = tracker.applied() else {
             return;
         };
-        let ordinal = points.last_call();
-        let next = match self.replayer.place_of(ordinal + 1).await {
+        let ordinal = self.last_call();
+        let next = match tracker.replayer.place_of(ordinal + 1).await {
             Ok(place) => place,
-            Err(setback) => return self.handle_setback(app, instance, setback).await,
+            Err(setback) => {
+                return self
+                    .handle_setback(tracker, app, instance.clone(), setback)
+                    .await;
+            }
         };
         let point = RestartPoint {
             sequence: Sequence(next.sequence.0.saturating_sub(1)),
             ordinal,
             time: next.time.0,
         };
-        match points.pass(point, app, &self.health).await {
-            Some(instance) => self.state.set_applied(instance, applied),
-            None => self.forget_state(),
+        match self.points.pass(point, app, &tracker.health).await {
+            Some(instance) => tracker.state.set_applied(instance, applied),
+            None => tracker.forget_state(),
+        }
+    }
+
+    async fn handle_setback(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: Instance,
+        setback: Setback,
+    ) {
+        match setback {
+            Setback::Mismatch(detail) if self.falls_back().await => {
+                tracing::warn!(detail, "the replay from an uncertified snapshot differs");
+                tracker.forget_state();
+            }
+            Setback::History(LedgerError::Pruned { first, .. }) => {
+                self.await_snapshot(tracker, Sequence(first)).await;
+            }
+            setback => tracker.handle_setback(app, instance, setback).await,
         }
     }
 
     /// The calls before `first` were pruned. Waits until a snapshot ahead of the app has arrived.
-    pub(super) async fn await_directory_snapshot(&mut self, first: Sequence) {
-        let mut changes = self.snapshots.changes();
-        while let (Some(points), Some(applied)) = (&self.restart_points, self.applied()) {
+    async fn await_snapshot(&mut self, tracker: &mut Tracker, first: Sequence) {
+        let mut changes = tracker.snapshots.changes();
+        while let Some(applied) = tracker.applied() {
             changes.mark_unchanged();
-            if points.newest().is_some_and(|newest| newest > applied) {
+            if self.points.newest().is_some_and(|newest| newest > applied) {
                 break;
             }
-            self.health
+            tracker
+                .health
                 .rebuilding("Waiting for a snapshot from the other replicas.");
-            self.snapshots.want(Sequence(first.0.saturating_sub(1)));
+            tracker.snapshots.want(Sequence(first.0.saturating_sub(1)));
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
         }
-        self.snapshots.satisfied();
-        self.forget_state();
+        tracker.snapshots.satisfied();
+        tracker.forget_state();
     }
 
     /// This replica was outvoted. Nobody knows since when its files have been wrong.
     ///
     /// Until the rebuild is due, the app gets no calls and this replica's answers are lost.
-    pub(super) async fn directory_diverged(&mut self, app: &mut Caller, instance: Instance) {
-        let Some(points) = &self.restart_points else {
-            return;
-        };
+    pub(super) async fn discard(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: Instance,
+    ) {
         let detail = "A response of this app differed from the one that the other replicas \
                       agreed on. It is rebuilt from the last certified snapshot.";
         let pause = self.rebuilds.schedule(Instant::now()).unwrap_or_default();
@@ -121,34 +168,28 @@ impl Recovery {
                 "the app has diverged again; the next rebuild is in {pause}"
             );
         }
-        self.health.rebuilding(detail);
-        points.discard_uncertified().await;
+        tracker.health.rebuilding(detail);
+        self.points.discard_uncertified().await;
         app.cancel_late_call();
-        self.state = AppState::Invalid { instance };
-        self.end_pause_if_due();
+        tracker.state = AppState::Invalid { instance };
+        self.end_pause_if_due(tracker);
     }
 
     /// Lets the rebuild of an outvoted app begin, if its time has come.
-    pub(super) fn end_pause_if_due(&mut self) {
-        if matches!(self.state, AppState::Invalid { .. }) && self.rebuilds.take_due(Instant::now())
+    pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
+        if matches!(tracker.state, AppState::Invalid { .. })
+            && self.rebuilds.take_due(Instant::now())
         {
-            self.forget_state();
+            tracker.forget_state();
         }
     }
 
     /// After a replay mismatch: whether an uncertified snapshot may be the cause, so that a replay
     /// from an earlier one is worth trying.
-    pub(super) async fn falls_back_after(&mut self, setback: &Setback) -> bool {
-        let (Some(points), Setback::Mismatch(detail)) = (&self.restart_points, setback) else {
-            return false;
-        };
+    async fn falls_back(&mut self) -> bool {
         // After the first time, such snapshots are those of the replay that has differed.
-        let discarded = points.discard_uncertified().await && self.fallbacks == 0;
-        if discarded {
-            self.fallbacks += 1;
-            tracing::warn!(detail, "the replay from an uncertified snapshot differs");
-            self.forget_state();
-        }
+        let discarded = self.points.discard_uncertified().await && self.fallbacks == 0;
+        self.fallbacks += u32::from(discarded);
         discarded
     }
 }

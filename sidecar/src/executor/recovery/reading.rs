@@ -22,7 +22,7 @@ impl Recovery {
     /// Rule 51: a read never repairs the app. A `Directory` app passes its restart point first, since
     /// the restart may change what it responds.
     pub(in crate::executor) fn readiness(&self, app: &Caller, calls: u64) -> Readiness {
-        let AppState::Current { instance, applied } = &self.state else {
+        let AppState::Current { instance, applied } = &self.tracker.state else {
             return Readiness::Unusable;
         };
         if app.has_late_call() || app.instances().recent().as_ref() != Some(instance) {

@@ -1,11 +1,15 @@
-//! Replacing an app that hangs, and noticing one that has exited. Neither touches its data.
+//! Replacing an app that hangs or fails in a replay, and noticing one that has exited. None of it
+//! touches its data.
 
 use std::time::{Duration, Instant};
 
-use super::Recovery;
+use super::tracker::{Restarter, Tracker};
+use crate::config::StateKind;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
+use crate::executor::failure::{CallFailure, Setback};
 use crate::executor::instance::Instance;
+use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::suspects::End;
 
 const HUNG: &str = "The app has stopped responding. Restart it, and keep its data.";
@@ -19,9 +23,61 @@ const RESTART_WAIT: Duration = Duration::from_mins(1);
 /// How often an app that does not come up is checked for a hang.
 const HANG_CHECK: Duration = Duration::from_secs(10);
 
-impl Recovery {
+impl Tracker {
+    /// The instance that the platform has started, once it is up. `None` if it hangs instead.
+    pub(super) async fn next_instance(&mut self, app: &mut Caller) -> Option<Instance> {
+        let instance = self.wait_until_up(app).await?;
+        self.note_exit(app, u64::MAX);
+        self.replayer.suspect(app.take_dropped());
+        Some(instance)
+    }
+
+    /// After a call that did not reach the app.
+    pub(super) async fn wait_after(&mut self, app: &mut Caller, failure: &CallFailure) {
+        if self.restarter == Restarter::Sidecar {
+            return self.forget_state();
+        }
+        app.prober().note_down(failure);
+        self.note_exit(app, u64::MAX);
+        self.wait_until_up(app).await;
+    }
+
+    /// A setback that no snapshot cures.
+    pub(super) async fn handle_setback(
+        &mut self,
+        app: &mut Caller,
+        instance: Instance,
+        setback: Setback,
+    ) {
+        match setback {
+            Setback::Mismatch(detail) => self.retry_or_halt(app, instance, detail).await,
+            Setback::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
+            setback => self.replay_failed(app, instance, &setback).await,
+        }
+    }
+
+    async fn replay_failed(&mut self, app: &mut Caller, instance: Instance, setback: &Setback) {
+        tracing::warn!(
+            target: "byzantine_sidecar::executor::replay",
+            %setback,
+            "bringing the app up to date failed"
+        );
+        let detail = format!("Replaying earlier calls failed: {setback}.");
+        self.health.unhealthy(&detail);
+        match setback {
+            Setback::Call(failure) if !failure.may_have_run() => {
+                self.wait_after(app, failure).await;
+            }
+            _ if app.kind() == StateKind::Memory => self.state = AppState::Doubtful { instance },
+            _ => {
+                self.state = AppState::Unknown;
+                tokio::time::sleep(LONGEST_PAUSE).await;
+            }
+        }
+    }
+
     /// Waits until the app is up. `None` if it hangs instead, and a restart was requested.
-    pub(super) async fn wait_until_up(&mut self, app: &mut Caller) -> Option<Instance> {
+    async fn wait_until_up(&mut self, app: &mut Caller) -> Option<Instance> {
         loop {
             let up = app.prober().wait_until_up(&self.health);
             if let Ok(instance) = tokio::time::timeout(HANG_CHECK, up).await {
@@ -65,7 +121,7 @@ impl Recovery {
 
     /// A replay has differed: tries another without failed writes, or else stays unready. The data
     /// of a `Durable` app cannot be taken back.
-    pub(super) async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, detail: String) {
+    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, detail: String) {
         if !app.kind().is_replayed() {
             return self.halt(old, detail);
         }
@@ -77,7 +133,7 @@ impl Recovery {
 
     async fn restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
         self.replayer.suspects().stopped();
-        if self.restart_points.is_some() {
+        if self.restarter == Restarter::Sidecar {
             tracing::warn!(detail, "restarting the app");
             return self.forget_state();
         }
@@ -89,14 +145,15 @@ impl Recovery {
         }
     }
 
-    /// Tells the replayer if the instance that responded last is gone.
-    pub(super) fn note_exit(&mut self, app: &Caller) {
+    /// Tells the replayer if the instance that responded last is gone. After `last_call` it is
+    /// stopped on purpose.
+    pub(super) fn note_exit(&mut self, app: &Caller, last_call: u64) {
         let present = app.instances().current();
         let last = self.replayer.suspects().last();
         let Some((_, call)) = last.filter(|(it, _)| Some(*it) != present.as_ref()) else {
             return;
         };
-        if matches!(self.state, AppState::Invalid { .. }) || self.needs_restart_before(call + 1) {
+        if matches!(self.state, AppState::Invalid { .. }) || call >= last_call {
             self.replayer.suspects().stopped();
         } else {
             self.replayer.suspects().ended(End::Exit, Instant::now());

@@ -1,11 +1,15 @@
-//! Chooses the snapshot from which a `Memory` or `Durable` app is rebuilt, and waits for one.
+//! Rebuilds a `Memory` or `Durable` app: chooses a snapshot or waits for one, and replays the rest.
+
+use std::ops::Range;
 
 use byzantine_consensus::Sequence;
 
-use super::Recovery;
+use super::tracker::Tracker;
 use crate::config::StateKind;
+use crate::error::LedgerError;
 use crate::executor::caller::Caller;
-use crate::executor::data_marks::Source;
+use crate::executor::data_marks::{DataMarks, Source};
+use crate::executor::failure::Setback;
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::snapshot_restore::{Cause, Failure, LOG_TARGET, upload};
@@ -15,48 +19,119 @@ const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state
     there is nothing else to rebuild the app from. Give this replica a copy of another replica's \
     app data.";
 
-impl Recovery {
+pub(super) struct Rebuilder {
+    marks: DataMarks,
+    /// After a divergence, a snapshot is used only if bodies are pruned: even a certified one lacks
+    /// whatever every replica's app omits from it.
+    prefers_replay: bool,
+}
+
+impl Rebuilder {
+    pub(super) const fn new(marks: DataMarks) -> Self {
+        Self {
+            marks,
+            prefers_replay: false,
+        }
+    }
+
+    pub(super) const fn marks(&mut self) -> &mut DataMarks {
+        &mut self.marks
+    }
+
+    pub(super) fn distrust_snapshots(&mut self, tracker: &Tracker) {
+        tracker.snapshots.distrust();
+        self.prefers_replay = true;
+    }
+
+    /// Restores a snapshot, if one is ahead of the app, and replays what came after.
+    pub(super) async fn rebuild(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: &Instance,
+        end: u64,
+    ) {
+        if let Some(floor) = tracker.unmet_floor() {
+            self.await_snapshot(tracker, app, instance, floor.sequence, floor.ordinal)
+                .await;
+        } else if let Some(applied) = tracker.applied().filter(|_| !self.prefers_replay) {
+            self.restore(tracker, app, instance, applied.saturating_add(1))
+                .await;
+        }
+        if self.marks.is_restoring() {
+            self.await_snapshot(tracker, app, instance, Sequence(0), 0)
+                .await;
+        }
+        if let Some(applied) = tracker.applied() {
+            self.replay(tracker, app, instance, applied + 1..end).await;
+        }
+        self.prefers_replay &= tracker.applied().is_none();
+    }
+
+    /// Replays these calls, and handles a failure.
+    pub(super) async fn replay(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: &Instance,
+        calls: Range<u64>,
+    ) {
+        match tracker.replay_calls(app, instance, calls).await {
+            Ok(()) => {}
+            Err(Setback::History(LedgerError::Pruned { first, .. })) => {
+                let next = tracker.applied().map_or(0, |applied| applied + 1);
+                let wanted = Sequence(first.saturating_sub(1));
+                self.await_snapshot(tracker, app, instance, wanted, next)
+                    .await;
+            }
+            Err(setback) => tracker.handle_setback(app, instance.clone(), setback).await,
+        }
+    }
+
     /// Restores a snapshot that has the call `ordinal`. Tries again, and asks the peers for one
     /// from `sequence` on, until that succeeds or the app's state must be determined again.
-    pub(super) async fn await_snapshot(
+    async fn await_snapshot(
         &mut self,
+        tracker: &mut Tracker,
         app: &Caller,
         instance: &Instance,
         sequence: Sequence,
         ordinal: u64,
     ) {
-        let mut changes = self.snapshots.changes();
-        while self.applied().is_some() {
+        let mut changes = tracker.snapshots.changes();
+        while tracker.applied().is_some() {
             changes.mark_unchanged();
-            if self.restore(app, instance, ordinal).await {
+            if self.restore(tracker, app, instance, ordinal).await {
                 return;
             }
             if app.instances().current().as_ref() != Some(instance) {
-                return self.forget_state();
+                return tracker.forget_state();
             }
             let waiting = "Waiting for a snapshot from the other replicas.";
-            self.health
-                .rebuilding(&match self.snapshots.report().trouble {
+            tracker
+                .health
+                .rebuilding(&match tracker.snapshots.report().trouble {
                     _ if app.snapshot_path().is_none() => NO_SNAPSHOT_PATH.to_owned(),
                     Some(why) => format!("{waiting} The last attempt failed: {why}"),
                     None => waiting.to_owned(),
                 });
-            self.snapshots.want(sequence);
+            tracker.snapshots.want(sequence);
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
         }
     }
 
     /// Restores the newest snapshot that has the call `ordinal` and that the app loads, if any.
-    pub(super) async fn restore(
+    async fn restore(
         &mut self,
+        tracker: &mut Tracker,
         app: &Caller,
         instance: &Instance,
         ordinal: u64,
     ) -> bool {
-        for stored in self.snapshots.newest_first() {
+        for stored in tracker.snapshots.newest_first() {
             let manifest = &stored.manifest;
-            if manifest.ordinal < ordinal || app.snapshot_path().is_none() || self.is_unknown() {
+            if manifest.ordinal < ordinal || app.snapshot_path().is_none() || tracker.is_unknown() {
                 break;
             }
             let was_marked = self.marks.is_restoring();
@@ -65,46 +140,48 @@ impl Recovery {
                 .map_or(Source::Trusted, |_| Source::SinglePeer);
             if let Err(error) = self.marks.begin_restore(source) {
                 let why = format!("cannot record that a restore begins; check the disk: {error}");
-                self.snapshots.note_trouble(&why);
+                tracker.snapshots.note_trouble(&why);
                 break;
             }
-            self.health.rebuilding("Restoring a snapshot.");
-            let Err(failure) = upload(&self.snapshots, &stored, app, instance).await else {
+            tracker.health.rebuilding("Restoring a snapshot.");
+            let Err(failure) = upload(&tracker.snapshots, &stored, app, instance).await else {
                 self.marks.end_restore();
-                self.snapshots.set_defect(manifest, None);
-                self.snapshots.satisfied();
-                self.state.set_applied(instance.clone(), manifest.ordinal);
+                tracker.snapshots.set_defect(manifest, None);
+                tracker.snapshots.satisfied();
+                tracker
+                    .state
+                    .set_applied(instance.clone(), manifest.ordinal);
                 return true;
             };
             // A faulty peer can craft a snapshot that the app refuses after loading part of it.
             let refused = failure.cause == Cause::Refused
                 && source == Source::Trusted
                 && (app.kind() != StateKind::Durable
-                    || app.prober().ask_applied().await.ok() == self.applied());
+                    || app.prober().ask_applied().await.ok() == tracker.applied());
             if !was_marked && (refused || failure.cause == Cause::Unreadable) {
                 self.marks.end_restore();
             }
-            self.restore_failed(&stored, &failure);
+            Self::restore_failed(tracker, &stored, &failure);
         }
         false
     }
 
     /// Every replica's app may fail alike, so only a snapshot that was never verified is deleted.
-    fn restore_failed(&mut self, stored: &Stored, Failure { why, cause }: &Failure) {
+    fn restore_failed(tracker: &mut Tracker, stored: &Stored, Failure { why, cause }: &Failure) {
         let sequence = stored.manifest.sequence.0;
         tracing::warn!(target: LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
         if stored.expected.is_some() {
-            self.snapshots.discard(stored, why);
+            tracker.snapshots.discard(stored, why);
         } else {
             let defect = match cause {
                 Cause::Unreadable => Defect::Unreadable,
                 Cause::Refused | Cause::Mismatch | Cause::Interrupted => Defect::NotLoaded,
             };
-            self.snapshots.set_defect(&stored.manifest, Some(defect));
-            self.snapshots.note_trouble(why);
+            tracker.snapshots.set_defect(&stored.manifest, Some(defect));
+            tracker.snapshots.note_trouble(why);
         }
         if *cause == Cause::Interrupted {
-            self.forget_state();
+            tracker.forget_state();
         }
     }
 }

@@ -1,0 +1,81 @@
+//! Recovery of a `Durable` app. It reports what it has applied and continues there, after a
+//! snapshot if it has lost its data.
+
+use super::LOG_TARGET;
+use super::restoring::Rebuilder;
+use super::tracker::Tracker;
+use crate::executor::app_state::AppState;
+use crate::executor::caller::Caller;
+use crate::executor::probe::LONGEST_PAUSE;
+use crate::submission::{AppHealth, Diverged};
+
+pub(super) struct Durable {
+    rebuilder: Rebuilder,
+}
+
+impl Durable {
+    pub(super) const fn new(rebuilder: Rebuilder) -> Self {
+        Self { rebuilder }
+    }
+
+    pub(super) const fn rebuilder(&mut self) -> &mut Rebuilder {
+        &mut self.rebuilder
+    }
+
+    pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
+        let Some(instance) = tracker.next_instance(app).await else {
+            return;
+        };
+        let applied = match app.prober().ask_applied().await {
+            Ok(applied) => applied,
+            Err(detail) => {
+                tracker.health.unhealthy(&detail);
+                if !tracker.check_for_hang(app).await {
+                    tokio::time::sleep(LONGEST_PAUSE).await;
+                }
+                return;
+            }
+        };
+        tracker.hung_since = None;
+        app.instances().mark_used(&instance);
+        tracker.replayer.note_stored(applied);
+        if let Some(detail) = tracker.replayer.stored_mismatch(applied) {
+            return tracker.halt(instance, detail);
+        }
+        if self.rebuilder.marks().diverged_at().is_some() {
+            // The process that wrote the mark may have got no further.
+            self.rebuilder.distrust_snapshots(tracker);
+        }
+        let marks = self.rebuilder.marks();
+        if applied == 0 {
+            marks.note_empty();
+        }
+        match marks.diverged_at() {
+            Some(ordinal) if applied >= ordinal => {
+                let detail = format!(
+                    "The app's data has differed from the other replicas' since call \
+                     {ordinal}. Remove its data and restart it: it is rebuilt by replay."
+                );
+                tracing::error!(target: LOG_TARGET, detail, "the app cannot be used with this data");
+                tracker.state = AppState::Invalid { instance };
+                tracker.health.publish(AppHealth {
+                    diverged: Some(Diverged::Data),
+                    detail,
+                    ..AppHealth::default()
+                });
+            }
+            _ => {
+                marks.clear_diverged();
+                tracker.state.set_applied(instance.clone(), applied);
+                self.rebuilder.rebuild(tracker, app, &instance, end).await;
+            }
+        }
+    }
+
+    /// Data that has this call, or a later one, is wrong.
+    pub(super) fn discard_from(&mut self, tracker: &mut Tracker, ordinal: u64) {
+        self.rebuilder.marks().set_diverged(ordinal);
+        self.rebuilder.distrust_snapshots(tracker);
+        tracker.forget_state();
+    }
+}

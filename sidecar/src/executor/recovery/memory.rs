@@ -1,0 +1,116 @@
+//! Recovery of a `Memory` app. It is rebuilt in a fresh process, from the newest snapshot if there
+//! is one, by replaying the later calls. A process whose state is in doubt is never used again.
+
+use std::io;
+
+use super::LOG_TARGET;
+use super::restoring::Rebuilder;
+use super::tracker::{MAX_AHEAD, Tracker};
+use crate::executor::app_state::AppState;
+use crate::executor::caller::Caller;
+use crate::executor::idle_record::IdleRecord;
+use crate::executor::instance::Instance;
+
+/// The status detail of a `Memory` app that was outvoted. Its other restarts have other details.
+pub const OUTVOTED_IN_MEMORY: &str = "A response of this app differed from the one that the other \
+                                      replicas agreed on. Restart the app: it is rebuilt by replay.";
+
+const USED: &str = "This app instance may have executed calls whose responses are unknown here. \
+                    Restart the app: it is rebuilt by replay.";
+
+pub(super) struct Memory {
+    rebuilder: Rebuilder,
+    idle: IdleRecord,
+    /// Whether the next instance that is found must be restarted before its use.
+    distrusts_instance: bool,
+}
+
+impl Memory {
+    pub(super) const fn new(rebuilder: Rebuilder, idle: IdleRecord) -> Self {
+        Self {
+            rebuilder,
+            idle,
+            distrusts_instance: false,
+        }
+    }
+
+    pub(super) const fn rebuilder(&mut self) -> &mut Rebuilder {
+        &mut self.rebuilder
+    }
+
+    pub(super) const fn distrust_running_instance(&mut self) {
+        self.distrusts_instance = true;
+    }
+
+    pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
+        let Some(instance) = tracker.next_instance(app).await else {
+            return;
+        };
+        if tracker.is_unknown() && self.resume(tracker, &instance) {
+            return;
+        }
+        let used = match &tracker.state {
+            AppState::Doubtful { instance: old } | AppState::Invalid { instance: old } => {
+                *old == instance
+            }
+            AppState::Current { instance: old, .. } if *old == instance => return,
+            AppState::Current { .. } => false,
+            AppState::Unknown => app.instances().may_have_been_used(&instance),
+        };
+        if std::mem::take(&mut self.distrusts_instance) || used {
+            return tracker.request_restart(app, instance, USED);
+        }
+        tracing::info!(target: LOG_TARGET, "rebuilding a new app instance");
+        app.instances().mark_used(&instance);
+        self.rebuilder.marks().end_restore();
+        tracker.begin_rebuild(instance.clone(), 0);
+        self.rebuilder.rebuild(tracker, app, &instance, end).await;
+    }
+
+    /// The state of this instance is wrong.
+    pub(super) fn discard(&mut self, tracker: &mut Tracker, app: &mut Caller, instance: Instance) {
+        self.rebuilder.distrust_snapshots(tracker);
+        tracker.request_restart(app, instance, OUTVOTED_IN_MEMORY);
+    }
+
+    /// The executor is about to wait. Records the app's state if it is known and complete.
+    pub(super) fn begin_idle(&mut self, tracker: &Tracker, app: &Caller) -> io::Result<()> {
+        match &tracker.state {
+            AppState::Current { instance, applied }
+                if *applied >= tracker.due && !app.has_late_call() =>
+            {
+                self.idle.set(instance, *applied)
+            }
+            _ => self.idle.clear(),
+        }
+    }
+
+    /// The app's state is about to change.
+    pub(super) fn end_idle(&mut self) -> io::Result<()> {
+        self.idle.clear()
+    }
+
+    /// Takes over an instance that an earlier sidecar process left idle, and returns whether it did.
+    /// An app that is far ahead of the ledger, or not past the first snapshot of its version, is
+    /// rebuilt.
+    fn resume(&mut self, tracker: &mut Tracker, instance: &Instance) -> bool {
+        let floor = tracker.snapshots.floor().map(|it| it.ordinal);
+        let fits = |applied: &u64| {
+            Some(*applied) > floor && applied.saturating_sub(tracker.due) <= MAX_AHEAD
+        };
+        let applied = self.idle.applied(instance).filter(fits);
+        let (Some(applied), false) = (applied, self.distrusts_instance) else {
+            return false;
+        };
+        if self.idle.clear().is_err() {
+            return false;
+        }
+        tracing::info!(
+            target: "byzantine_sidecar::executor::recovery::resuming",
+            applied,
+            "continuing with the running app instance"
+        );
+        tracker.state.set_applied(instance.clone(), applied);
+        true
+    }
+}

@@ -1,0 +1,98 @@
+//! Chooses the way of recovery that belongs to the app's state type.
+
+use std::ops::Range;
+
+use byzantine_consensus::Sequence;
+
+use super::directory::Directory;
+use super::durable::Durable;
+use super::memory::Memory;
+use super::restoring::Rebuilder;
+use super::tracker::Tracker;
+use crate::config::StateKind;
+use crate::executor::caller::Caller;
+use crate::executor::data_marks::DataMarks;
+use crate::executor::idle_record::IdleRecord;
+use crate::executor::instance::Instance;
+
+pub(super) enum Strategy {
+    Stateless,
+    Memory(Memory),
+    Durable(Durable),
+    Directory(Box<Directory>),
+}
+
+impl Strategy {
+    /// A `Directory` app is treated like a `Memory` app until it has restart points.
+    pub(super) fn of(kind: StateKind, idle: IdleRecord, marks: DataMarks) -> Self {
+        let rebuilder = Rebuilder::new(marks);
+        match kind {
+            StateKind::None => Self::Stateless,
+            StateKind::Memory | StateKind::Directory => Self::Memory(Memory::new(rebuilder, idle)),
+            StateKind::Durable => Self::Durable(Durable::new(rebuilder)),
+        }
+    }
+
+    /// The last call that the running instance may get.
+    pub(super) fn last_call(&self) -> u64 {
+        match self {
+            Self::Directory(directory) => directory.last_call(),
+            _ => u64::MAX,
+        }
+    }
+
+    /// From any state to `Current`, with the calls before `end` executed, or to `Invalid`.
+    pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
+        tracker.withdraw_restart_request();
+        tracker.note_exit(app, self.last_call());
+        match self {
+            Self::Stateless => {
+                if let Some(instance) = tracker.next_instance(app).await {
+                    app.instances().mark_used(&instance);
+                    tracker.state.set_applied(instance, 0);
+                }
+            }
+            Self::Memory(memory) => memory.reconcile(tracker, app, end).await,
+            Self::Durable(durable) => durable.reconcile(tracker, app, end).await,
+            Self::Directory(directory) => directory.reconcile(tracker, app, end).await,
+        }
+        tracker.announce_if_up_to_date(app);
+    }
+
+    /// Replays the calls that the instance lacks, and handles a failure.
+    pub(super) async fn replay(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: &Instance,
+        calls: Range<u64>,
+    ) {
+        let rebuilder = match self {
+            Self::Stateless => return,
+            Self::Memory(memory) => memory.rebuilder(),
+            Self::Durable(durable) => durable.rebuilder(),
+            Self::Directory(directory) => return directory.replay(tracker, app, calls.end).await,
+        };
+        rebuilder.replay(tracker, app, instance, calls).await;
+    }
+
+    /// This replica's answer in this batch was not the certified one.
+    pub(super) async fn outvoted(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        batch: Sequence,
+    ) {
+        match (self, tracker.instance_of(batch)) {
+            (Self::Memory(memory), Some(instance)) => memory.discard(tracker, app, instance),
+            (Self::Directory(directory), Some(instance)) => {
+                directory.discard(tracker, app, instance).await;
+            }
+            (Self::Durable(durable), _) => {
+                let first = tracker.replayer.first_ordinal(batch).await;
+                durable.discard_from(tracker, first);
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! What recovery knows about an app of any state type, and what it reports about it.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Instant;
+
+use byzantine_consensus::Sequence;
+
+use super::LOG_TARGET;
+use crate::config::StateKind;
+use crate::executor::app_state::AppState;
+use crate::executor::caller::Caller;
+use crate::executor::failure::Setback;
+use crate::executor::health::Health;
+use crate::executor::instance::Instance;
+use crate::executor::replay::{Replay, Replayer};
+use crate::storage::snapshots::{Floor, Snapshots};
+use crate::submission::{AppHealth, Diverged};
+
+/// An app that is further ahead has the data of another service.
+pub(super) const MAX_AHEAD: u64 = 64 * 1024;
+
+/// Who starts the app again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Restarter {
+    /// The kubelet or `byz run`, when the app's health asks for it.
+    Platform,
+    Sidecar,
+}
+
+/// The state that all strategies share. It calls none of them.
+pub(super) struct Tracker {
+    pub(super) state: AppState,
+    pub(super) health: Health,
+    pub(super) replayer: Replayer,
+    pub(super) snapshots: Arc<Snapshots>,
+    pub(super) restarter: Restarter,
+    /// The batch being executed, or else the last one that was.
+    pub(super) executing: Sequence,
+    /// The last call of the finished batches; the app is ready once it has executed that one.
+    pub(super) due: u64,
+    /// Whether batches that the journal had at startup may still arrive.
+    pub(super) starting: bool,
+    /// Why a replay last stopped at a differing write.
+    pub(super) mismatch: Option<String>,
+    /// Since when an instance has reacted to no probe.
+    pub(super) hung_since: Option<(Instance, Instant)>,
+    /// A divergence before this batch concerned an earlier instance of the app.
+    rebuilt_from: Sequence,
+}
+
+impl Tracker {
+    pub(super) const fn new(health: Health, replayer: Replayer, snapshots: Arc<Snapshots>) -> Self {
+        Self {
+            state: AppState::Unknown,
+            health,
+            replayer,
+            snapshots,
+            restarter: Restarter::Platform,
+            executing: Sequence(0),
+            due: 0,
+            starting: true,
+            mismatch: None,
+            hung_since: None,
+            rebuilt_from: Sequence(0),
+        }
+    }
+
+    pub(super) const fn applied(&self) -> Option<u64> {
+        self.state.applied()
+    }
+
+    pub(super) fn forget_state(&mut self) {
+        self.state = AppState::Unknown;
+    }
+
+    pub(super) const fn is_unknown(&self) -> bool {
+        matches!(self.state, AppState::Unknown)
+    }
+
+    /// A new instance has the calls up to `applied`, and nothing of its predecessors.
+    pub(super) fn begin_rebuild(&mut self, instance: Instance, applied: u64) {
+        self.rebuilt_from = self.executing;
+        self.replayer.start_over(&mut self.health);
+        self.state.set_applied(instance, applied);
+    }
+
+    /// The instance in use, if it is the one that has executed this batch.
+    pub(super) fn instance_of(&self, batch: Sequence) -> Option<Instance> {
+        match &self.state {
+            AppState::Current { instance, .. } if batch >= self.rebuilt_from => {
+                Some(instance.clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// The instance and its last call, if it lacks calls of earlier batches.
+    pub(super) fn lag(&self, app: &Caller) -> Option<(Instance, u64)> {
+        let stateful = app.kind() != StateKind::None && !app.has_late_call();
+        match &self.state {
+            AppState::Current { instance, applied } if stateful && *applied < self.due => {
+                Some((instance.clone(), *applied))
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn announce_if_up_to_date(&self, app: &Caller) {
+        if self.applied().is_some() && !self.starting && self.lag(app).is_none() {
+            self.health.healthy();
+        }
+    }
+
+    /// Rule 48: the floor, unless the app has executed a later call. An app that reports the floor's
+    /// own last call may hold the data of a trial, or of a migration that no quorum shared.
+    pub(super) fn unmet_floor(&self) -> Option<Floor> {
+        let floor = self.snapshots.floor()?;
+        (self.applied()? <= floor.ordinal).then_some(floor)
+    }
+
+    /// Replays calls that all go to one instance.
+    pub(super) async fn replay_calls(
+        &mut self,
+        app: &mut Caller,
+        instance: &Instance,
+        calls: Range<u64>,
+    ) -> Result<(), Setback> {
+        let end = calls.end;
+        let replay = Replay {
+            app,
+            instance,
+            state: &mut self.state,
+            health: &mut self.health,
+            calls,
+            last_batch: self.executing,
+            due: self.due,
+        };
+        self.replayer.run(replay).await?;
+        if let (AppState::Current { applied, .. }, true) = (&mut self.state, end < u64::MAX) {
+            // Numbers without a call to send count as executed.
+            *applied = (*applied).max(end - 1);
+        }
+        Ok(())
+    }
+
+    pub(super) fn request_restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
+        tracing::warn!(target: LOG_TARGET, detail, "the app cannot be used until it is restarted");
+        app.cancel_late_call();
+        self.state = AppState::Invalid { instance };
+        self.health.publish(AppHealth {
+            diverged: Some(Diverged::Memory),
+            detail: detail.to_owned(),
+            ..AppHealth::default()
+        });
+    }
+
+    /// The requested restart has happened, and must not be repeated.
+    pub(super) fn withdraw_restart_request(&self) {
+        if matches!(self.state, AppState::Invalid { .. }) {
+            self.health
+                .unhealthy("The app was restarted and is not responding yet.");
+        }
+    }
+
+    /// The replay did not reproduce the certified history. Restarting the same app would not help,
+    /// so no restart is requested; another instance gets another replay.
+    pub(super) fn halt(&mut self, instance: Instance, detail: String) {
+        tracing::error!(target: LOG_TARGET, detail, "replay mismatch: this replica stays unready");
+        self.mismatch = Some(detail.clone());
+        self.state = AppState::Invalid { instance };
+        self.health.publish(AppHealth {
+            replay_mismatch: true,
+            detail,
+            ..AppHealth::default()
+        });
+    }
+
+    /// Stops using an app that is far ahead, unless a snapshot from other replicas explains that.
+    pub(super) fn refuse_if_foreign(&mut self, instance: Instance, applied: u64, ordinal: u64) {
+        let near = |call: u64| applied.saturating_sub(call) <= MAX_AHEAD;
+        let newest = || self.snapshots.newest_first().into_iter().next();
+        if near(ordinal) || newest().is_some_and(|newest| near(newest.manifest.ordinal)) {
+            return;
+        }
+        let detail = format!(
+            "The app reports that it applied call {applied}, but call {ordinal} is next: its \
+             data belongs to another service. Give this replica its own app data."
+        );
+        tracing::error!(target: LOG_TARGET, detail, "the app's data belongs to another service");
+        self.state = AppState::Invalid { instance };
+        self.health.unhealthy(&detail);
+    }
+}
