@@ -195,6 +195,7 @@ impl Recovery {
         self.settle_late_call(app).await;
         self.end_pause_if_due();
         loop {
+            self.review_skipped(app).await;
             let present = app.instances().recent();
             match &self.tracker.state {
                 AppState::Current { instance, applied } if Some(instance) == present.as_ref() => {
@@ -238,7 +239,9 @@ impl Recovery {
             return None;
         };
         let is_next = app.kind() == StateKind::None || applied + 1 == ordinal;
-        let is_free = !app.has_late_call() && !self.needs_restart_before(ordinal);
+        let is_free = !app.has_late_call()
+            && !self.needs_restart_before(ordinal)
+            && !self.tracker.replayer.has_unconfirmed();
         let present = app.instances().recent().filter(|it| it == instance);
         present.filter(|_| batch > self.tracker.executing && is_next && is_free)
     }
@@ -270,6 +273,7 @@ impl Recovery {
         }
         self.settle_late_call(app).await;
         self.end_pause_if_due();
+        self.review_skipped(app).await;
         let present = app.instances().current();
         match &self.tracker.state {
             AppState::Invalid { instance }
@@ -308,11 +312,28 @@ impl Recovery {
 
     /// This replica's answer in batch `sequence` was not the certified one.
     pub(super) async fn diverged(&mut self, app: &mut Caller, sequence: Sequence) {
-        // The other replicas may have executed a call that was skipped here.
-        self.tracker.replayer.forget_skipped();
         self.strategy
             .outvoted(&mut self.tracker, app, sequence)
             .await;
+    }
+
+    /// Gives up a state that lacks a write which the others have acknowledged. A lost answer is
+    /// never outvoted, so nothing else would notice before a later response is wrong.
+    async fn review_skipped(&mut self, app: &mut Caller) {
+        let AppState::Current { instance, applied } = &self.tracker.state else {
+            return;
+        };
+        let skipped = self.tracker.replayer.wrongly_skipped().await;
+        if let Some(ordinal) = skipped.filter(|it| it <= applied) {
+            tracing::warn!(
+                ordinal,
+                "the other replicas have acknowledged a write that was skipped here"
+            );
+            let instance = Some(instance.clone());
+            self.strategy
+                .discard(&mut self.tracker, app, instance, ordinal)
+                .await;
+        }
     }
 
     /// The executor is about to wait.

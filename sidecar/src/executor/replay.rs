@@ -19,6 +19,7 @@ use super::skipped_calls::SkippedCalls;
 use super::stamp::ordinal;
 use super::suspects::{End, Suspects};
 use crate::config::ReplayCheck;
+use crate::error::LedgerError;
 use crate::message::migrated::MigratedCall;
 use crate::runtime::tasks::beside;
 use crate::storage::blobs::BlobStore;
@@ -154,7 +155,8 @@ impl Replayer {
             if expected.is_some() && self.checker.is_strict_about(item) {
                 self.insist_on(replay.health, item, ordinal)?;
             }
-            if self.suspects.convicts(ordinal) {
+            let is_convicted = self.suspects.convicts(ordinal);
+            if is_convicted {
                 // A response that is not certified yet may be on its way to the client.
                 if is_write(item) && (expected.is_some() || batch.recorded.is_none()) {
                     let how = "made the app exit or hang after its response, each time";
@@ -162,7 +164,14 @@ impl Replayer {
                 }
                 self.skip_from_now_on(ordinal);
             }
-            if !self.skipped.contains(ordinal) && !self.omits(batch, position, ordinal) {
+            if self.skipped.contains(ordinal) {
+                if is_write(item) && batch.recorded.is_none() {
+                    self.skipped.await_confirmation(ordinal, batch.sequence);
+                } else if is_write(item) && expected.is_some() && !is_convicted {
+                    let how = "was skipped, because the app crashes or hangs on it";
+                    self.differed(replay.health, (item, ordinal), how)?;
+                }
+            } else if !self.omits(batch, position, ordinal) {
                 replay.report_progress(ordinal, logged);
                 self.replay_call(replay, (batch, item, ordinal), expected)
                     .await?;
@@ -396,6 +405,34 @@ impl Replayer {
     pub(super) fn forget_skipped(&mut self) {
         self.skipped.clear();
         self.failed_writes = FailedWrites::default();
+    }
+
+    /// Whether the app lacks a write that the others may still acknowledge.
+    pub(super) fn has_unconfirmed(&self) -> bool {
+        self.skipped.first_unconfirmed().is_some()
+    }
+
+    /// The first write that was skipped before its certification, and has been acknowledged since.
+    pub(super) async fn wrongly_skipped(&mut self) -> Option<u64> {
+        while let Some((call, sequence)) = self.skipped.first_unconfirmed()
+            && sequence <= self.history.last_certified()
+        {
+            let is_acknowledged = match self.read_history(sequence, 1).await {
+                Ok(batches) => {
+                    let batch = batches.first().filter(|it| it.recorded.is_some())?;
+                    let position = batch.items.iter().position(|it| ordinal(it) == Some(call));
+                    position.is_some_and(|it| Expected::of(batch, it).is_some())
+                }
+                // All replicas may have skipped it rightly, so their data is not given up for this.
+                Err(Setback::History(LedgerError::Pruned { .. })) => false,
+                Err(_) => return None,
+            };
+            if is_acknowledged {
+                return Some(call);
+            }
+            self.skipped.confirm(call);
+        }
+        None
     }
 
     /// The first call of a batch.

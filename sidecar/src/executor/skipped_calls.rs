@@ -3,8 +3,10 @@
 //! A call that the app never answers, or does not survive, would else stop each replay anew. They
 //! are forgotten when the app turns out to have another state than the others' apps.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+
+use byzantine_consensus::Sequence;
 
 use crate::runtime::atomic_file;
 
@@ -15,11 +17,17 @@ const LOG_TARGET: &str = "byzantine_sidecar::executor::left_out";
 /// `app.timeout` at least, so that nobody gets here within a day. 20 bytes each on disk: 80 kB.
 const MAX_SKIPPED: usize = 4096;
 
+/// Begins the line of an unconfirmed write. Earlier releases ignore such lines.
+const UNCONFIRMED: &str = "unconfirmed ";
+
 /// Their numbers.
 #[derive(Debug)]
 pub(super) struct SkippedCalls {
     file: PathBuf,
     ordinals: BTreeSet<u64>,
+    /// The writes among them that the app's state lacks, and that the others may still
+    /// acknowledge, each with its batch.
+    unconfirmed: BTreeMap<u64, Sequence>,
 }
 
 impl SkippedCalls {
@@ -27,7 +35,15 @@ impl SkippedCalls {
     pub(super) fn open(file: PathBuf) -> Self {
         let text = std::fs::read_to_string(&file).unwrap_or_default();
         let ordinals = text.lines().filter_map(|line| line.parse().ok()).collect();
-        Self { file, ordinals }
+        let unconfirmed = text.lines().filter_map(|line| {
+            let (ordinal, batch) = line.strip_prefix(UNCONFIRMED)?.split_once(' ')?;
+            Some((ordinal.parse().ok()?, Sequence(batch.parse().ok()?)))
+        });
+        Self {
+            file,
+            ordinals,
+            unconfirmed: unconfirmed.collect(),
+        }
     }
 
     pub(super) fn contains(&self, ordinal: u64) -> bool {
@@ -45,21 +61,46 @@ impl SkippedCalls {
 
     /// The others executed this one.
     pub(super) fn remove(&mut self, ordinal: u64) {
-        if self.ordinals.remove(&ordinal) {
+        if self.unconfirmed.remove(&ordinal).is_some() | self.ordinals.remove(&ordinal) {
+            self.write();
+        }
+    }
+
+    /// The app goes on without this write, whose batch is not certified yet.
+    pub(super) fn await_confirmation(&mut self, ordinal: u64, batch: Sequence) {
+        if self.unconfirmed.insert(ordinal, batch).is_none() {
+            self.write();
+        }
+    }
+
+    pub(super) fn first_unconfirmed(&self) -> Option<(u64, Sequence)> {
+        self.unconfirmed
+            .iter()
+            .next()
+            .map(|(call, batch)| (*call, *batch))
+    }
+
+    /// Nobody was told that this write took effect.
+    pub(super) fn confirm(&mut self, ordinal: u64) {
+        if self.unconfirmed.remove(&ordinal).is_some() {
             self.write();
         }
     }
 
     /// The others may have executed one of them.
     pub(super) fn clear(&mut self) {
-        if !self.ordinals.is_empty() {
+        if !self.ordinals.is_empty() || !self.unconfirmed.is_empty() {
             self.ordinals.clear();
+            self.unconfirmed.clear();
             self.write();
         }
     }
 
     fn write(&self) {
         let lines = self.ordinals.iter().map(|ordinal| format!("{ordinal}\n"));
+        let unconfirmed = self.unconfirmed.iter();
+        let lines = lines
+            .chain(unconfirmed.map(|(call, batch)| format!("{UNCONFIRMED}{call} {}\n", batch.0)));
         if let Err(error) = atomic_file::write(&self.file, lines.collect::<String>().as_bytes()) {
             let file = self.file.display();
             tracing::warn!(target: LOG_TARGET, %error, %file, "cannot record the skipped calls, so the next replay waits for them \

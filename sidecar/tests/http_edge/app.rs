@@ -301,6 +301,20 @@ impl Bench {
         texts
     }
 
+    /// Certifies the first batch with the answers that another replica has given.
+    pub(crate) fn certify_first_like(&self, other: &Self) {
+        let recorded = other.calls.0.lock().unwrap()[0].recorded.clone();
+        self.calls.0.lock().unwrap()[0].recorded = Some(recorded.unwrap());
+    }
+
+    /// Runs a batch that is not certified yet.
+    pub(crate) async fn run_uncertified(&mut self, calls: &[&str]) -> Vec<String> {
+        let replay = self.replay.take();
+        let outcomes = self.run(calls).await;
+        self.replay = replay;
+        outcomes
+    }
+
     /// Runs a batch of calls.
     pub(crate) async fn run(&mut self, calls: &[&str]) -> Vec<String> {
         let execution = self.batch(calls);

@@ -12,3 +12,4 @@ mod hostile;
 mod recovering;
 mod replaying;
 mod service;
+mod skipping;

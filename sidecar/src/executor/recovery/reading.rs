@@ -25,7 +25,10 @@ impl Recovery {
         let AppState::Current { instance, applied } = &self.tracker.state else {
             return Readiness::Unusable;
         };
-        if app.has_late_call() || app.instances().recent().as_ref() != Some(instance) {
+        if app.has_late_call()
+            || self.tracker.replayer.has_unconfirmed()
+            || app.instances().recent().as_ref() != Some(instance)
+        {
             return Readiness::Unusable;
         }
         match applied.cmp(&calls) {

@@ -83,16 +83,28 @@ impl Strategy {
         app: &mut Caller,
         batch: Sequence,
     ) {
-        match (self, tracker.instance_of(batch)) {
+        let first = tracker.replayer.first_ordinal(batch).await;
+        let instance = tracker.instance_of(batch);
+        self.discard(tracker, app, instance, first).await;
+    }
+
+    /// The state is wrong from the call `first` on: that of this instance, and any stored data.
+    pub(super) async fn discard(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: Option<Instance>,
+        first: u64,
+    ) {
+        match (self, instance) {
             (Self::Memory(memory), Some(instance)) => memory.discard(tracker, app, instance),
             (Self::Directory(directory), Some(instance)) => {
                 directory.discard(tracker, app, instance).await;
             }
-            (Self::Durable(durable), _) => {
-                let first = tracker.replayer.first_ordinal(batch).await;
-                durable.discard_from(tracker, first);
-            }
+            (Self::Durable(durable), _) => durable.discard_from(tracker, first),
             _ => {}
         }
+        // The others may have executed a call that was skipped here. The verdict is recorded first.
+        tracker.replayer.forget_skipped();
     }
 }

@@ -1,0 +1,78 @@
+//! A write that crashes one replica's app twice, while the other apps execute it.
+
+use byzantine_sidecar::config::{ReplayCheck, StateKind};
+use byzantine_sidecar::submission::Diverged;
+
+use crate::app::{Bench, Process, Shared};
+
+fn breaking() -> Shared {
+    let state = Shared::default();
+    state.lock().unwrap().break_before = Some(1);
+    state
+}
+
+/// A replica whose app has executed the write.
+async fn peer() -> Bench {
+    let mut bench = Bench::checking(StateKind::Memory, ReplayCheck::Strict).await;
+    let _app = bench.start_app(&Shared::default()).await;
+    assert_eq!(bench.run(&["POST /a"]).await, ["200 1"]);
+    bench
+}
+
+/// A replica that has given the write up before it was certified.
+async fn after_two_crashes(replay: ReplayCheck) -> Bench {
+    let mut bench = Bench::checking(StateKind::Memory, replay).await;
+    let app = bench.start_app(&breaking()).await;
+    assert_eq!(bench.run_uncertified(&["POST /a"]).await, ["lost"]);
+    app.kill().await;
+    let app = bench.start_app(&breaking()).await;
+    assert_eq!(bench.run_uncertified(&["GET /b"]).await, ["lost"]);
+    app.kill().await;
+    bench
+}
+
+async fn start_without_the_write(bench: &mut Bench) -> Process {
+    let app = bench.start_app(&Shared::default()).await;
+    assert_eq!(bench.run_uncertified(&["GET /c"]).await, ["200 0"]);
+    app
+}
+
+#[tokio::test]
+async fn an_app_without_a_write_that_is_then_certified_is_rebuilt() {
+    for (replay, restarts) in [(ReplayCheck::Strict, false), (ReplayCheck::Report, true)] {
+        let mut bench = after_two_crashes(replay).await;
+        let app = start_without_the_write(&mut bench).await;
+        if restarts {
+            tokio::time::sleep(crate::app::TIMEOUT).await;
+            bench.restart_executor();
+        }
+        bench.certify_first_like(&peer().await);
+        assert_eq!(bench.run(&["POST /d"]).await, ["lost"]);
+        assert_eq!(bench.health.borrow().diverged, Some(Diverged::Memory));
+        app.kill().await;
+        let _app = bench.start_app(&Shared::default()).await;
+        assert_eq!(bench.run(&["POST /e"]).await, ["200 3"]);
+    }
+}
+
+#[tokio::test]
+async fn durable_data_without_a_write_that_is_then_certified_is_not_used() {
+    let mut bench = Bench::checking(StateKind::Durable, ReplayCheck::Strict).await;
+    let state = Shared::default();
+    let _app = bench.start_app(&state).await;
+    let outcomes = bench.run_uncertified(&["POST /break", "POST /b"]).await;
+    assert_eq!(outcomes, ["lost", "200 1"]);
+    bench.certify_first_like(&peer().await);
+    assert_eq!(bench.run(&["POST /c"]).await, ["lost"]);
+    assert_eq!(bench.health.borrow().diverged, Some(Diverged::Data));
+    assert_eq!(state.lock().unwrap().ordinals, [2]);
+}
+
+#[tokio::test]
+async fn an_acknowledged_write_that_is_given_up_is_reported() {
+    let mut bench = after_two_crashes(ReplayCheck::Report).await;
+    bench.certify_first_like(&peer().await);
+    let _app = start_without_the_write(&mut bench).await;
+    let reported = bench.health.borrow().replay_differences.clone().unwrap();
+    assert!(reported.first.contains("POST /a (request 1.0) was skipped"));
+}
