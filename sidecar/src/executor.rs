@@ -488,10 +488,14 @@ impl Executor {
             let (call, health) = ((execution, item, ordinal), self.recovery.health());
             let result = if let Some(result) = held {
                 result
-            } else if let Some(request) = self.app.begin_when_readable(call, health).await {
-                self.app.call(request, &instance, ordinal).await
             } else {
-                break;
+                match self.app.begin_when_readable(call, health).await {
+                    Ok(Some(request)) => self.app.call(request, &instance, ordinal).await,
+                    Ok(None) => break,
+                    // The call is not skipped: the app lacks it until a replay or a snapshot has it.
+                    Err(_) if self.history.last_certified() >= execution.sequence => return None,
+                    Err(_) => continue,
+                }
             };
             // Only an app that is rebuilt by replay may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.

@@ -41,6 +41,9 @@ const MAX_CONCURRENT: usize = 16;
 /// The pause before an app that is busy with a late call is probed again.
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// How long an unreadable body is waited for before a snapshot is looked for too.
+const BODY_WAIT: Duration = Duration::from_secs(5);
+
 /// An app that a harmless call blocks for this many times `app.timeout` hangs.
 const HANG_TIMEOUTS: u32 = 4;
 
@@ -80,6 +83,8 @@ pub(super) struct Caller {
     dropped: Option<u64>,
     /// The late calls that were dropped since the app's last response.
     unanswered: Vec<u64>,
+    /// The last call whose body could not be read.
+    unreadable: Option<u64>,
 }
 
 /// The call that the app still works on after `app.timeout`.
@@ -128,6 +133,7 @@ impl Caller {
             late: None,
             dropped: None,
             unanswered: Vec::new(),
+            unreadable: None,
         }
     }
 
@@ -184,27 +190,30 @@ impl Caller {
         Ok(request)
     }
 
-    /// The same, but waits until an unreadable body has been fetched again. Without that call the
-    /// app's state would be wrong.
+    /// The same, but waits some time for an unreadable body to be fetched again. Without that call
+    /// the app's state would be wrong.
     pub(super) async fn begin_when_readable(
         &mut self,
         (execution, item, ordinal): (&Execution, &ExecutionItem, u64),
         health: &Health,
-    ) -> Option<http::Request<CallBody>> {
-        let mut is_logged = false;
+    ) -> io::Result<Option<http::Request<CallBody>>> {
+        let deadline = Instant::now() + BODY_WAIT;
         loop {
             let error = match self.begin(execution, item, ordinal) {
-                Ok(request) => return request,
+                Ok(request) => return Ok(request),
                 Err(error) => error,
             };
-            if !std::mem::replace(&mut is_logged, true) {
+            if self.unreadable.replace(ordinal) != Some(ordinal) {
                 tracing::error!(target: LOG_TARGET, %error, "cannot read the body of a request; check the disk");
             }
             health.rebuilding(&format!(
-                "Waiting for the body of request {}.{} from the other replicas, because it \
-                 cannot be read here: {error}.",
+                "Waiting for the body of request {}.{}, or a later snapshot, from the other \
+                 replicas, because it cannot be read here: {error}.",
                 item.place.sequence, item.place.index
             ));
+            if Instant::now() >= deadline {
+                return Err(error);
+            }
             tokio::time::sleep(PAUSE).await;
         }
     }

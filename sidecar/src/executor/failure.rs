@@ -3,6 +3,8 @@
 use std::error::Error;
 use std::io;
 
+use byzantine_consensus::Sequence;
+
 use crate::storage::ledger::LedgerError;
 
 /// Why there is no response.
@@ -84,6 +86,9 @@ pub(super) enum Setback {
     History(#[from] LedgerError),
     #[error("the ledger does not have call {0}")]
     MissingCall(u64),
+    /// The peers may have pruned it, and then have a snapshot in its place.
+    #[error("a body of batch {0} cannot be read")]
+    MissingBody(Sequence),
     /// A replayed write gave another response than the certified one.
     #[error("{0}")]
     Mismatch(String),

@@ -286,7 +286,8 @@ impl Replayer {
             }
         };
         let call = (batch, item, ordinal);
-        let Some(request) = replay.app.begin_when_readable(call, replay.health).await else {
+        let request = replay.app.begin_when_readable(call, replay.health).await;
+        let Some(request) = request.map_err(|_| Setback::MissingBody(batch.sequence))? else {
             return Ok(());
         };
         self.snapshots.note_replayed();

@@ -23,6 +23,8 @@ pub(super) struct Directory {
     rebuilds: RebuildBackoff,
     /// How often the app has returned to a certified snapshot since its last rebuild.
     fallbacks: u32,
+    /// Whether the running replay has asked for a snapshot in place of a body.
+    wants_snapshot: bool,
 }
 
 impl Directory {
@@ -31,6 +33,7 @@ impl Directory {
             points,
             rebuilds: RebuildBackoff::default(),
             fallbacks: 0,
+            wants_snapshot: false,
         }
     }
 
@@ -76,6 +79,9 @@ impl Directory {
                     self.handle_setback(tracker, app, instance, setback).await;
                 }
             }
+        }
+        if std::mem::take(&mut self.wants_snapshot) {
+            tracker.snapshots.satisfied();
         }
     }
 
@@ -123,6 +129,13 @@ impl Directory {
             }
             Setback::History(LedgerError::Pruned { first, .. }) => {
                 self.await_snapshot(tracker, Sequence(first)).await;
+            }
+            Setback::MissingBody(_) if self.points.newest() > tracker.applied() => {
+                tracker.forget_state();
+            }
+            Setback::MissingBody(batch) => {
+                tracker.snapshots.want(batch);
+                self.wants_snapshot = true;
             }
             setback => tracker.handle_setback(app, instance, setback).await,
         }

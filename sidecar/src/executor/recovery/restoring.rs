@@ -76,7 +76,26 @@ impl Rebuilder {
         instance: &Instance,
         calls: Range<u64>,
     ) {
-        match tracker.replay_calls(app, instance, calls).await {
+        let mut result = tracker.replay_calls(app, instance, calls.clone()).await;
+        while let (Err(Setback::MissingBody(batch)), Some(applied)) = (&result, tracker.applied()) {
+            tracker.snapshots.want(*batch);
+            self.restore(tracker, app, instance, applied + 1).await;
+            if self.marks.is_restoring() {
+                self.await_snapshot(tracker, app, instance, *batch, 0).await;
+            }
+            result = match tracker.applied() {
+                Some(applied) => {
+                    tracker
+                        .replay_calls(app, instance, applied + 1..calls.end)
+                        .await
+                }
+                None => Ok(()),
+            };
+            if !matches!(result, Err(Setback::MissingBody(_))) {
+                tracker.snapshots.satisfied();
+            }
+        }
+        match result {
             Ok(()) => {}
             Err(Setback::History(LedgerError::Pruned { first, .. })) => {
                 let next = tracker.applied().map_or(0, |applied| applied + 1);

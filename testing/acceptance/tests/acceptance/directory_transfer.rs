@@ -113,6 +113,39 @@ async fn the_status_names_a_file_that_differs_between_replicas() {
     service.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_snapshot_stands_in_for_a_body_that_no_replica_can_read() {
+    let project = tempfile::tempdir().unwrap();
+    let mut service = shelf(project.path()).start().await;
+    let mut uploads = 0;
+    upload(&service, &mut uploads, 20_000, 1).await;
+    upload(&service, &mut uploads, 100, RESTART_EVERY + 1).await;
+    let is_certified = |status: &Status| {
+        let directory = status.directory.as_ref();
+        directory.is_some_and(|it| it.certified_ordinal.is_some())
+    };
+    until(
+        "all have a certified snapshot",
+        async || all(&service, is_certified).await,
+        |it| *it,
+    )
+    .await;
+    service.stop().await;
+    crate::snapshots::corrupt_all_bodies(&service);
+    let victim = service.replica_directory(VICTIM);
+    for lost in ["ledger/directory-snapshots", "app"] {
+        fs::remove_dir_all(victim.join(lost)).unwrap();
+    }
+    service.start().await;
+    service.ready(VICTIM).await;
+    service.pause(VICTIM + 1);
+    let files = service
+        .client()
+        .call(&Call::get("/files", "all-the-files"), VICTIM.into())
+        .await;
+    assert_eq!(files.json().as_array().map(Vec::len), Some(uploads));
+}
+
 fn shelf(project: &Path) -> Launch {
     fs::copy(
         repository().join("testing/acceptance/apps/shelf.py"),

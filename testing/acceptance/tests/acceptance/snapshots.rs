@@ -110,6 +110,45 @@ async fn a_false_snapshot_in_an_app_is_replaced_although_its_sidecar_restarts() 
     counter.is_whole().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_snapshot_stands_in_for_a_body_that_no_replica_can_read() {
+    let mut counter = Counter::start("Memory", &[]).await;
+    let upload = Call::post("/add", &json!("x".repeat(20_000)), "upload");
+    assert_eq!(
+        counter.service.client().call(&upload, 1).await.status(),
+        200
+    );
+    counter.acknowledged += 1;
+    counter.add(INTERVAL + 1).await;
+    for replica in counter.service.replicas() {
+        let certified = async || counter.files(replica, "certified").pop();
+        eventually("the snapshot is certified", certified).await;
+    }
+    counter.service.stop().await;
+    corrupt_all_bodies(&counter.service);
+    fs::remove_dir_all(
+        counter
+            .service
+            .replica_directory(LAGGING)
+            .join("ledger/snapshots"),
+    )
+    .unwrap();
+    counter.service.start().await;
+    counter.until(LAGGING, is_restored).await;
+    counter.is_whole().await;
+}
+
+pub(crate) fn corrupt_all_bodies(service: &Service) {
+    for replica in service.replicas() {
+        let blobs = fs::read_dir(service.replica_directory(replica).join("ledger/blobs")).unwrap();
+        for file in blobs.map(|it| it.unwrap().path()).filter(|it| it.is_file()) {
+            let mut bytes = fs::read(&file).unwrap();
+            bytes[0] ^= 1;
+            fs::write(file, bytes).unwrap();
+        }
+    }
+}
+
 fn is_restored(status: &Status) -> bool {
     status.ready && status.past.restored_sequence.is_some()
 }
