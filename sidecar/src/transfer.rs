@@ -9,6 +9,7 @@ mod certifying;
 mod directory;
 mod fetching;
 mod following;
+mod lookahead;
 mod message;
 
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use certifying::Poll;
 use directory::{Exchange, Outbox};
 use fetching::Fetching;
 use following::Following;
+use lookahead::Lookahead;
 
 pub use directory::DirectoryMessage;
 pub use message::{MAX_OFFERS, Message};
@@ -79,6 +81,7 @@ pub struct Transfer {
     /// What each peer offers.
     offers: BTreeMap<ReplicaId, Vec<Manifest>>,
     following: Option<Following>,
+    lookahead: Option<Lookahead>,
     poll: Option<Poll>,
     fetching: Fetching,
     /// Takes the place of `fetching` for a `Directory` app.
@@ -109,6 +112,7 @@ impl Transfer {
             bodies: BTreeMap::new(),
             offers: BTreeMap::new(),
             following: None,
+            lookahead: None,
             poll: None,
             fetching: Fetching::default(),
         };
@@ -180,7 +184,10 @@ impl Transfer {
                 self.bodies.insert(from, first);
                 self.check_following().await
             }
-            Message::Entries(entries) => self.on_entries(from, *entries).await,
+            Message::Entries(entries) if self.following.is_some() => {
+                self.on_entries(from, *entries).await
+            }
+            Message::Entries(entries) => self.on_entries_ahead(from, *entries).await,
             Message::AskSnapshots => self.offer(from).await,
             Message::Snapshots(offered) => {
                 self.on_offer(from, offered);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
-use byzantine_proof::{Digest, ReplicaId, ResponseLeaf};
+use byzantine_proof::{Digest, ReplicaId};
 
 use super::{Ended, MAX_OFFERS, Message, Transfer};
 use crate::runtime::tasks::beside;
@@ -25,6 +25,11 @@ const CHUNKS_AT_ONCE: usize = 4;
 
 /// While f+1 replicas may still come to offer the same, no single offer counts.
 const GRACE: Duration = Duration::from_secs(10);
+
+const UNVERIFIABLE: &str = "no offered snapshot can be verified: fewer than f+1 replicas have the \
+    same one, and no certified response names its state (Byzantine-State). Copy the .snapshot and \
+    .manifest files in snapshots/ from the ledger volume of a replica that you trust to this one, \
+    and restart this replica.";
 
 /// How far the fetching has come.
 #[derive(Default)]
@@ -69,6 +74,7 @@ impl Current {
 impl Transfer {
     /// Asks for offers and chunks while a snapshot is wanted.
     pub(super) async fn check_fetching(&mut self) -> Result<(), Ended> {
+        self.drop_overtaken_lookahead();
         let Some(wanted) = self.parts.snapshots.wanted() else {
             self.fetching = Fetching {
                 last_single: self.fetching.last_single,
@@ -115,13 +121,34 @@ impl Transfer {
         }
         if let Some(manifest) = agreed {
             self.begin(manifest, None);
-        } else if since.elapsed() > GRACE
-            && let Some((peer, manifest, state)) = self.provable(wanted).await?
-        {
+            return Ok(());
+        }
+        let is_looking = self.look_ahead().await?;
+        if since.elapsed() <= GRACE || self.has_agreed(wanted) {
+            return Ok(());
+        }
+        if let Some((peer, manifest, state)) = self.provable(wanted).await? {
             self.fetching.last_single = Some(peer);
             self.begin(manifest, Some(state));
+        } else if !is_looking && !self.useful(wanted).is_empty() {
+            self.report_unverifiable();
         }
         Ok(())
+    }
+
+    /// If the app fails to load an agreed snapshot, that is no reason to try a faulty peer's.
+    fn has_agreed(&self, wanted: Sequence) -> bool {
+        let mut here = self.parts.snapshots.offered().into_iter();
+        here.any(|it| it.sequence >= wanted && self.is_agreed(&it))
+    }
+
+    /// The reason why a snapshot that is here was not loaded says more, and stays.
+    fn report_unverifiable(&self) {
+        let snapshots = &self.parts.snapshots;
+        if snapshots.report().trouble.is_none() {
+            tracing::error!(why = UNVERIFIABLE, "cannot fetch a snapshot");
+            snapshots.note_trouble(UNVERIFIABLE);
+        }
     }
 
     fn begin(&mut self, manifest: Manifest, expected: Option<Digest>) {
@@ -175,11 +202,6 @@ impl Transfer {
         &self,
         wanted: Sequence,
     ) -> Result<Option<(ReplicaId, Manifest, Digest)>, Ended> {
-        // If the app fails to load an agreed snapshot, that is no reason to try a faulty peer's.
-        let mut here = self.parts.snapshots.offered().into_iter();
-        if here.any(|it| it.sequence >= wanted && self.is_agreed(&it)) {
-            return Ok(None);
-        }
         let mut candidates = self.useful(wanted);
         // Peers take turns, or a faulty one could offer a new false snapshot for ever.
         candidates.sort_unstable_by_key(|(peer, manifest)| {
@@ -192,15 +214,6 @@ impl Transfer {
             }
         }
         Ok(None)
-    }
-
-    /// What the leaf of the last call before a snapshot names.
-    async fn certified_state(&self, manifest: &Manifest) -> Result<Option<Digest>, Ended> {
-        let (ledger, sequence) = (self.parts.ledger.clone(), manifest.sequence);
-        let ordinal = manifest.ordinal;
-        let leaf = beside(move || ledger.leaf_of_call(ordinal, sequence)).await?;
-        let leaf = leaf.and_then(|leaf| ResponseLeaf::parse(&leaf).ok());
-        Ok(leaf.and_then(|leaf| leaf.state))
     }
 
     fn sources(&self, snapshot: Digest) -> Vec<ReplicaId> {

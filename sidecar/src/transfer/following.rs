@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use super::{Command, Ended, Message, TICK, Transfer};
 
 /// After this long another peer is asked.
-const ASK_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How far it has come.
 pub(super) struct Following {

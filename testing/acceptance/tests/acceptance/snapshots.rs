@@ -17,6 +17,9 @@ use tempfile::TempDir;
 /// The sequences between two snapshots.
 const INTERVAL: u64 = 128;
 
+/// How long bodies are kept.
+const RETENTION: Duration = Duration::from_mins(1);
+
 const FAULTY: u8 = 0;
 const LAGGING: u8 = 3;
 
@@ -138,6 +141,20 @@ async fn a_later_snapshot_stands_in_for_a_body_that_no_replica_can_read() {
     counter.is_whole().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_peers_snapshot_is_verified_far_beyond_the_first_bodies() {
+    let mut counter = Counter::start("Durable", &["unequal", &format!("forge-{FAULTY}")]).await;
+    counter.service.pause(LAGGING);
+    counter.add(16).await;
+    // Only these expire, so the lagging replica's ledger stops long before the first snapshot.
+    tokio::time::sleep(RETENTION).await;
+    counter.add(2 * INTERVAL).await;
+    counter.until_pruned(1).await;
+    counter.service.kill(LAGGING, Part::Sidecar);
+    counter.until(LAGGING, is_restored).await;
+    counter.is_whole().await;
+}
+
 pub(crate) fn corrupt_all_bodies(service: &Service) {
     for replica in service.replicas() {
         let blobs = fs::read_dir(service.replica_directory(replica).join("ledger/blobs")).unwrap();
@@ -222,13 +239,18 @@ impl Counter {
     async fn prune_without_the_lagging_replica(&mut self) {
         self.service.pause(LAGGING);
         self.add(2 * INTERVAL + 1).await;
+        self.until_pruned(INTERVAL / 2).await;
+    }
+
+    /// Waits until all but the lagging replica have pruned this sequence.
+    async fn until_pruned(&mut self, sequence: u64) {
         within(Duration::from_mins(4), "bodies are pruned", async || {
             // Bodies must be a minute old, and agreed time advances only with requests.
             tokio::time::sleep(Duration::from_secs(1)).await;
             self.add(1).await;
             for replica in 0..LAGGING {
                 let past = self.service.status(replica).await?.past;
-                (past.first_bodies > INTERVAL / 2).then_some(())?;
+                (past.first_bodies > sequence).then_some(())?;
             }
             Some(())
         })
