@@ -11,22 +11,23 @@ const MAY_LINK: &str = "
     byzantine-proof:
     byzantine-journal:
     byzantine-determinism:
+    byzantine-recovery:
     byzantine-resource:
     byzantine-version:
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
-    byzantine-sidecar: consensus determinism evidence journal proof version
-    byzantine-adversary: sidecar consensus determinism evidence journal proof version
-    byzantine-migration: sidecar consensus determinism evidence journal proof version
-    byz: adversary migration resource sidecar consensus determinism evidence journal proof version
-    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof version
+    byzantine-sidecar: consensus determinism evidence journal proof recovery version
+    byzantine-adversary: sidecar consensus determinism evidence journal proof recovery version
+    byzantine-migration: sidecar consensus determinism evidence journal proof recovery version
+    byz: adversary migration resource sidecar consensus determinism evidence journal proof recovery version
+    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof recovery version
     byzantine-chart:
     byzantine-models:
     byzantine-operator: consensus determinism evidence resource proof version
     byzantine-simulator: consensus evidence journal proof
-    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof version
+    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof recovery version
     byzantine-e2e-tool:
-    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof version
+    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof recovery version
     bank: proof
     index: consensus evidence proof
     wallet:
@@ -37,7 +38,8 @@ const IMPURE: &str = "
     byzantine-consensus: tokio hyper rustls rand getrandom
     byzantine-evidence: tokio hyper rustls rand getrandom
     byzantine-journal: tokio hyper rustls rand
-    byzantine-proof: tokio hyper rustls rand getrandom";
+    byzantine-proof: tokio hyper rustls rand getrandom
+    byzantine-recovery: tokio hyper rustls rand getrandom";
 
 /// Looks at what every crate links.
 pub(crate) fn check() -> Done {

@@ -211,7 +211,8 @@ impl Exchange {
             self.sources(snapshot),
         );
         tracing::info!(sequence, bytes, ?sources, "fetching a snapshot");
-        let begun = Fetch::begin(Arc::clone(&self.store), offer, self.wanted_since.is_some());
+        let for_recovery = self.wanted_since.is_some();
+        let begun = Fetch::begin(Arc::clone(&self.store), offer, for_recovery, now);
         self.fetch = Some(begun.inspect_err(|error| self.refuse_if_invalid(snapshot, error))?);
         Ok(())
     }

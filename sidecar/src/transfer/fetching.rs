@@ -1,11 +1,12 @@
 //! Bringing a snapshot over: whom to believe, and chunk by chunk from all who offer it.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_recovery::Downloader;
 
 use super::{Ended, MAX_OFFERS, Message, Transfer};
 use crate::runtime::tasks::beside;
@@ -13,15 +14,6 @@ use crate::storage::snapshots::{Manifest, Part};
 
 /// Between two questions for offers.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// After this long a chunk is asked for elsewhere.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// A snapshot is given up when each of its sources has timed out this often in a row.
-const MAX_TIMEOUTS: u32 = 3;
-
-/// Chunks that each peer is asked for at a time.
-const CHUNKS_AT_ONCE: usize = 4;
 
 /// While f+1 replicas may still come to offer the same, no single offer counts.
 const GRACE: Duration = Duration::from_secs(10);
@@ -47,28 +39,9 @@ struct Current {
     snapshot: Digest,
     part: Part,
     sources: Vec<ReplicaId>,
-    asked: BTreeMap<u32, (ReplicaId, Instant)>,
-    /// How often each peer has timed out since its last chunk.
-    timeouts: BTreeMap<ReplicaId, u32>,
+    downloader: Downloader<ReplicaId, u32>,
+    began: Instant,
     expected: Option<Digest>,
-}
-
-impl Current {
-    /// Forgets unanswered requests, and moves their peers behind the other sources.
-    fn expire_requests(&mut self) {
-        let expired = self.asked.extract_if(.., |_, (peer, since)| {
-            since.elapsed() >= CHUNK_TIMEOUT || !self.sources.contains(peer)
-        });
-        for peer in expired.map(|(_, (peer, _))| peer).collect::<BTreeSet<_>>() {
-            *self.timeouts.entry(peer).or_default() += 1;
-        }
-        self.sources.sort_by_key(|peer| self.timeouts.get(peer));
-    }
-
-    fn is_stalled(&self) -> bool {
-        let is_silent = |peer| self.timeouts.get(peer) >= Some(&MAX_TIMEOUTS);
-        self.sources.iter().all(is_silent)
-    }
 }
 
 impl Transfer {
@@ -108,11 +81,12 @@ impl Transfer {
             current.sources = self.sources(current.snapshot);
             // One that still comes in gives way only if a single peer vouches for it.
             let outranked = current.expected.is_some() && agreed.is_some();
-            if !current.is_stalled() && !outranked {
+            let is_stalled = current.downloader.is_stalled(&current.sources);
+            if !is_stalled && !outranked {
                 self.fetching.current = Some(current);
                 return Ok(());
             }
-            if current.is_stalled() {
+            if is_stalled {
                 // Those peers that still run will offer again.
                 self.offers
                     .retain(|peer, _| !current.sources.contains(peer));
@@ -162,8 +136,8 @@ impl Transfer {
                     snapshot,
                     part,
                     sources,
-                    asked: BTreeMap::new(),
-                    timeouts: BTreeMap::new(),
+                    downloader: Downloader::default(),
+                    began: Instant::now(),
                     expected,
                 });
             }
@@ -228,24 +202,9 @@ impl Transfer {
         let Some(current) = &mut self.fetching.current else {
             return Ok(());
         };
-        current.expire_requests();
-        let mut room: Vec<ReplicaId> = Vec::new();
-        for peer in &current.sources {
-            let busy = current.asked.values().filter(|(asked, _)| asked == peer);
-            let free = CHUNKS_AT_ONCE.saturating_sub(busy.count());
-            room.extend(std::iter::repeat_n(*peer, free));
-        }
-        let missing = current.part.missing().into_iter();
-        let open: Vec<u32> = missing
-            .filter(|index| !current.asked.contains_key(index))
-            .take(room.len())
-            .collect();
-        let snapshot = current.snapshot;
-        for (index, peer) in open.iter().zip(&room) {
-            current.asked.insert(*index, (*peer, Instant::now()));
-        }
-        let whole = current.part.is_whole();
-        for (index, peer) in open.into_iter().zip(room) {
+        let (snapshot, whole) = (current.snapshot, current.part.is_whole());
+        let (missing, now) = (current.part.missing_lengths(), current.began.elapsed());
+        for (peer, index) in current.downloader.requests(&current.sources, missing, now) {
             self.send(peer, Message::AskChunk { snapshot, index })
                 .await?;
         }
@@ -266,14 +225,12 @@ impl Transfer {
         };
         if current.snapshot != snapshot
             || self.fetching.liars.contains(&from)
-            || current.asked.remove(&index).is_none()
+            || !current.part.lacks(index)
         {
             return Ok(());
         }
         match current.part.put(index, bytes) {
-            Ok(true) => {
-                current.timeouts.remove(&from);
-            }
+            Ok(true) => current.downloader.received(from, index),
             Ok(false) => {
                 tracing::warn!(%from, index, "a snapshot chunk does not match its manifest");
                 self.fetching.liars.insert(from);

@@ -44,6 +44,16 @@ impl Part {
         self.missing.iter().copied().collect()
     }
 
+    /// The same, each with its length in bytes.
+    pub(crate) fn missing_lengths(&self) -> impl Iterator<Item = (u32, usize)> {
+        let missing = self.missing.iter();
+        missing.filter_map(|index| Some((*index, self.manifest.place(*index)?.1)))
+    }
+
+    pub(crate) fn lacks(&self, index: u32) -> bool {
+        self.missing.contains(&index)
+    }
+
     /// Whether all chunks are there.
     pub fn is_whole(&self) -> bool {
         self.missing.is_empty()

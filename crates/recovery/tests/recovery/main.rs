@@ -1,0 +1,3 @@
+//! The decisions of recovery, under seeded schedules.
+
+mod download;
