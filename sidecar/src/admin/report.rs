@@ -157,7 +157,7 @@ impl Reporter {
             snapshot_bytes: report.newest.map_or(0, |(_, bytes)| bytes),
             restored_sequence: report.restored.map(|sequence| sequence.0),
             replayed_calls: report.replayed,
-            trouble: report.trouble,
+            trouble: report.trouble.or_else(|| self.snapshots.pruning_trouble()),
         }
     }
 

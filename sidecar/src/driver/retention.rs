@@ -129,7 +129,8 @@ impl Driver {
     }
 
     /// Agreed time stands still while nothing is ordered, so this replica's clock says how old a body
-    /// is: no more than its own copies depend on it.
+    /// is: no more than its own copies depend on it. As a last resort, an unverified snapshot counts:
+    /// no peer may have one of this sequence, and a paused replica could not ask them.
     fn prune_expired(&mut self) -> Result<(), SidecarError> {
         let now = UnixMillis(unix_milliseconds()).max(self.world.parts.ledger.time());
         self.prune(now, self.retained.snapshots.newest())

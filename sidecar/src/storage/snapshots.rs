@@ -1,5 +1,5 @@
-//! Snapshots of the app's state, beside the ledger: the newest two, own ones and those that were
-//! taken over from others.
+//! Snapshots of the app's state, beside the ledger: the newest two and the newest verified one,
+//! whether taken here or fetched from others.
 //!
 //! A snapshot is there once its manifest is, which is written last; both are synced before they
 //! get their names. Only a newer snapshot displaces one: whatever goes wrong here may go wrong on
@@ -42,11 +42,14 @@ const MANIFEST: &str = "manifest";
 /// A copy of the manifest, once a quorum has the snapshot.
 const CERTIFIED: &str = "certified";
 
+/// A copy of the manifest, once more than this replica speaks for the snapshot.
+const VERIFIED: &str = "verified";
+
 /// The manifest of a doubtful snapshot is renamed to this.
 const DOUBTFUL: &str = "doubtful";
 
 /// The files of a snapshot in the order of their removal: without a manifest, the bytes are none.
-const FILES: [&str; 4] = [CERTIFIED, MANIFEST, DOUBTFUL, DATA];
+const FILES: [&str; 5] = [CERTIFIED, VERIFIED, MANIFEST, DOUBTFUL, DATA];
 
 /// A snapshot that is being fetched.
 const PART: &str = "part";
@@ -188,20 +191,21 @@ impl Snapshots {
     }
 
     /// The sequence up to which no replay needs bodies: that of the older one of two. The newer one
-    /// may be damaged, and peers may not have it yet.
+    /// may be damaged, and peers may not have it yet. It is never beyond the newest verified one.
     pub fn covered(&self) -> Option<Sequence> {
         if let Some(directories) = &self.directories {
             return directories.covered();
         }
-        lock(&self.state).catalog.covered()
+        lock(&self.state).catalog.retention().covered()
     }
 
-    /// The sequence of the newest one that is shown to be right.
+    /// The sequence of the newest one that a rebuild would use. Unless it is a directory's, it may
+    /// be unverified.
     pub fn newest(&self) -> Option<Sequence> {
         if let Some(directories) = &self.directories {
             return directories.certified();
         }
-        lock(&self.state).catalog.reliable().next()
+        lock(&self.state).catalog.retention().newest()
     }
 
     /// Begins one.
@@ -229,6 +233,9 @@ impl Snapshots {
             self.accept(&mut state, data, stored.manifest)?;
         }
         drop(state);
+        if let Some(why) = self.pruning_trouble() {
+            tracing::warn!(why, "old bodies are not pruned");
+        }
         self.changed.send_modify(|count| *count += 1);
         Ok(())
     }
@@ -259,24 +266,26 @@ impl Snapshots {
         Ok(())
     }
 
-    /// The snapshot that came in whole.
+    /// The snapshot that came in whole. Without `expected`, f+1 replicas have offered it.
     pub fn take_over(&self, part: Part, expected: Option<Digest>) -> Result<(), SnapshotError> {
         let generation = lock(&self.state).generation;
         let (path, manifest) = part.finish()?;
-        self.keep(&path, Stored { manifest, expected }, generation)
+        let agreed = expected.is_none().then(|| manifest.clone());
+        self.keep(&path, Stored { manifest, expected }, generation)?;
+        agreed.map_or(Ok(()), |manifest| self.verify(&manifest))
     }
 
-    /// The app has shown that it is right: from now on it is like an own one.
+    /// The app has shown that it is right: from now on it is a verified one.
     pub fn confirm(&self, shown: &Stored) -> Result<(), SnapshotError> {
         let mut state = lock(&self.state);
         let Some(shown) = state.candidate.take_if(|it| it == shown) else {
             return Ok(());
         };
-        let sequence = shown.manifest.sequence;
-        self.accept(&mut state, &self.directory.join(CANDIDATE), shown.manifest)?;
+        let candidate = self.directory.join(CANDIDATE);
+        self.accept(&mut state, &candidate, shown.manifest.clone())?;
         drop(state);
-        self.remove_doubtful_before(sequence);
-        Ok(())
+        self.remove_doubtful_before(shown.manifest.sequence);
+        self.verify(&shown.manifest)
     }
 
     /// Deletes one. After pruning, only a snapshot that was never verified can be deleted safely.
@@ -492,14 +501,15 @@ mod tests {
         let snapshots = open();
         assert_eq!(snapshots.covered(), None);
         for sequence in [8, 16, 24] {
-            store(&snapshots, sequence, b"state");
+            let manifest = store(&snapshots, sequence, b"state");
+            snapshots.verify(&manifest).unwrap();
         }
         assert_eq!(sequences(&snapshots), [24, 16]);
         assert_eq!(snapshots.covered(), Some(Sequence(16)));
         let again = open();
         assert_eq!(again.newest_first(), snapshots.newest_first());
         let files = fs::read_dir(directory.path().join("snapshots")).unwrap();
-        assert_eq!(files.count(), 4);
+        assert_eq!(files.count(), 6);
     }
 
     #[test]

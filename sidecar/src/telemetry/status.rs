@@ -193,7 +193,7 @@ pub struct PastStatus {
     pub restored_sequence: Option<u64>,
     /// Calls sent to the app again since this process started.
     pub replayed_calls: u64,
-    /// Why the last snapshot could not be made or used.
+    /// Why the last snapshot could not be made or used, or why bodies are not pruned below it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
 }

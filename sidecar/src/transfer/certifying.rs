@@ -1,4 +1,5 @@
-//! Finds out which of this replica's snapshots a quorum has, from the peers' offers.
+//! Finds out which of this replica's snapshots others have too, from the peers' offers, and for
+//! which a certified leaf names the state.
 
 use std::time::{Duration, Instant};
 
@@ -6,6 +7,7 @@ use byzantine_consensus::Sequence;
 
 use super::{Ended, Transfer};
 use crate::runtime::tasks::beside;
+use crate::storage::snapshots::Manifest;
 
 /// The pause between two requests for offers doubles: some apps' snapshots are never equal.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
@@ -21,18 +23,20 @@ pub(super) struct Poll {
 
 impl Transfer {
     pub(super) async fn check_certifying(&mut self) -> Result<(), Ended> {
-        let membership = &self.parts.membership;
-        let own = usize::from(membership.member(self.parts.replica).is_some());
         let mut open = None;
         for manifest in self.parts.snapshots.uncertified() {
-            let peers = self.offers.values().filter(|it| it.contains(&manifest));
-            if own + peers.count() < membership.order_quorum() {
+            if self.holders(&manifest) < self.parts.membership.order_quorum() {
                 open = open.or(Some(manifest.sequence));
                 continue;
             }
             let snapshots = self.parts.snapshots.clone();
             if let Err(error) = beside(move || snapshots.certify(&manifest)).await {
                 tracing::warn!(%error, "cannot record that a snapshot is certified");
+            }
+        }
+        for manifest in self.parts.snapshots.unverified() {
+            if self.holders(&manifest) >= self.weak_quorum() {
+                self.verify(manifest).await;
             }
         }
         let Some(sequence) = open else { return Ok(()) };
@@ -47,6 +51,26 @@ impl Transfer {
             sent,
             pause,
         });
+        for manifest in self.parts.snapshots.unverified() {
+            // An app that reported another state is outvoted, which makes its snapshots doubtful.
+            if self.certified_state(&manifest).await?.is_some() {
+                self.verify(manifest).await;
+            }
+        }
         self.ask_for_offers().await
+    }
+
+    /// How many members have a snapshot that is here.
+    fn holders(&self, manifest: &Manifest) -> usize {
+        let is_member = self.parts.membership.member(self.parts.replica).is_some();
+        let peers = self.offers.values().filter(|it| it.contains(manifest));
+        usize::from(is_member) + peers.count()
+    }
+
+    async fn verify(&self, manifest: Manifest) {
+        let snapshots = self.parts.snapshots.clone();
+        if let Err(error) = beside(move || snapshots.verify(&manifest)).await {
+            tracing::warn!(%error, "cannot record that a snapshot is verified");
+        }
     }
 }

@@ -5,6 +5,7 @@ A file in the directory FAULTS turns a fault on: NAME on every replica, or NAME-
 
 refuse   PUT /snapshot gets a 503.
 unequal  Snapshots differ between replicas, and responses have a digest of the state.
+opaque   Snapshots differ between replicas, and responses have no digest.
 forge    Snapshots have a wrong count.
 
 GET /odd/I gets another response on replica I.
@@ -48,7 +49,8 @@ class Counter(BaseHTTPRequestHandler):
             self.call(0)
         elif self.path == "/snapshot":
             count = -1 if has("forge") else state["count"]
-            self.respond({**state, "count": count, "by": has("unequal") and REPLICA})
+            differs = has("unequal") or has("opaque")
+            self.respond({**state, "count": count, "by": differs and REPLICA})
         else:
             self.respond({"ordinal": state["ordinal"]})
 

@@ -1,3 +1,4 @@
 //! The decisions of recovery, under seeded schedules.
 
 mod download;
+mod retention;

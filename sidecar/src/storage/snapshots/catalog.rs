@@ -1,21 +1,22 @@
-//! Which snapshots a replica has, which it relies on, and which it may delete. There is no I/O here.
+//! Which snapshots a replica has, and what it knows about each. There is no I/O here.
 
 use std::collections::BTreeMap;
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::{Retention, Standing};
 
 use super::floor::Floor;
 use super::manifest::Manifest;
-
-/// How many are kept: while a peer fetches one, the next one must not replace it.
-const KEPT: usize = 2;
 
 /// What is known about a snapshot's content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trust {
     /// A quorum has the same one.
     Certified,
-    /// It was taken here, or fetched and verified, and the app has not diverged since.
+    /// f+1 replicas have the same one, or a certified leaf names its state. That allows pruning,
+    /// but does not outweigh a later divergence of the app.
+    Verified,
+    /// It was taken here, and the app has not diverged since.
     Accepted,
     /// The app has diverged since. It is never used, but it may be the last copy of the state.
     Doubtful,
@@ -36,8 +37,9 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    fn is_reliable(&self) -> bool {
-        self.trust != Trust::Doubtful && self.defect.is_none()
+    /// Whether a divergence would make it doubtful.
+    pub(super) const fn is_uncertified(&self) -> bool {
+        matches!(self.trust, Trust::Verified | Trust::Accepted)
     }
 }
 
@@ -90,67 +92,27 @@ impl Catalog {
             .is_none_or(|floor| floor.admits(manifest.sequence, manifest.digest()))
     }
 
-    /// The sequences of those below which bodies may be pruned.
-    pub(super) fn reliable(&self) -> impl Iterator<Item = Sequence> {
-        let reliable = self.all().filter(|it| it.is_reliable());
-        reliable.map(|it| it.manifest.sequence)
+    pub(super) fn retention(&self) -> Retention<Sequence> {
+        Retention::new(self.all().map(|it| self.standing(it)))
     }
 
-    pub(super) fn covered(&self) -> Option<Sequence> {
-        self.reliable().nth(KEPT - 1)
-    }
-
-    /// Those that may be deleted: all that are older than two reliable ones, and unreliable ones
-    /// beyond two if a newer one is reliable.
+    /// Those that may be deleted.
     pub(super) fn superseded(&self) -> Vec<Sequence> {
-        let (mut reliable, mut others, mut superseded) = (0, 0, Vec::new());
-        for entry in self.unpinned() {
-            if reliable >= KEPT || (reliable > 0 && others >= KEPT && !entry.is_reliable()) {
-                superseded.push(entry.manifest.sequence);
-            } else if entry.is_reliable() {
-                reliable += 1;
-            } else {
-                others += 1;
-            }
-        }
-        superseded
+        Retention::new(self.unpinned().map(|it| self.standing(it))).superseded()
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn few_are_kept_and_none_goes_without_a_newer_reliable_one() {
-        for seed in 0..200 {
-            let (mut random, mut catalog) = (fastrand::Rng::with_seed(seed), Catalog::default());
-            for sequence in (1..50).map(Sequence) {
-                for entry in catalog.entries.values_mut() {
-                    match random.u8(..6) {
-                        0 => entry.trust = Trust::Doubtful,
-                        1 => entry.defect = Some(Defect::NotLoaded),
-                        2 => entry.defect = None,
-                        _ => {}
-                    }
-                }
-                for old in catalog.superseded() {
-                    assert!(catalog.reliable().next() > Some(old), "seed {seed}");
-                }
-                let manifest = Manifest {
-                    sequence,
-                    ordinal: 1,
-                    bytes: 0,
-                    chunks: Vec::new(),
-                };
-                catalog.insert(manifest, Trust::Accepted);
-                let covered = catalog.covered();
-                for old in catalog.superseded() {
-                    catalog.remove(old);
-                }
-                assert_eq!(catalog.covered(), covered, "seed {seed}");
-                assert!(catalog.all().count() <= 2 * KEPT, "seed {seed}");
-            }
-        }
+    fn standing(&self, entry: &Entry) -> (Sequence, Standing) {
+        let sequence = entry.manifest.sequence;
+        // A quorum has approved the floor.
+        let is_floor = self.floor.is_some_and(|it| it.sequence == sequence);
+        let is_verified = is_floor || entry.trust != Trust::Accepted;
+        let standing = match (is_verified, entry.defect) {
+            _ if entry.trust == Trust::Doubtful => Standing::Doubtful,
+            (true, None) => Standing::Verified,
+            (true, Some(_)) => Standing::Defective,
+            (false, None) => Standing::Unverified,
+            (false, Some(_)) => Standing::Doubtful,
+        };
+        (sequence, standing)
     }
 }

@@ -4,9 +4,14 @@ use byzantine_consensus::Sequence;
 
 use super::catalog::{Defect, Trust};
 use super::manifest::Manifest;
-use super::{CERTIFIED, DOUBTFUL, SnapshotError, Snapshots, failed};
+use super::{CERTIFIED, DOUBTFUL, SnapshotError, Snapshots, VERIFIED, failed};
 use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
+
+const HELD_BACK: &str = "No recent snapshot is verified, so old bodies are kept until the disk is \
+    nearly full, and a replica that loses its data may be unable to recover. Unless this replica \
+    is only behind the others, make the app return equal bytes for equal states at \
+    app.state.snapshotPath, or send Byzantine-State in its responses.";
 
 impl Snapshots {
     /// Those that peers may fetch, the newest first. There is no need to fetch any of them.
@@ -22,6 +27,13 @@ impl Snapshots {
     /// Those that a divergence would make doubtful, the newest first.
     pub(crate) fn uncertified(&self) -> Vec<Manifest> {
         let state = lock(&self.state);
+        let uncertified = state.catalog.unpinned().filter(|it| it.is_uncertified());
+        uncertified.map(|it| it.manifest.clone()).collect()
+    }
+
+    /// Those of them for which only this replica speaks.
+    pub(crate) fn unverified(&self) -> Vec<Manifest> {
+        let state = lock(&self.state);
         let accepted = state
             .catalog
             .unpinned()
@@ -29,19 +41,47 @@ impl Snapshots {
         accepted.map(|it| it.manifest.clone()).collect()
     }
 
-    /// A quorum has this snapshot, so it is right whatever this replica's app does later.
-    pub(crate) fn certify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
+    /// f+1 replicas have this snapshot, or a certified leaf names its state. Bodies below it may be
+    /// pruned, and only another verified one replaces it.
+    pub(crate) fn verify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
         let mut state = lock(&self.state);
         let entry = state.catalog.find(manifest);
         let Some(entry) = entry.filter(|it| it.trust == Trust::Accepted) else {
             return Ok(());
         };
+        entry.trust = Trust::Verified;
+        drop(state);
+        self.record(manifest, VERIFIED)
+    }
+
+    /// Why bodies are kept that two snapshots cover.
+    pub(crate) fn pruning_trouble(&self) -> Option<String> {
+        let is_held_back = lock(&self.state).catalog.retention().is_held_back();
+        is_held_back.then(|| HELD_BACK.to_owned())
+    }
+
+    /// A quorum has this snapshot, so it is right whatever this replica's app does later.
+    pub(crate) fn certify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
+        let mut state = lock(&self.state);
+        let entry = state.catalog.find(manifest);
+        let Some(entry) = entry.filter(|it| it.is_uncertified()) else {
+            return Ok(());
+        };
         entry.trust = Trust::Certified;
         // The driver takes the lock too, and must not wait for the disk.
         drop(state);
-        let path = self.file(manifest.sequence, CERTIFIED);
-        manifest.write(&path).map_err(failed(&path))?;
+        self.record(manifest, CERTIFIED)?;
         self.remove_doubtful_before(manifest.sequence);
+        Ok(())
+    }
+
+    /// Writes a mark, and deletes the snapshot that was kept only for want of a verified one.
+    fn record(&self, manifest: &Manifest, mark: &str) -> Result<(), SnapshotError> {
+        let path = self.file(manifest.sequence, mark);
+        manifest.write(&path).map_err(failed(&path))?;
+        let mut state = lock(&self.state);
+        let superseded = state.catalog.superseded();
+        self.remove(&mut state, &superseded);
         Ok(())
     }
 
@@ -64,7 +104,7 @@ impl Snapshots {
         for manifest in self.uncertified() {
             let mut state = lock(&self.state);
             let entry = state.catalog.find(&manifest);
-            let Some(entry) = entry.filter(|it| it.trust == Trust::Accepted) else {
+            let Some(entry) = entry.filter(|it| it.is_uncertified()) else {
                 continue;
             };
             entry.trust = Trust::Doubtful;
@@ -94,9 +134,14 @@ impl Snapshots {
     }
 
     pub(super) fn recorded_trust(&self, manifest: &Manifest) -> Trust {
-        match Manifest::read(&self.file(manifest.sequence, CERTIFIED)) {
-            Some(certified) if certified == *manifest => Trust::Certified,
-            _ => Trust::Accepted,
+        let has =
+            |mark| Manifest::read(&self.file(manifest.sequence, mark)).as_ref() == Some(manifest);
+        if has(CERTIFIED) {
+            Trust::Certified
+        } else if has(VERIFIED) {
+            Trust::Verified
+        } else {
+            Trust::Accepted
         }
     }
 }
@@ -140,6 +185,28 @@ mod tests {
     }
 
     #[test]
+    fn the_last_verified_one_limits_pruning_and_stays_across_restarts() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        let [first, _] = [8, 16].map(|sequence| store(&snapshots, sequence, b"state"));
+        assert_eq!(snapshots.covered(), None);
+        snapshots.verify(&first).unwrap();
+
+        let snapshots = open(&directory);
+        let [_, last] = [24, 32].map(|sequence| store(&snapshots, sequence, b"state"));
+        assert_eq!(sequences(&snapshots), [32, 24, 8]);
+        assert_eq!(snapshots.covered(), Some(Sequence(8)));
+        assert!(snapshots.pruning_trouble().is_some());
+
+        snapshots.verify(&last).unwrap();
+        assert_eq!(sequences(&open(&directory)), [32, 24]);
+        assert_eq!(snapshots.covered(), Some(Sequence(24)));
+        assert_eq!(snapshots.pruning_trouble(), None);
+        snapshots.distrust();
+        assert_eq!(open(&directory).newest(), None);
+    }
+
+    #[test]
     fn a_doubtful_one_goes_when_a_newer_one_is_certified() {
         let directory = tempdir().unwrap();
         let snapshots = open(&directory);
@@ -155,7 +222,7 @@ mod tests {
     fn one_that_failed_to_load_allows_no_pruning_and_displaces_none() {
         let directory = tempdir().unwrap();
         let snapshots = open(&directory);
-        store(&snapshots, 8, b"state");
+        snapshots.verify(&store(&snapshots, 8, b"state")).unwrap();
         let refused = store(&snapshots, 16, b"state");
         snapshots.set_defect(&refused, Some(Defect::NotLoaded));
         assert_eq!(snapshots.newest(), Some(Sequence(8)));
@@ -183,6 +250,7 @@ mod tests {
         }
         snapshots.confirm(&fetch(24)).unwrap();
         assert_eq!(sequences(&open(&here)), [24, 16]);
+        assert_eq!(open(&here).covered(), Some(Sequence(16)));
     }
 
     #[test]

@@ -155,6 +155,50 @@ async fn a_single_peers_snapshot_is_verified_far_beyond_the_first_bodies() {
     counter.is_whole().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn unverifiable_snapshots_allow_no_pruning_and_no_transfer_and_the_status_says_so() {
+    let mut counter = Counter::start("Memory", &["opaque"]).await;
+    counter.service.pause(LAGGING);
+    counter.add(2 * INTERVAL + 1).await;
+    tokio::time::sleep(RETENTION).await;
+    counter.add(24).await;
+    for replica in 0..LAGGING {
+        let past = counter.service.status(replica).await.unwrap().past;
+        assert!(past.first_bodies <= 1, "{past:?}");
+        assert!(past.trouble.unwrap().contains("equal bytes"));
+    }
+    counter.set_fault("opaque", false);
+    counter.add(INTERVAL).await;
+    counter.until_pruned(INTERVAL).await;
+    counter.until(0, |it| it.past.trouble.is_none()).await;
+
+    counter.set_fault("opaque", true);
+    counter.add(2 * INTERVAL).await;
+    // All but replica 0 lose the last snapshot on which they agreed.
+    for replica in 1..LAGGING {
+        let oldest = counter.files(replica, "manifest").into_iter().min();
+        fs::remove_file(oldest.unwrap()).unwrap();
+        counter.service.kill(replica, Part::Sidecar);
+    }
+    counter.service.kill(LAGGING, Part::Sidecar);
+    counter
+        .until(LAGGING, |it| it.app.detail.contains("Copy the .snapshot"))
+        .await;
+    let own = counter
+        .service
+        .replica_directory(LAGGING)
+        .join("ledger/snapshots");
+    for file in ["snapshot", "manifest"]
+        .map(|it| counter.files(1, it))
+        .concat()
+    {
+        fs::copy(&file, own.join(file.file_name().unwrap())).unwrap();
+    }
+    counter.service.kill(LAGGING, Part::Sidecar);
+    counter.until(LAGGING, is_restored).await;
+    counter.is_whole().await;
+}
+
 pub(crate) fn corrupt_all_bodies(service: &Service) {
     for replica in service.replicas() {
         let blobs = fs::read_dir(service.replica_directory(replica).join("ledger/blobs")).unwrap();
