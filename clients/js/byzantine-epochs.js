@@ -841,6 +841,18 @@ async function livePolicy(client, gateway, proof, signal) {
   const text = tryTo(() => proofIn([['byzantine-proof', proof]])) ?? proof
   const origin =
     tryTo(() => parseProof(text).checkpoint.origin) ?? READ_ORIGIN.exec(text)?.[1] ?? ''
+  return policyAt(client, gateway, origin, signal)
+}
+
+/**
+ * The same for the origin that a gateway claims.
+ * @param {Context} client
+ * @param {string} gateway
+ * @param {string} origin
+ * @param {AbortSignal} signal
+ * @returns {Promise<Policy>}
+ */
+async function policyAt(client, gateway, origin, signal) {
   const [epochs, { fetch, onEpochs }] = [epochsOf(client), client.settings]
   try {
     await epochs.follow(origin, { gateway, fetch, signal })
@@ -854,4 +866,4 @@ async function livePolicy(client, gateway, proof, signal) {
   return client.policy
 }
 
-export { Epochs, livePolicy, restore }
+export { Epochs, livePolicy, policyAt, restore }

@@ -29,6 +29,7 @@ const identityBanner = `// Signs the requests of a client that has an \`identity
 // Generated from src/ by \`npm run build\`; do not edit.
 //
 // SPDX-License-Identifier: Apache-2.0
+/* eslint no-unused-vars: ["error", { "args": "none" }] -- Tree shaking leaves some parameters. */
 `
 
 const readsBanner = `// Asks for unordered reads, and verifies them. Keep it beside byzantine.js.
@@ -99,6 +100,7 @@ export default [
   },
   {
     ...bundle('src/identity/index.js', 'byzantine-identity.js', identityBanner, {
+      ...epochs,
       'src/error.js': './byzantine.js',
       'src/policy.js': './byzantine.js',
     }),

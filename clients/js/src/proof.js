@@ -103,7 +103,7 @@ export function parseCheckpoint(text) {
  * @param {string} line
  * @returns {SignatureLine}
  */
-function parseSignature(line) {
+export function parseSignature(line) {
   const [, name, encoded] = /^\u2014 ([^\p{White_Space}+]+) (.+)$/u.exec(line) ?? []
   const bytes = fromBase64(encoded ?? '')
   demandForm(bytes.length > 4, 'signature line')

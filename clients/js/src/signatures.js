@@ -10,7 +10,7 @@ import { ascends, fits63Bits } from './grammar.js'
 /** @import { Checkpoint, Proof, SignatureLine } from './proof.js' */
 
 /** @type {(line: SignatureLine, key: VerifierKey) => boolean} */
-const belongsTo = (line, key) => line.name === key.name && line.id === key.id
+export const belongsTo = (line, key) => line.name === key.name && line.id === key.id
 
 /**
  * Returns the replicas that signed.
@@ -70,7 +70,7 @@ export function checkQuorum(policy, signers) {
  * @param {Checkpoint} checkpoint
  * @returns {Promise<boolean>}
  */
-async function isCosigned(key, bytes, checkpoint) {
+export async function isCosigned(key, bytes, checkpoint) {
   const time = bigEndian(bytes.slice(0, 8))
   const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
   return fits63Bits(time) && isSigned(key, bytes.slice(8), message)

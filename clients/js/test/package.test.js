@@ -22,7 +22,7 @@ const TSC = [
 for (const [name, limit] of Object.entries({
   'byzantine.js': 12_000,
   'byzantine-epochs.js': 6000,
-  'byzantine-identity.js': 2500,
+  'byzantine-identity.js': 4000,
   'byzantine-reads.js': 6000,
 })) {
   test(`${name} is at most ${limit} bytes, minified and gzipped`, async (t) => {

@@ -110,11 +110,12 @@ def public(epoch: int, use: str, replica: int) -> bytes:
     return secret.public_key().public_bytes_raw()
 
 
-def signed(checkpoint, policy=POLICY, epoch=0):
+def signed(checkpoint, policy=POLICY, epoch=0, times=(0, 0, 0, 0)):
     lines = [signature(policy.log, f"byzantine-log/v1\n{policy.origin}\n", b"", str(checkpoint))]
     for replica, key in enumerate(policy.cosigners[: policy.quorum]):
         seed = seed_of(epoch, "cosigner", replica)
-        lines.append(signature(key, seed, bytes(8), f"cosignature/v1\ntime 0\n{checkpoint}"))
+        message = f"cosignature/v1\ntime {times[replica]}\n{checkpoint}"
+        lines.append(signature(key, seed, times[replica].to_bytes(8), message))
     return f"{checkpoint}\n{''.join(lines)}"
 
 

@@ -234,12 +234,12 @@ class Call {
 
 /**
  * Loads the module that signs, or the one for unordered reads, only if the client needs it.
- * @type {(settings: Settings, request: Outgoing) => Promise<Outgoing>}
+ * @type {(client: Context, request: Outgoing, signal: AbortSignal) => Promise<Outgoing>}
  */
-const prepared = async (settings, request) =>
-  settings.identity
-    ? (await import('../identity/index.js')).sign(settings, request)
-    : settings.unorderedReads
+const prepared = async (client, request, signal) =>
+  client.settings.identity
+    ? (await import('../identity/index.js')).sign(client.settings, request, client, signal)
+    : client.settings.unorderedReads
       ? (await import('../reads/index.js')).ask(request)
       : request
 
@@ -253,11 +253,11 @@ const prepared = async (settings, request) =>
 export async function callWithOwnKey(client, request, signal) {
   const lap = client.gateways.nextLap()
   for (let keys = 1; ; keys++) {
-    const answer = await new Call(client, await prepared(client.settings, request)).run(lap, signal)
+    const answer = await new Call(client, await prepared(client, request, signal)).run(lap, signal)
     if (answer.kind !== 'reused' || request.key) return answer
     const message =
       'a different request ran with this idempotency key, perhaps a copy that a gateway altered. ' +
-      "Check the service's state before you send it again"
+      "Check the service's state first"
     const again = ['GET', 'HEAD'].includes(request.method) && keys < client.policy.replicas.length
     demand(again, 'E_KEY_TAKEN', message, { key: answer.key })
     lap.push(...lap.splice(0, 1))

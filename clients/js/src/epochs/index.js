@@ -1,4 +1,4 @@
 // The second module. `npm run build` bundles it into ../../byzantine-epochs.js.
 
 export { Epochs } from './epochs.js'
-export { livePolicy, restore } from './following.js'
+export { livePolicy, policyAt, restore } from './following.js'

@@ -5,8 +5,10 @@ import { sha256Base64 } from '../crypto.js'
 import { valuesOf } from '../headers.js'
 import { parsePolicy } from '../policy.js'
 import { baseFields, forwardedNames, quoteKey } from '../request.js'
+import { serviceTime } from './agreed-time.js'
 
 /** @import { Fields } from '../../byzantine.js' */
+/** @import { Context } from '../client/call.js' */
 /** @import { Outgoing } from '../client/exchange.js' */
 /** @import { Settings } from '../client/settings.js' */
 
@@ -29,15 +31,18 @@ const signers = new WeakMap()
  * Returns the request with a key that expires, signed with every field that a gateway forwards.
  * @param {Settings} settings
  * @param {Outgoing} request
+ * @param {Context} [context] Missing if a gateway of an earlier release served byzantine.js.
+ * @param {AbortSignal} [signal]
  * @returns {Promise<Outgoing & { client: string }>}
  */
-export async function sign(settings, request) {
+export async function sign(settings, request, context, signal) {
   const { privateKey } = /** @type {CryptoKeyPair} */ (settings.identity)
   const { client, origin } = signers.get(settings) ?? (await signerOf(settings))
   const [given] = valuesOf(request.headers, 'content-digest')
   const digest = given ?? `sha-256=:${await sha256Base64(request.body)}:`
   const headers = request.headers.filter(([name]) => !REPLACED.includes(name))
-  const key = expiringKey(request)
+  const now = context && !request.key ? await serviceTime(context, signal) : Date.now()
+  const key = expiringKey(request, now)
   const covered = components({ ...request, headers }, key, digest)
   const names = covered.map(([name]) => `"${name}"`).join(' ')
   const parameters = `(${names});keyid="${client}";tag="${origin}"`
@@ -73,13 +78,14 @@ async function signerOf(settings) {
  * A caller's key must bring its own expiry: one that differs between the caller's retries would make
  * each of them run. It is noted on the request, because the keys of its redirects need it too.
  * @param {Outgoing} request
+ * @param {number} now
  * @returns {string}
  */
-function expiringKey(request) {
+function expiringKey(request, now) {
   const { key, expiry } = request
   if (!key) {
     const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
-    return `until-${Date.now() + LIFETIME_MS}-${random}`
+    return `until-${now + LIFETIME_MS}-${random}`
   }
   if (expiry) return expiry + key
   request.expiry = EXPIRY.exec(key)?.[0]

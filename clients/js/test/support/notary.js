@@ -75,14 +75,18 @@ const pathText = (path) => text(...path.map((hash) => base64(hash)))
 export const consistency = (log, first, second) =>
   pathText(subproof(first, log.slice(0, second), true))
 
-function signedCheckpoint(log) {
+/** `times` are those of the cosignatures of replicas 1 to 3, in seconds. */
+export function signedCheckpoint(log, times = [0, 0, 0]) {
   const { origin = ORIGIN, epoch = 0 } = log
   const checkpoint = text(origin, log.length, base64(root(log)))
   const line = (key, time, prefix) => {
     const signature = sign(null, bytes(prefix, checkpoint), key.secret)
     return `— ${key.name} ${base64(idOf(key), time, signature)}`
   }
-  const cosign = (key) => line(key, Buffer.alloc(8), text('cosignature/v1', 'time 0'))
+  const cosign = (key, i) => {
+    const time = Buffer.from(times[i].toString(16).padStart(16, '0'), 'hex')
+    return line(key, time, text('cosignature/v1', `time ${times[i]}`))
+  }
   return text(
     checkpoint,
     line(logKey(origin), [], ''),

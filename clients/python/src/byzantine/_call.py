@@ -49,15 +49,21 @@ def receipt(response: httpx.Response) -> Receipt:
 
 class Call:
     def __init__(
-        self, request: httpx.Request, signer: Signer | None = None, *, unordered: bool = False
+        self,
+        request: httpx.Request,
+        signer: Signer | None = None,
+        *,
+        unordered: bool = False,
+        now_ms: int = 0,
     ) -> None:
+        """`now_ms` is the time from which the random key of a signed request expires."""
         headers = headers_of(request)
         given = headers.get("idempotency-key")
         headers.pop(READ_FIELD, None)
         # A caller's key may have been sent before, and asks for that response.
         if unordered and given is None and signer is None and request.method in SAFE_METHODS:
             headers[READ_FIELD] = "1"
-        fresh = expiring_key() if signer else secrets.token_hex(16)
+        fresh = expiring_key(now_ms) if signer else secrets.token_hex(16)
         key = fresh if given is None else parse_key(given)
         self.key = quote_key(key)
         self.request = _outgoing(request, headers, key)

@@ -1,5 +1,6 @@
 """The signed checkpoint (§9; steps 3 to 5)."""
 
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Self
 
@@ -52,6 +53,16 @@ class Note:
             self._check_log(policy.log, log)
             signers = [self._signer(policy, line) for line in others]
         return check_quorum(policy, signers)
+
+    def certified_time(self, policy: Policy) -> int:
+        """The latest time in seconds that a quorum has cosigned; 0 if there is none."""
+        times: dict[int, int] = {}
+        for line in self.signatures:
+            with suppress(ValueError):
+                if (replica := self._signer(policy, line)) is not None:
+                    times[replica] = int.from_bytes(line.signature[:8], "big")
+        enough = len(times) >= policy.quorum
+        return sorted(times.values())[-policy.quorum] if enough else 0
 
     def _check_log(self, key: VerifierKey, line: SignatureLine) -> None:
         valid = line.belongs_to(key) and key.verifies(line.signature, str(self.checkpoint))

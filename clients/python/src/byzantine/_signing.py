@@ -2,7 +2,6 @@
 
 import re
 import secrets
-import time
 from dataclasses import dataclass, replace
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -24,8 +23,8 @@ def expiry_of(key: str) -> str:
     return found[0] if found else ""
 
 
-def expiring_key() -> str:
-    return f"until-{time.time_ns() // 1_000_000 + LIFETIME_MS:013}-{secrets.token_hex(16)}"
+def expiring_key(now_ms: int) -> str:
+    return f"until-{now_ms + LIFETIME_MS:013}-{secrets.token_hex(16)}"
 
 
 @dataclass(frozen=True)

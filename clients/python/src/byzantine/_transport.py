@@ -8,6 +8,7 @@ import anyio
 import httpx
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from ._agreed_time import AgreedTime
 from ._call import Call, Receipt
 from ._epochs import Epochs
 from ._errors import KeyTaken, VerificationError
@@ -17,7 +18,7 @@ from ._policy import Policy
 from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
 from ._read import SAFE_METHODS
-from ._redirect import prepare_next
+from ._redirect import headers_of, prepare_next
 from ._refusal import agreed, is_final, size_refusal
 from ._response import ReceivedResponse
 from ._signing import Signer
@@ -68,6 +69,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         self._unordered_reads = unordered_reads
         self._wire = wire or httpx.AsyncHTTPTransport(limits=LIMITS)
         self._history = History(self._epochs, self._wire, seen)
+        self._agreed_time = AgreedTime(self._epochs, self._wire)
 
     @property
     def lies(self) -> list[Lie]:
@@ -104,8 +106,11 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _call(
         self, request: httpx.Request, servers: list[str], deadline: float
     ) -> httpx.Response:
-        call = Call(request, self._signer, unordered=self._unordered_reads)
-        receipt = await self._answer(call, servers, self._patience(request, len(servers)), deadline)
+        patience, now_ms = self._patience(request, len(servers)), 0
+        if self._signer and "idempotency-key" not in headers_of(request):
+            now_ms = await self._agreed_time.now_ms(servers, patience)
+        call = Call(request, self._signer, unordered=self._unordered_reads, now_ms=now_ms)
+        receipt = await self._answer(call, servers, patience, deadline)
         winner_first = sorted(servers, key=lambda server: server != receipt.server)
         if not isinstance(receipt.verified, VerifiedRead):
             await self._history.admit(call, receipt.verified.checkpoint, winner_first, deadline)
