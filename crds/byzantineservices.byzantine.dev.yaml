@@ -525,9 +525,10 @@ spec:
                 properties:
                   behavior:
                     description: |-
-                      Set to 2 to make a service of behavior version 1 adopt the HTTP rules of version 2, which new
-                      services have. Removing the field does not undo that.
-                    maximum: 2.0
+                      The behavior version of a new service. Defaults to 3, or to 2 on Kubernetes if `sidecar.image`
+                      is set. A service of an earlier version adopts the HTTP rules of this one. Removing or lowering
+                      the field does not undo that.
+                    maximum: 3.0
                     minimum: 2.0
                     type: integer
                   clientSignatures:

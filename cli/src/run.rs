@@ -45,7 +45,6 @@ use std::sync::Arc;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::Configuration;
-use byzantine_sidecar::Behavior;
 use clap::{Args, ValueEnum};
 use tokio::sync::watch;
 
@@ -299,7 +298,8 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     }
     let current = changes.as_ref().map_or_else(
         || {
-            let http = changes::settings(&plan.service.spec.http, Behavior::LATEST.number());
+            let behavior = creation::first_behavior(&plan).number();
+            let http = changes::settings(&plan.service.spec.http, behavior);
             Configuration::initial(run.membership().clone(), http)
         },
         |changes| changes.current.clone(),

@@ -423,8 +423,8 @@ impl Config {
     /// Checks that a service of this behavior version can use the settings.
     pub(crate) fn check_behavior(&self, behavior: Behavior) -> Result<(), ConfigError> {
         if self.app.state.kind == StateKind::Directory && behavior < Behavior::V2 {
-            let rule = "it needs behavior version 2; for a new service, write 2 to the file \
-                        `behavior` beside app.secret";
+            let rule = "it needs behavior version 2 or later; for a new service, write 3 to the \
+                        file `behavior` beside app.secret";
             return Err(refused("app.state.type", &"Directory", rule));
         }
         Ok(())

@@ -159,7 +159,7 @@ impl Executor {
         let behavior = parts.responder.rules().behavior();
         let mode = match behavior {
             Behavior::V1 => ReplayCheck::Report,
-            Behavior::V2 => ReplayCheck::Strict,
+            Behavior::V2 | Behavior::V3 => ReplayCheck::Strict,
         };
         let marker = parts.left_out.with_file_name(REPLAY_MISMATCH);
         let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));

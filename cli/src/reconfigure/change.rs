@@ -65,8 +65,8 @@ pub(super) struct ChangeArguments {
     /// Whether replicas verify client signatures
     #[arg(long, value_name = "SETTING", value_parser = ["on", "off"], help_heading = HTTP)]
     client_signatures: Option<String>,
-    /// The version of the HTTP rules, 1 to 2; cannot be lowered
-    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=2), help_heading = HTTP)]
+    /// The version of the HTTP rules, 1 to 3; cannot be lowered
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=3), help_heading = HTTP)]
     behavior: Option<u32>,
     /// Switch to the app version with this label, which no earlier attempt has used
     #[arg(long, value_name = "LABEL", value_parser = label, requires = "handover", help_heading = APP)]

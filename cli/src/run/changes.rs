@@ -160,7 +160,7 @@ pub(super) fn merged(current: &HttpSettings, before: &Http, now: &Http) -> HttpS
         &old.client_signatures,
         new.client_signatures,
     );
-    if next.behavior > current.behavior {
+    if current.behavior == 1 && next.behavior > 1 {
         // Version 1 ignored them.
         next.hosts.clone_from(&new.hosts);
     }

@@ -42,6 +42,14 @@ pub(super) fn behavior(directory: &Path) -> Result<Option<Behavior>, CliError> {
     Ok(exists.then_some(Behavior::V1))
 }
 
+/// The behavior version that a new service gets.
+pub(super) fn first_behavior(plan: &Plan) -> Behavior {
+    let named = plan.service.spec.http.behavior;
+    named
+        .and_then(Behavior::from_number)
+        .unwrap_or(Behavior::LATEST)
+}
+
 /// Records the behavior version, before any replica has keys or data, and then reads the
 /// project. A service of version 1 has neither a record nor a project.
 pub(super) fn record(plan: &Plan, directory: &Path) -> Result<Option<Scan>, CliError> {
@@ -51,7 +59,7 @@ pub(super) fn record(plan: &Plan, directory: &Path) -> Result<Option<Scan>, CliE
         Some(_) => {}
         None => {
             files::write_atomically(&directory.join(STARTING_FILE), b"")?;
-            Behavior::LATEST.write(directory)?;
+            first_behavior(plan).write(directory)?;
         }
     }
     if never_served(directory) {

@@ -1,11 +1,11 @@
 //! The secret from which the apps' randomness is made, the service's behavior version, and the
 //! time at which its app first starts.
 //!
-//! An existing Secret is never changed, so a service of an earlier release keeps version 1. If the
+//! An existing Secret is never changed, so a service of an earlier release keeps its version. If the
 //! Secret is created again for retained volumes, what each replica has pinned on its
 //! volume takes precedence.
 
-use byzantine_resource::Retention;
+use byzantine_resource::{Retention, Spec};
 use serde_json::{Value, json};
 
 use super::Subject;
@@ -20,7 +20,10 @@ pub fn secret(subject: Subject<'_>) -> Object {
         "metadata": metadata,
         "type": "Opaque",
         "immutable": true,
-        "stringData": {BEHAVIOR_KEY: BEHAVIOR, START_KEY: format!("{}\n", created(subject))},
+        "stringData": {
+            BEHAVIOR_KEY: format!("{}\n", behavior(&subject.service.spec)),
+            START_KEY: format!("{}\n", created(subject)),
+        },
     });
     if subject.service.spec.http.public_ledger {
         // Auditors must draw the app's random numbers again.
@@ -43,6 +46,14 @@ pub(crate) fn secret_warning(subject: Subject<'_>) -> Object {
         names::secret_warning(&subject.name()),
         body,
     )
+}
+
+/// A service's own sidecar image may be of an earlier release, which refuses a later version.
+fn behavior(spec: &Spec) -> u32 {
+    spec.http.behavior.unwrap_or(match spec.sidecar.image {
+        Some(_) => COMMON_BEHAVIOR,
+        None => LATEST_BEHAVIOR,
+    })
 }
 
 fn lasting_metadata(subject: Subject<'_>) -> Value {
@@ -73,7 +84,10 @@ const BEHAVIOR_KEY: &str = "behavior";
 const START_KEY: &str = "start";
 
 /// The behavior version of new services.
-const BEHAVIOR: &str = "2\n";
+const LATEST_BEHAVIOR: u32 = 3;
+
+/// The latest version that every sidecar with behavior versions knows.
+const COMMON_BEHAVIOR: u32 = 2;
 
 /// For the sidecar alone.
 pub(super) fn volume(service: &str) -> Value {

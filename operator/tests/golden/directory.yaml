@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: af88aa19e5
+    byzantine.dev/applied: c020b0745e
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -142,7 +142,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    2
+    3
   start: |
     0
 type: Opaque

@@ -117,7 +117,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: a53aea939b
+    byzantine.dev/applied: 998797aa08
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -126,7 +126,7 @@ metadata:
   ownerReferences: []
 stringData:
   behavior: |
-    2
+    3
   start: |
     0
 type: Opaque

@@ -15,17 +15,28 @@ pub enum Behavior {
     V1,
     /// The app sees its client's host, HTTP limits are wider, and replays are checked.
     V2,
+    /// Deadlines and more attempt counters are kept from the app, so a retry may change them.
+    V3,
 }
 
 impl Behavior {
     /// The version of new services.
-    pub const LATEST: Self = Self::V2;
+    pub const LATEST: Self = Self::V3;
+
+    /// Oldest first.
+    pub(crate) const ALL: [Self; 3] = [Self::V1, Self::V2, Self::V3];
+
+    /// The version with this number, if this release knows it.
+    pub fn from_number(number: u32) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.number() == number)
+    }
 
     /// The number in records and in `/status`.
     pub const fn number(self) -> u32 {
         match self {
             Self::V1 => 1,
             Self::V2 => 2,
+            Self::V3 => 3,
         }
     }
 }

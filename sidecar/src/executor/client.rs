@@ -375,7 +375,7 @@ impl AppClient {
             .max_buf_size(MAX_BUFFER_BYTES)
             .max_headers(match self.behavior() {
                 Behavior::V1 => MAX_FIELDS,
-                Behavior::V2 => MAX_FIELDS_V2,
+                Behavior::V2 | Behavior::V3 => MAX_FIELDS_V2,
             })
             .handshake(TokioIo::new(AppStream::new(stream, self.protocol())))
             .await

@@ -44,6 +44,7 @@ pub struct RequestRules {
     max_body_bytes: usize,
     /// Where the app's whole state is, in one spelling.
     reserved: Option<String>,
+    behavior: Behavior,
     /// Present from behavior version 2 on.
     hosts: Option<Hosts>,
     signatures: ClientSignatures,
@@ -56,6 +57,7 @@ impl RequestRules {
             dropped,
             max_body_bytes,
             reserved: None,
+            behavior: Behavior::V1,
             hosts: None,
             signatures: ClientSignatures::default(),
         }
@@ -65,8 +67,20 @@ impl RequestRules {
     /// among `hosts`.
     #[must_use]
     pub fn version_2(self, hosts: Hosts) -> Self {
-        let hosts = Some(hosts);
-        Self { hosts, ..self }
+        Self {
+            behavior: Behavior::V2,
+            hosts: Some(hosts),
+            ..self
+        }
+    }
+
+    /// The rules of behavior version 3: those of version 2, with more per-attempt fields.
+    #[must_use]
+    pub fn version_3(self, hosts: Hosts) -> Self {
+        Self {
+            behavior: Behavior::V3,
+            ..self.version_2(hosts)
+        }
     }
 
     /// The same rules with a setting for client signatures, which are off otherwise.
@@ -91,15 +105,12 @@ impl RequestRules {
     }
 
     fn is_for_app(&self, name: &str) -> bool {
-        is_forwarded(name, &self.dropped) && !(self.hosts.is_some() && is_per_attempt(name))
+        is_forwarded(name, &self.dropped) && !is_per_attempt(name, self.behavior)
     }
 
     /// The behavior version that these rules belong to.
     pub const fn behavior(&self) -> Behavior {
-        match self.hosts {
-            Some(_) => Behavior::V2,
-            None => Behavior::V1,
-        }
+        self.behavior
     }
 
     pub(crate) const fn hosts(&self) -> Option<&Hosts> {
@@ -168,7 +179,8 @@ impl RequestRules {
             key: key.as_str().to_owned(),
         };
         if let Some(hosts) = &self.hosts {
-            request = request.with_context(Context::of_head(head, hosts).encode());
+            let context = Context::of_head(head, hosts, self.behavior);
+            request = request.with_context(context.encode());
         }
         self.check(&request)?;
         self.signatures.check(&request).map(|()| request)
@@ -176,7 +188,7 @@ impl RequestRules {
 
     fn anonymous_fields(&self, sent: &[(&str, &[u8])]) -> Vec<(String, Vec<u8>)> {
         let mut fields = forwarded(sent, &self.dropped);
-        fields.retain(|name, _| self.hosts.is_none() || !is_per_attempt(name));
+        fields.retain(|name, _| !is_per_attempt(name, self.behavior));
         fields.into_iter().collect()
     }
 
@@ -236,13 +248,13 @@ impl RequestRules {
             return Ok(self.dropped.clone());
         }
         let per_attempt = Context::of_request(request).per_attempt;
-        FieldNames::new(self.dropped.iter().chain(per_attempt.listed()))
+        FieldNames::new(self.dropped.iter().chain(per_attempt.listed(self.behavior)))
     }
 
     /// The same without the retry counters that this request did not have.
     pub(crate) fn dropped_from(&self, request: &Request) -> Result<FieldNames, ProofError> {
         let per_attempt = Context::of_request(request).per_attempt;
-        FieldNames::new(self.dropped.iter().chain(per_attempt.names()))
+        FieldNames::new(self.dropped.iter().chain(per_attempt.names(self.behavior)))
     }
 
     fn split_target(target: &str, limits: HeadLimits) -> Result<(&str, Option<&str>), Problem> {

@@ -55,7 +55,10 @@ impl HttpRules {
             let rule = "each entry is [scheme://]host[:port] in lower case";
             let hosts = hosts.map_err(|_| refused("http.hosts", &http.hosts, rule))?;
             host.clone_from(&hosts.default_site().authority);
-            rules = rules.version_2(hosts);
+            rules = match http.behavior {
+                2 => rules.version_2(hosts),
+                _ => rules.version_3(hosts),
+            };
         }
         let dropped = http.drop_response_headers.iter().map(String::as_str);
         let responder = Responder::new(service.clone(), rules, dropped);

@@ -297,7 +297,7 @@ impl Seat<'_> {
         let (config, blobs) = (&self.foundation.config, &self.foundation.stores.blobs);
         let longest = match self.behavior() {
             Behavior::V1 => frame_bytes,
-            Behavior::V2 => extended_frame_bytes,
+            Behavior::V2 | Behavior::V3 => extended_frame_bytes,
         };
         let limit = self
             .chain

@@ -28,11 +28,12 @@ impl Behavior {
             Err(source) => return Err(unusable(path, source)),
         };
         let number = text.trim_start_matches('\u{feff}').trim();
-        let mut known = [Self::V1, Self::V2].into_iter();
+        let mut known = Self::ALL.into_iter();
         let found = known.find(|version| version.to_string() == number);
         found.map(Some).ok_or_else(|| {
             let shown: String = number.chars().take(20).collect();
-            let why = format!("it says {shown:?}, and this release knows versions 1 and 2");
+            let latest = Self::LATEST;
+            let why = format!("it says {shown:?}, and this release knows versions 1 to {latest}");
             unusable(path, io::Error::new(ErrorKind::InvalidData, why))
         })
     }
@@ -139,12 +140,32 @@ mod tests {
     }
 
     #[test]
+    fn each_version_has_its_own_record_and_data_format() {
+        for (behavior, record, format) in [
+            (Behavior::V2, "2\n", "byzantine-data/5\n"),
+            (Behavior::V3, "3\n", "byzantine-data/7\n"),
+        ] {
+            let replica = Replica::of_service(Some(behavior));
+            let read = |name| fs::read_to_string(replica.path(name)).unwrap();
+            drop(directory::claim(&replica.path("data"), behavior).unwrap());
+            assert_eq!([read(RECORD), read("data/FORMAT")], [record, format]);
+
+            // Without a pin, the data counts for more than a record that was made again.
+            fs::write(replica.path("data").join(directory::LEDGER), "").unwrap();
+            for other in Behavior::ALL {
+                other.write(replica.0.path()).unwrap();
+                assert_eq!(replica.behavior().unwrap(), behavior);
+            }
+        }
+    }
+
+    #[test]
     fn an_edited_record_is_read_and_an_unknown_version_is_refused() {
         let replica = Replica::of_service(None);
         fs::write(replica.path(RECORD), "\u{feff}2\r\n").unwrap();
         assert_eq!(replica.behavior().unwrap(), Behavior::V2);
-        fs::write(replica.path(RECORD), "3\n").unwrap();
+        fs::write(replica.path(RECORD), "4\n").unwrap();
         let message = replica.behavior().unwrap_err().to_string();
-        assert!(message.contains("it says \"3\""), "{message}");
+        assert!(message.contains("it says \"4\""), "{message}");
     }
 }

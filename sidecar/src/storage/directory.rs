@@ -20,12 +20,13 @@ pub(crate) const VOTE_MARK: &str = "has-voted";
 /// The file that names the format. The first version wrote none.
 const FORMAT_FILE: &str = "FORMAT";
 
-/// Format 5 has the files of format 4. The name keeps releases that only know behavior version 1
-/// from replaying requests differently than they were executed.
+/// Formats 5 and 7 have the files of format 4. The name keeps releases that do not know the behavior
+/// version from replaying requests differently than they were executed.
 const fn format(behavior: Behavior) -> &'static [u8] {
     match behavior {
         Behavior::V1 => b"byzantine-data/4\n",
         Behavior::V2 => b"byzantine-data/5\n",
+        Behavior::V3 => b"byzantine-data/7\n",
     }
 }
 
@@ -49,7 +50,7 @@ fn behavior_of(named: &[u8]) -> Option<Behavior> {
     if named == RECONFIGURED_V1 {
         return Some(Behavior::V1);
     }
-    let mut known = [Behavior::V1, Behavior::V2].into_iter();
+    let mut known = Behavior::ALL.into_iter();
     known.find(|behavior| format(*behavior) == named)
 }
 

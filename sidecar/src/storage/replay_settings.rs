@@ -139,7 +139,8 @@ impl ReplaySettings {
     pub const fn behavior(&self) -> Behavior {
         match self.behavior {
             1 => Behavior::V1,
-            _ => Behavior::V2,
+            2 => Behavior::V2,
+            _ => Behavior::V3,
         }
     }
 
@@ -218,7 +219,7 @@ mod tests {
     fn settings_that_no_sidecar_accepts_are_refused() {
         assert!(LedgerDescription::parse(DOCUMENT.as_bytes()).is_ok());
         for (from, to, cause) in [
-            ("\"behavior\":2", "\"behavior\":3", "version 3 is unknown"),
+            ("\"behavior\":2", "\"behavior\":4", "version 4 is unknown"),
             ("\"restartEvery\":10", "\"restartEvery\":0", "restartEvery"),
             ("\"restartEvery\":10", "\"restartEvery\":null", "Directory"),
             ("99", "0", "maxBodyBytes"),

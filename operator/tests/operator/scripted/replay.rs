@@ -7,6 +7,7 @@ use byzantine_operator::names;
 use byzantine_operator::object::Kind;
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
+use byzantine_operator::render::{Subject, secret};
 use serde_json::{Value, json};
 
 use super::kubelet::{self, NAME, REPLICAS};
@@ -142,9 +143,29 @@ fn the_secret_of_a_service_with_pinned_keys_is_not_created_again() {
     let secret = observed
         .objects
         .remove(&(Kind::Secret, names::secret(NAME)));
-    assert_eq!(secret.unwrap().body["stringData"]["behavior"], "2\n");
+    assert_eq!(secret.unwrap().body["stringData"]["behavior"], "3\n");
     let actions = plan(&observed).actions;
     assert!(!actions.iter().any(|it| matches!(it, Action::Conceal(_))));
+}
+
+#[test]
+fn a_new_service_gets_a_behavior_version_that_its_sidecar_image_knows() {
+    let own = || Some("sidecar:earlier".to_owned());
+    for (image, named, recorded) in [
+        (None, None, "3\n"),
+        (None, Some(2), "2\n"),
+        (own(), None, "2\n"),
+        (own(), Some(3), "3\n"),
+    ] {
+        let mut observed = Story::new(1).observe(false);
+        observed.service.spec.0.sidecar.image = image;
+        observed.service.spec.0.http.behavior = named;
+        let subject = Subject {
+            service: &observed.service,
+            settings: &observed.settings,
+        };
+        assert_eq!(secret(subject).body["stringData"]["behavior"], recorded);
+    }
 }
 
 fn serving() -> Observed {

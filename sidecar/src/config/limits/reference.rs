@@ -194,7 +194,7 @@ fn long_fields() -> String {
     let longer = extended_frame_bytes(REPLICAS, BODY) - frame_bytes(REPLICAS, BODY);
     let more = 2 * (REPLICAS - 1) * longer + BATCH_REQUESTS * EXTENDED_FIELD_BYTES;
     format!(
-        "With behavior version 2, which new services have, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
+        "From behavior version 2, and so in new services, responses may have longer fields. If every response of a batch has the longest, the rows for\n\
          responses and peers grow by {:.0} MB in total. Up to {DEFERRED_KEYS} new idempotency keys, or {:.0} MB, also wait in memory to be indexed.\n\
          Give the sidecars of such a service 320Mi.\n\n",
         megabytes(more),
@@ -253,7 +253,7 @@ fn others() -> String {
          | a request or response body | `http.maxBodyBytes`, {LONGEST_BODY} at most | 413; a certified 502 |\n\
          | a request's head | 64 KiB, 1,024 fields; with behavior version 1, 16 KiB, 100 forwarded fields and 1 KiB of their names | 431 |\n\
          | an encoded request, without a large body | {EXTENDED_REQUEST_BYTES} bytes; with behavior version 1, {REQUEST_BYTES} | refused |\n\
-         | a response's fields, with behavior version 2 | {EXTENDED_FIELD_BYTES} bytes | a certified 502 |\n\
+         | a response's fields, from behavior version 2 | {EXTENDED_FIELD_BYTES} bytes | a certified 502 |\n\
          | requests of one gateway in flight | {GATEWAY_REQUESTS} | others wait; clients take turns, by address |\n\
          | requests in a batch | {BATCH_REQUESTS} | the next batch takes them |\n\
          | a key's expiry | `http.keyRetention` ahead | 400. After the expiry: a certified 408, and ten minutes later 410 |\n\

@@ -12,6 +12,7 @@ use http::{HeaderMap, header};
 
 use super::hosts::{Hosts, Site};
 use super::per_attempt::PerAttempt;
+use crate::config::Behavior;
 use crate::message::idempotency::KEY_HEADER;
 
 /// How one request came to its gateway.
@@ -34,7 +35,7 @@ pub(crate) struct Context {
 
 impl Context {
     /// The context of an incoming request.
-    pub(super) fn of_head(head: &Parts, hosts: &Hosts) -> Self {
+    pub(super) fn of_head(head: &Parts, hosts: &Hosts, behavior: Behavior) -> Self {
         let headers = &head.headers;
         let claimed = claimed_sites(head);
         let names_own_site = |name: header::HeaderName| {
@@ -47,7 +48,10 @@ impl Context {
             own_origin: names_own_site(header::ORIGIN),
             own_referer: names_own_site(header::REFERER),
             bare_key: text(headers, KEY_HEADER).is_some_and(|key| !key.starts_with('"')),
-            per_attempt: PerAttempt::among(headers.keys().map(header::HeaderName::as_str)),
+            per_attempt: PerAttempt::among(
+                headers.keys().map(header::HeaderName::as_str),
+                behavior,
+            ),
         }
     }
 

@@ -33,7 +33,7 @@ impl HeadLimits {
                 key_bytes: KEY_BYTES,
                 opaque_values: false,
             },
-            Behavior::V2 => Self {
+            Behavior::V2 | Behavior::V3 => Self {
                 target_bytes: 60 << 10,
                 fields: EXTENDED_REQUEST_FIELDS,
                 field_bytes: 64 << 10,

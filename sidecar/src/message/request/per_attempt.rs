@@ -1,12 +1,15 @@
-//! Request fields that SDKs and proxies set anew for each attempt (behavior version 2).
+//! Request fields that SDKs and proxies set anew for each attempt (from behavior version 2).
 //!
 //! If they reached the app, a retry would be another request and get a 422. A proof lists them as
 //! dropped, like those of `http.dropRequestHeaders`, so verifiers need not know this table.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// Positions are stored in ledgers, and names are certified: the table belongs to version 2.
-const NAMES: [&str; 40] = [
+use crate::config::Behavior;
+
+/// Positions are stored in ledgers, and names are certified: only a new version adds to the table,
+/// and only at its end.
+const NAMES: [&str; 53] = [
     // Retry counters of SDKs.
     "retry-attempt",
     "x-retry-count",
@@ -50,11 +53,29 @@ const NAMES: [&str; 40] = [
     "x-original-forwarded-for",
     "x-original-forwarded-host",
     "x-scheme",
+    // Version 3: attempt counters. Google's SDKs count in the field that names them.
+    "grpc-previous-rpc-attempts",
+    "amz-sdk-request",
+    "amz-sdk-retry",
+    "x-envoy-is-timeout-retry",
+    "x-goog-api-client",
+    // Version 3: deadlines.
+    "connect-timeout-ms",
+    "grpc-timeout",
+    "x-envoy-upstream-rq-per-try-timeout-ms",
+    "x-envoy-upstream-rq-timeout-ms",
+    "x-envoy-upstream-stream-duration-ms",
+    "x-request-deadline",
+    "x-request-timeout",
+    "x-server-timeout",
 ];
+
+/// How many of them version 2 has.
+const VERSION_2_NAMES: usize = 40;
 
 /// The retry counters. Every proof lists them, since a retry may be the first to carry one; the
 /// others are listed where the request had them, which keeps proofs short.
-const ALWAYS_LISTED: u64 = 0b111;
+const ALWAYS_LISTED: u64 = 0b111 | 1 << VERSION_2_NAMES;
 
 /// A set of per-attempt fields.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -62,38 +83,110 @@ pub(super) struct PerAttempt(u64);
 
 impl PerAttempt {
     /// Those among these lower-case names.
-    pub(super) fn among<'a>(names: impl Iterator<Item = &'a str>) -> Self {
-        Self(names.filter_map(position).fold(0, |set, at| set | 1 << at))
+    pub(super) fn among<'a>(names: impl Iterator<Item = &'a str>, behavior: Behavior) -> Self {
+        let positions = names.filter_map(|name| position(name, behavior));
+        Self(positions.fold(0, |set, at| set | 1 << at))
     }
 
     /// The names that a proof lists as dropped.
-    pub(super) fn listed<'a>(self) -> impl Iterator<Item = &'a str> {
-        Self(self.0 | ALWAYS_LISTED).names()
+    pub(super) fn listed<'a>(self, behavior: Behavior) -> impl Iterator<Item = &'a str> {
+        Self(self.0 | ALWAYS_LISTED).names(behavior)
     }
 
-    /// The names in this set.
-    pub(super) fn names<'a>(self) -> impl Iterator<Item = &'a str> {
-        let listed = move |(at, _): &(usize, &str)| self.0 & (1 << at) != 0;
-        NAMES
-            .into_iter()
-            .enumerate()
-            .filter(listed)
-            .map(|(_, name)| name)
+    /// The names in this set. A faulty gateway can order any bits: those of a later version count
+    /// for nothing, as they do for the releases that do not know it.
+    pub(super) fn names<'a>(self, behavior: Behavior) -> impl Iterator<Item = &'a str> {
+        let listed = move |(at, _): &(usize, &&str)| self.0 & (1 << at) != 0;
+        let table = table(behavior).iter().enumerate();
+        table.filter(listed).map(|(_, name)| *name)
     }
 }
 
 /// Whether a field of this lower-case name is kept from the app.
-pub(super) fn is_per_attempt(name: &str) -> bool {
-    position(name).is_some()
+pub(super) fn is_per_attempt(name: &str, behavior: Behavior) -> bool {
+    position(name, behavior).is_some()
+}
+
+fn table(behavior: Behavior) -> &'static [&'static str] {
+    match behavior {
+        Behavior::V1 => &[],
+        Behavior::V2 => &NAMES[..VERSION_2_NAMES],
+        Behavior::V3 => &NAMES,
+    }
 }
 
 /// `_` counts as `-`, as it does for verifiers.
-fn position(name: &str) -> Option<usize> {
+fn position(name: &str, behavior: Behavior) -> Option<usize> {
     let plain = || {
         name.bytes()
             .map(|byte| if byte == b'_' { b'-' } else { byte })
     };
-    NAMES
+    table(behavior)
         .iter()
         .position(|known| known.len() == name.len() && known.bytes().eq(plain()))
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use byzantine_consensus::Request;
+    use byzantine_proof::FieldNames;
+
+    use super::super::{Context, Hosts, RequestRules};
+    use super::*;
+
+    /// What version 3 adds, in the order of the stored bits.
+    const ADDED: &str = "grpc-previous-rpc-attempts amz-sdk-request amz-sdk-retry \
+        x-envoy-is-timeout-retry x-goog-api-client connect-timeout-ms grpc-timeout \
+        x-envoy-upstream-rq-per-try-timeout-ms x-envoy-upstream-rq-timeout-ms \
+        x-envoy-upstream-stream-duration-ms x-request-deadline x-request-timeout x-server-timeout";
+
+    fn versions_2_and_3() -> [RequestRules; 2] {
+        let rules = || RequestRules::new(FieldNames::default(), 100);
+        let hosts = || Hosts::local(&[]).unwrap();
+        [rules().version_2(hosts()), rules().version_3(hosts())]
+    }
+
+    fn attempt(rules: &RequestRules, name: &str, value: &str) -> Request {
+        let sent = http::Request::post("/").header("idempotency-key", "k");
+        let (head, ()) = sent.header(name, value).body(()).unwrap().into_parts();
+        rules.canonicalise(&head, Bytes::new()).unwrap()
+    }
+
+    fn dropped(rules: &RequestRules, request: &Request) -> Vec<String> {
+        let dropped = rules.check(request).unwrap().fields.dropped;
+        dropped.iter().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn a_retry_may_change_a_deadline_only_from_version_3() {
+        let [old, new] = versions_2_and_3();
+        for (name, bit) in ADDED.split(' ').zip(40..) {
+            let [first, retry] = ["1", "2"].map(|value| attempt(&new, name, value));
+            assert_eq!(first.identity(), retry.identity(), "{name}");
+            assert_eq!(new.app_fields(&first).count(), 0, "{name}");
+            assert_eq!(Context::of_request(&first).per_attempt.0, 1 << bit);
+            assert!(dropped(&new, &first).contains(&name.to_owned()));
+
+            let [first, retry] = ["1", "2"].map(|value| attempt(&old, name, value));
+            assert_ne!(first.identity(), retry.identity(), "{name}");
+            assert_eq!(old.app_fields(&first).count(), 1, "{name}");
+            assert_eq!(Context::of_request(&first).per_attempt.0, 0);
+            assert!(new.check(&first).is_err(), "no correct gateway orders it");
+        }
+    }
+
+    #[test]
+    fn every_proof_lists_the_counters_that_only_a_retry_has() {
+        let [old, new] = versions_2_and_3().map(|it| dropped(&it, &attempt(&it, "x-a", "1")));
+        assert_eq!(old, ["retry-attempt", "x-retry-count", NAMES[2]]);
+        assert_eq!(new[0], "grpc-previous-rpc-attempts");
+        assert_eq!(new[1..], old);
+    }
+
+    #[test]
+    fn version_2_certifies_no_later_name_whatever_a_gateway_orders() {
+        let listed: Vec<_> = PerAttempt(u64::MAX).listed(Behavior::V2).collect();
+        assert_eq!((listed.len(), listed.last()), (40, Some(&"x-scheme")));
+    }
 }

@@ -181,6 +181,19 @@ mod tests {
     }
 
     #[test]
+    fn a_signed_deadline_is_verified_and_hidden_and_an_unsigned_one_may_change() {
+        let rules = rules(true).version_3(Hosts::local(&[]).unwrap());
+        let own = signed(&["grpc-timeout"], &origin());
+        let ordered = sent(&rules, &own, &["x-request-timeout"]).unwrap();
+        assert_eq!(ordered.identity(), own.identity());
+        let visible = ["content-digest", "signature", "signature-input"];
+        assert_eq!(for_app(&rules, &ordered), visible);
+        assert!(rules.signatures().client(&ordered).is_some());
+        let altered = sent(&rules, &own, &["grpc-timeout"]).unwrap_err();
+        assert_eq!(altered.kind, ProblemKind::InvalidSignature);
+    }
+
+    #[test]
     fn an_uncovered_credential_or_type_and_an_altered_field_get_401() {
         let own = signed(&["x-a"], &origin());
         for (added, cause) in [

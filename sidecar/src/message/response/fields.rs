@@ -133,7 +133,7 @@ pub(super) fn block<'a>(
 ) -> Result<FieldBlock, ProofError> {
     let (uncounted, limit) = match behavior {
         Behavior::V1 => (0, FieldBlock::V1_MAX_BYTES),
-        Behavior::V2 => (request_fields.to_string().len(), EXTENDED_FIELD_BYTES),
+        Behavior::V2 | Behavior::V3 => (request_fields.to_string().len(), EXTENDED_FIELD_BYTES),
     };
     let too_long = |length: usize| ProofError::TooLong {
         format: "field block",

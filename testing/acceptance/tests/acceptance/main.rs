@@ -4,6 +4,7 @@
 mod audit;
 mod bad_input;
 mod banks;
+mod behavior;
 mod clock;
 mod commands;
 mod crashes;

@@ -32,12 +32,12 @@ enum Client {
 
 #[tokio::test]
 async fn verify_a_new_service() {
-    check(&program("byz"), 2, "Auto").await;
+    check(&program("byz"), 3, "Auto").await;
 }
 
 #[tokio::test]
 async fn verify_a_new_service_with_linked_proofs() {
-    check(&program("byz"), 2, "Link").await;
+    check(&program("byz"), 3, "Link").await;
 }
 
 #[tokio::test]

@@ -1,0 +1,76 @@
+//! Under behavior version 3, a retry with another deadline or attempt number is the same request.
+
+use byzantine_acceptance::programs::{byz, repository};
+use byzantine_acceptance::reconfigure::{all_in, apply};
+use byzantine_acceptance::{Launch, Service};
+
+const FIRST: [&str; 2] = ["grpc-timeout: 9S", "amz-sdk-request: attempt=1"];
+const RETRY: [&str; 3] = [
+    "grpc-timeout: 4S",
+    "amz-sdk-request: attempt=2",
+    "grpc-previous-rpc-attempts: 1",
+];
+
+fn journal() -> Launch {
+    let app = repository().join("testing/acceptance/apps/journal.py");
+    Launch::command(&["python3", &app.display().to_string()])
+}
+
+/// The verified body of a successful response at `/entries`.
+fn entries(service: &Service, gateway: u8, words: &[&str]) -> Option<String> {
+    let policy = service.policy_file().display().to_string();
+    let url = format!("{}/entries", service.gateway(gateway));
+    let call = ["call", "-q", "-f", &url, "--policy", &policy];
+    let ran = byz(call.iter().chain(words).copied());
+    (ran.code == Some(0)).then_some(ran.output)
+}
+
+fn post(service: &Service, gateway: u8, key: &str, headers: &[&str]) -> Option<String> {
+    let mut words = vec!["-d", "text", "--key", key];
+    words.extend(headers.iter().flat_map(|header| ["-H", header]));
+    entries(service, gateway, &words)
+}
+
+fn assert_retry_gets_the_first_response(service: &Service, key: &str) {
+    let first = post(service, 0, key, &FIRST).expect("the first attempt runs");
+    assert_eq!(post(service, 1, key, &RETRY).as_ref(), Some(&first));
+    assert!(
+        !first.contains("grpc-") && !first.contains("amz-"),
+        "{first}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_service_gives_a_retry_with_another_deadline_its_first_response() {
+    let mut service = journal().start().await;
+    assert_retry_gets_the_first_response(&service, "a");
+    assert_eq!(service.status(0).await.expect("it is ready").behavior, 3);
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_keeps_version_2_until_it_adopts_version_3_and_replays_both() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let manifest = directory.path().join("service.yaml");
+    let text = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
+                metadata: {name: journal}\nspec: {app: {image: unused}, http: {behavior: 2}}\n";
+    std::fs::write(&manifest, text).expect("the directory is writable");
+    let options = ["-f", &manifest.display().to_string()];
+    let mut service = journal().with_options(&options).start().await;
+    let first = post(&service, 0, "old", &FIRST).expect("the first attempt runs");
+    assert!(first.contains("grpc-timeout"), "{first}");
+    assert_eq!(post(&service, 1, "old", &RETRY), None);
+
+    apply(&service, &["--behavior", "3"]).await;
+    all_in(&mut service, 1, 0).await;
+    assert_eq!(post(&service, 2, "old", &FIRST), Some(first));
+    assert_retry_gets_the_first_response(&service, "new");
+
+    // The app's state holds every header that it received.
+    let state = entries(&service, 0, &[]).expect("the state can be read");
+    service.stop().await;
+    service.start().await;
+    assert_eq!(entries(&service, 0, &[]), Some(state));
+    assert_retry_gets_the_first_response(&service, "later");
+    service.stop().await;
+}
