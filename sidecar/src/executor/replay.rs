@@ -408,6 +408,11 @@ impl Replayer {
         self.failed_writes = FailedWrites::default();
     }
 
+    /// The state that lacked those writes is given up.
+    pub(super) fn forget_unconfirmed(&mut self) {
+        self.skipped.clear_unconfirmed();
+    }
+
     /// Whether the app lacks a write that the others may still acknowledge.
     pub(super) fn has_unconfirmed(&self) -> bool {
         self.skipped.first_unconfirmed().is_some()

@@ -89,8 +89,14 @@ impl SkippedCalls {
 
     /// The others may have executed one of them.
     pub(super) fn clear(&mut self) {
-        if !self.ordinals.is_empty() || !self.unconfirmed.is_empty() {
+        if !self.ordinals.is_empty() {
             self.ordinals.clear();
+            self.write();
+        }
+    }
+
+    pub(super) fn clear_unconfirmed(&mut self) {
+        if !self.unconfirmed.is_empty() {
             self.unconfirmed.clear();
             self.write();
         }

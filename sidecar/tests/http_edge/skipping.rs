@@ -1,5 +1,6 @@
 //! A write that crashes one replica's app twice, while the other apps execute it.
 
+use byzantine_consensus::Sequence;
 use byzantine_sidecar::config::{ReplayCheck, StateKind};
 use byzantine_sidecar::submission::Diverged;
 
@@ -53,6 +54,16 @@ async fn an_app_without_a_write_that_is_then_certified_is_rebuilt() {
         let _app = bench.start_app(&Shared::default()).await;
         assert_eq!(bench.run(&["POST /e"]).await, ["200 3"]);
     }
+}
+
+#[tokio::test]
+async fn a_divergence_of_an_earlier_instance_does_not_excuse_the_missing_write() {
+    let mut bench = after_two_crashes(ReplayCheck::Strict).await;
+    let _app = start_without_the_write(&mut bench).await;
+    bench.diverged.send_replace(Some(Sequence(1)));
+    assert_eq!(bench.run_uncertified(&["GET /d"]).await, ["200 0"]);
+    bench.certify_first_like(&peer().await);
+    assert_eq!(bench.run(&["POST /e"]).await, ["lost"]);
 }
 
 #[tokio::test]

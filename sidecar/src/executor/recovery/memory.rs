@@ -67,10 +67,16 @@ impl Memory {
         self.rebuilder.rebuild(tracker, app, &instance, end).await;
     }
 
-    /// The state of this instance is wrong.
-    pub(super) fn discard(&mut self, tracker: &mut Tracker, app: &mut Caller, instance: Instance) {
+    /// The state of this instance is wrong. Returns false if the next process might resume it.
+    pub(super) fn discard(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        instance: Instance,
+    ) -> bool {
         self.rebuilder.distrust_snapshots(tracker);
         tracker.request_restart(app, instance, OUTVOTED_IN_MEMORY);
+        self.idle.clear().is_ok()
     }
 
     /// The executor is about to wait. Records the app's state if it is known and complete.

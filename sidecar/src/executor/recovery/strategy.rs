@@ -96,15 +96,22 @@ impl Strategy {
         instance: Option<Instance>,
         first: u64,
     ) {
-        match (self, instance) {
+        let is_gone = match (self, instance) {
             (Self::Memory(memory), Some(instance)) => memory.discard(tracker, app, instance),
             (Self::Directory(directory), Some(instance)) => {
                 directory.discard(tracker, app, instance).await;
+                true
             }
-            (Self::Durable(durable), _) => durable.discard_from(tracker, first),
-            _ => {}
-        }
-        // The others may have executed a call that was skipped here. The verdict is recorded first.
+            (Self::Durable(durable), _) => {
+                durable.discard_from(tracker, first);
+                true
+            }
+            _ => false,
+        };
+        // The others may have executed a call that was skipped here.
         tracker.replayer.forget_skipped();
+        if is_gone {
+            tracker.replayer.forget_unconfirmed();
+        }
     }
 }
