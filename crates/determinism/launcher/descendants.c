@@ -1,23 +1,59 @@
 // Finds the app's processes. The supervisor is a subreaper, so even a daemon remains its descendant,
 // whereas a process from `kubectl exec` or another container of the pod never is one.
 #include <fcntl.h>
+#include <signal.h>
+#include <time.h>
 
 #include "launcher.h"
 
-enum { MAX_ANCESTORS = 1024 };
+enum { MAX_ANCESTORS = 1024, MAX_EARLY = 64, STAT_BYTES = 1024, DYING_MS = 1000 };
 
-/// The parent's id, or 0 if there is none.
-static long parent_of(long id) {
-    char digits[DIGITS], path[48], text[256];
+/// Fields of /proc/ID/stat, as proc(5) numbers them.
+enum { STATE = 3, PARENT = 4, BLOCKED = 32, IGNORED = 33, CAUGHT = 34 };
+
+/// Returns the text from the field STATE on, which is empty if the process is gone.
+static const char *read_stat(long id, char text[STAT_BYTES]) {
+    char digits[DIGITS], path[48];
     JOIN(path, "/proc/", decimal(digits, id), "/stat");
     long file = SYSTEM(openat, AT_FDCWD, path, O_RDONLY | O_CLOEXEC);
-    if (file < 0) return 0;
-    long length = SYSTEM(read, file, text, sizeof text - 1);
+    if (file < 0) return "";
+    long length = SYSTEM(read, file, text, STAT_BYTES - 1);
     SYSTEM(close, file);
     text[length > 0 ? length : 0] = 0;
     // "ID (NAME) STATE PARENT ...", where the name may contain anything.
     const char *end = strrchr(text, ')');
-    return end && strlen(end) > 4 ? parse_decimal(end + 4) : 0;
+    return end && end[1] ? end + 2 : "";
+}
+
+static uint64_t field(const char *stat, int number) {
+    for (int current = STATE; *stat && current < number; stat++) current += *stat == ' ';
+    return parse_decimal(stat);
+}
+
+/// The parent's id, or 0 if there is none.
+static long parent_of(long id) {
+    char text[STAT_BYTES];
+    return field(read_stat(id, text), PARENT);
+}
+
+/// After SIGTERM: whether the process dies of it, and has not got to that yet.
+static int is_dying(long id) {
+    char text[STAT_BYTES];
+    const char *stat = read_stat(id, text);
+    uint64_t handled = field(stat, BLOCKED) | field(stat, IGNORED) | field(stat, CAUGHT);
+    return (*stat == 'R' || *stat == 'D') && !(handled >> (SIGTERM - 1) & 1);
+}
+
+static void terminate(long id) {
+    SYSTEM(kill, id, SIGTERM);
+    const struct timespec pause = {0, 1000000};
+    for (int i = 0; i < DYING_MS && is_dying(id); i++) SYSTEM(nanosleep, &pause, NULL);
+}
+
+static int contains(const long *ids, int count, long id) {
+    while (count--)
+        if (ids[count] == id) return 1;
+    return 0;
 }
 
 static int descends_from(long id, long ancestor) {
@@ -30,6 +66,24 @@ int can_list_processes(void) {
     char link[DIGITS] = {0};
     SYSTEM(readlinkat, AT_FDCWD, "/proc/self", link, sizeof link - 1);
     return (long)parse_decimal(link) == SYSTEM(getpid);
+}
+
+/// A shell that outlives its child by a moment collects that child's exit status, and takes it along.
+/// So a parent is signalled first, and one that dies of it is gone before its child is signalled.
+void terminate_descendants(void) {
+    long self = SYSTEM(getpid), early[MAX_EARLY];
+    int count = 0;
+    struct listing all = {.directory = SYSTEM(openat, AT_FDCWD, "/proc", O_RDONLY | O_CLOEXEC)};
+    for (const char *name; (name = next_entry(&all));) {
+        long id = parse_decimal(name);
+        if (!descends_from(id, self) || contains(early, count, id)) continue;
+        // The listing ascends, so it has a parent later if the ids have wrapped around.
+        long parent = parent_of(id);
+        if (parent > id && parent != self && count < MAX_EARLY && !contains(early, count, parent))
+            terminate(early[count++] = parent);
+        terminate(id);
+    }
+    SYSTEM(close, all.directory);
 }
 
 void signal_descendants(int signal) {

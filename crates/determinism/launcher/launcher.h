@@ -31,6 +31,8 @@ int can_list_processes(void);
 
 /// Sends a signal to every descendant of this process.
 void signal_descendants(int signal);
+/// Sends each of them SIGTERM, so that no parent that dies of it hides the exit status of a child.
+void terminate_descendants(void);
 
 /// scratch.c: removes the contents of a directory, except for mount points. Returns 0 or an error.
 long empty_directory(const char *path);

@@ -121,7 +121,7 @@ static void start(struct supervisor *self, char **command, uint64_t blocked, int
 /// Returns the reply that says how the app ended.
 static char terminate_all(struct supervisor *self, int64_t grace_ms) {
     self->has_failed = 0;
-    signal_descendants(SIGTERM);
+    terminate_descendants();
     int64_t deadline = monotonic_ms() + grace_ms;
     while (reap(self)) {
         int64_t left = deadline - monotonic_ms();

@@ -140,6 +140,22 @@ fn the_reply_says_how_the_app_ended() {
 }
 
 #[test]
+fn a_shell_that_is_slow_to_die_hides_no_failure() {
+    // The shell yields its only processor to the app, which therefore exits first if it can.
+    let script = "taskset -cp \"$(taskset -cp $$ | sed 's/.*[ ,-]//')\" $$ > /dev/null; \
+                  sh -c 'trap \"exit 1\" TERM; chrt --idle -p 0 $PPID; sleep 600 & echo $$ > app; wait'; \
+                  true";
+    for _ in 0..10 {
+        let pod = Pod::new(script);
+        let mut stream = pod.start();
+        pod.take("app");
+        std::thread::sleep(std::time::Duration::from_millis(20));
+        stream.write_all(b"60000T").unwrap();
+        assert_eq!(last_words(stream), "F");
+    }
+}
+
+#[test]
 fn a_kill_from_elsewhere_during_a_stop_is_not_reported_as_done() {
     let pod = Pod::new("trap 'kill -KILL $$' TERM; sleep 600 & echo $$ > app; wait");
     let mut stream = pod.start();
