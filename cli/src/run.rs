@@ -37,6 +37,7 @@ mod supervisor;
 mod transcript;
 mod version;
 mod view;
+mod wrappers;
 mod write_log;
 
 use std::path::PathBuf;

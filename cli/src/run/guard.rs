@@ -25,6 +25,7 @@ use super::child::is_orderly;
 use super::control;
 use super::launcher;
 use super::view::Mounts;
+use super::wrappers;
 use crate::error::CliError;
 use crate::files;
 use crate::output;
@@ -192,6 +193,7 @@ fn watch_input(is_stopping: Arc<AtomicBool>, events: mpsc::Sender<Event>) {
             .is_ok_and(|count| count > 0)
         {
             is_stopping.store(true, Ordering::SeqCst);
+            wrappers::end();
             // A process may always signal its own group.
             let _ = killpg(getpgrp(), Signal::SIGTERM);
         }

@@ -6,6 +6,8 @@ mod command_lines;
 mod curl_options;
 mod epochs;
 mod evidence;
+#[cfg(target_os = "linux")]
+mod guard;
 mod https;
 mod large_bodies;
 mod proxy_variables;

@@ -1,0 +1,33 @@
+//! How the parent of an app under `byz run` reports a stop.
+
+use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// The shell yields its only processor to the app, which therefore exits first if it can.
+const SLOW_SHELL: &str = r#"taskset -cp "$(taskset -cp $$ | sed 's/.*[ ,-]//')" $$ > /dev/null
+sh -c 'trap "exit 1" TERM; chrt --idle -p 0 $PPID; sleep 600 & touch ready; wait'; true"#;
+
+#[test]
+fn a_shell_that_is_slow_to_die_hides_no_failed_stop() {
+    for _ in 0..10 {
+        let directory = tempfile::tempdir().unwrap();
+        let mut guard = Command::new(env!("CARGO_BIN_EXE_byz"))
+            .args(["guard", "--pid-file", "pid", "--lock", "lock", "--"])
+            .args(["sh", "-c", SLOW_SHELL])
+            .current_dir(&directory)
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let (mut input, started) = (guard.stdin.take().unwrap(), Instant::now());
+        while !directory.path().join("ready").exists() {
+            assert!(started.elapsed() < Duration::from_mins(1), "no app");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        std::thread::sleep(Duration::from_millis(20));
+        input.write_all(b"T").unwrap();
+        assert_eq!(guard.wait().unwrap().code(), Some(1));
+    }
+}
