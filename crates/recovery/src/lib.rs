@@ -6,6 +6,8 @@
 
 mod downloader;
 mod retention;
+mod voids;
 
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use retention::{MAX_SNAPSHOTS, Retention, Standing};
+pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};
