@@ -35,7 +35,7 @@ impl Log {
 
     fn vote(&mut self, member: u8) -> Position {
         let vote = Vote::new([CALL].into(), true, self.time + LIFETIME);
-        self.order(member, vote.unwrap())
+        self.order(member, vote.expect("one call fits into a vote"))
     }
 
     /// Lets the members vote for `seconds`, and returns the number of their votes.
@@ -69,7 +69,8 @@ fn the_third_member_decides_and_a_repeated_vote_does_not() {
 
 #[test]
 fn votes_count_neither_early_nor_late_nor_in_another_epoch() {
-    let changes: [(u64, fn(&mut Log)); 3] = [
+    type Change = fn(&mut Log);
+    let changes: [(u64, Change); 3] = [
         (2, |log| log.sequence = 9),
         (5, |log| log.time += LIFETIME + 1),
         (5, |log| log.epoch += 1),
@@ -107,20 +108,20 @@ fn more_calls_than_fit_into_the_counted_votes_all_become_void() {
 #[test]
 fn an_approved_call_is_voted_for_until_it_is_void() {
     let (mut log, mut voter) = (Log::after(5), Voter::new(0));
-    let mut votes = |log: &mut Log| {
+    let mut casts = |log: &mut Log| {
         let times = (log.time, log.time + LIFETIME);
         let vote = voter.next(&log.tally, (&BTreeSet::new(), Some(CALL)), times);
         vote.inspect(|it| voter.ordered(it))
             .map(|it| log.order(0, it))
             .is_some()
     };
-    assert!(votes(&mut log) && !votes(&mut log));
+    assert!(casts(&mut log) && !casts(&mut log));
     log.time += LIFETIME + 1;
-    assert!(votes(&mut log));
+    assert!(casts(&mut log));
     log.vote(1);
     log.vote(2);
     log.time += LIFETIME + 1;
-    assert!(!votes(&mut log));
+    assert!(!casts(&mut log));
 }
 
 #[test]
