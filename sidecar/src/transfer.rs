@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use byzantine_consensus::{Certified, Members, Sequence};
 use byzantine_proof::{Membership, ReplicaId};
+use byzantine_recovery::Offers;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::MissedTickBehavior;
 
@@ -79,7 +80,7 @@ pub struct Transfer {
     /// From where on each peer has bodies.
     bodies: BTreeMap<ReplicaId, Sequence>,
     /// What each peer offers.
-    offers: BTreeMap<ReplicaId, Vec<Manifest>>,
+    offers: Offers<Manifest>,
     following: Option<Following>,
     lookahead: Option<Lookahead>,
     poll: Option<Poll>,
@@ -106,11 +107,11 @@ impl Transfer {
         let transfer = Self {
             others: ids.filter(|id| *id != parts.replica).collect(),
             directory: Exchange::new(&parts.snapshots, &parts.membership, parts.replica),
+            offers: Offers::new(&parts.membership, parts.replica),
             parts,
             inbox,
             commands,
             bodies: BTreeMap::new(),
-            offers: BTreeMap::new(),
             following: None,
             lookahead: None,
             poll: None,
@@ -272,9 +273,5 @@ impl Transfer {
 
     async fn command(&self, command: Command) -> Result<(), Ended> {
         self.commands.send(command).await.map_err(|_| Ended::Driver)
-    }
-
-    fn weak_quorum(&self) -> usize {
-        self.parts.membership.f() + 1
     }
 }

@@ -11,11 +11,11 @@ const MAY_LINK: &str = "
     byzantine-proof:
     byzantine-journal:
     byzantine-determinism:
-    byzantine-recovery:
     byzantine-resource:
     byzantine-version:
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
+    byzantine-recovery: consensus proof
     byzantine-sidecar: consensus determinism evidence journal proof recovery version
     byzantine-adversary: sidecar consensus determinism evidence journal proof recovery version
     byzantine-migration: sidecar consensus determinism evidence journal proof recovery version

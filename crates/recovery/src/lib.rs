@@ -1,13 +1,23 @@
 //! The decisions of a replica's state transfer and retention.
 //!
-//! A [`Downloader`] decides which peer is asked for which chunk of a snapshot, and
-//! [`Retention`] what may be pruned and deleted. Nothing here uses files,
-//! sockets, clocks or randomness.
+//! A [`Catalog`] decides which snapshots are used, and [`Retention`] what may be pruned and deleted.
+//! [`Offers`] chooses the snapshot to fetch, and a [`Downloader`] the peer for each chunk. The
+//! sidecar and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 
+mod catalog;
 mod downloader;
+mod offers;
+mod restore;
 mod retention;
+mod schedule;
+mod switch;
 mod voids;
 
+pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
+pub use offers::Offers;
+pub use restore::RestoreFailure;
 pub use retention::{MAX_SNAPSHOTS, Retention, Standing};
+pub use schedule::{is_pruned_by_peers, snapshot_due};
+pub use switch::{Floor, Pause, dissent, executes, is_outnumbered};
 pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use byzantine_proof::Digest;
+pub(super) use byzantine_recovery::RestoreFailure as Cause;
 
 use super::caller::Caller;
 use super::instance::Instance;
@@ -20,21 +21,9 @@ pub(super) struct Failure {
     pub(super) cause: Cause,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cause {
-    /// The app got nothing.
-    Unreadable,
-    /// The app responded with an error status.
-    Refused,
-    /// The app accepted the snapshot, and then reported another state.
-    Mismatch,
-    /// The app may hold part of it, or have exited.
-    Interrupted,
-}
-
-impl Cause {
-    const fn because(self, why: String) -> Failure {
-        Failure { why, cause: self }
+impl Failure {
+    const fn new(cause: Cause, why: String) -> Self {
+        Self { why, cause }
     }
 }
 
@@ -48,15 +37,15 @@ pub(super) async fn upload(
     let (manifest, path) = (&stored.manifest, app.snapshot_path().unwrap_or_default());
     let (shared, wanted) = (Arc::clone(snapshots), manifest.clone());
     let file = beside(move || shared.checked(&wanted)).await;
-    let file = file.map_err(|error| Cause::Unreadable.because(error.to_string()))?;
+    let file = file.map_err(|error| Failure::new(Cause::Unreadable, error.to_string()))?;
     let (body, to) = ((file, manifest.bytes), (app.instances(), instance));
     let uploaded = app.client().upload(path, body, to).await;
     let state = uploaded.map_err(|failure| match failure {
-        BulkFailure::Refused { .. } => Cause::Refused.because(failure.to_string()),
-        _ => Cause::Interrupted.because(failure.to_string()),
+        BulkFailure::Refused { .. } => Failure::new(Cause::Refused, failure.to_string()),
+        _ => Failure::new(Cause::Interrupted, failure.to_string()),
     })?;
     if let Some(expected) = stored.expected.filter(|_| stored.expected != state) {
-        return Err(Cause::Mismatch.because(mismatch(expected, state)));
+        return Err(Failure::new(Cause::Mismatch, mismatch(expected, state)));
     }
     check_applied(app, manifest.ordinal).await?;
     if let Err(error) = snapshots.confirm(stored) {
@@ -74,14 +63,17 @@ async fn check_applied(app: &Caller, ordinal: u64) -> Result<(), Failure> {
         return Ok(());
     }
     let applied = app.prober().ask_applied().await;
-    let applied = applied.map_err(|why| Cause::Interrupted.because(why))?;
+    let applied = applied.map_err(|why| Failure::new(Cause::Interrupted, why))?;
     if applied == ordinal {
         return Ok(());
     }
-    Err(Cause::Mismatch.because(format!(
-        "the app restored a snapshot taken after call {ordinal}, but reports that it has \
+    Err(Failure::new(
+        Cause::Mismatch,
+        format!(
+            "the app restored a snapshot taken after call {ordinal}, but reports that it has \
          applied call {applied}"
-    )))
+        ),
+    ))
 }
 
 fn mismatch(expected: Digest, found: Option<Digest>) -> String {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use byzantine_consensus::{Execution, Sequence};
+use byzantine_recovery::snapshot_due;
 
 use super::caller::Caller;
 use super::instance::Instance;
@@ -70,7 +71,7 @@ impl SnapshotSchedule {
         if app.snapshot_path().is_none() || execution.recorded.is_some() {
             return;
         }
-        if let Some(sequence) = due(last, execution.sequence, self.interval) {
+        if let Some(sequence) = snapshot_due(last, execution.sequence, self.interval) {
             self.take(sequence, first, recovery, app).await;
         }
     }
@@ -148,26 +149,4 @@ async fn download(
         .download(path, &mut writer, (app.instances(), instance))
         .await?;
     Ok(writer)
-}
-
-/// The sequence of the snapshot that is due between the calls of two batches.
-fn due(last: Sequence, next: Sequence, interval: u64) -> Option<Sequence> {
-    let multiple = last.0.checked_next_multiple_of(interval)?;
-    (last.0 > 0 && multiple < next.0).then_some(Sequence(multiple))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_snapshot_is_due_when_a_multiple_lies_between_two_calls() {
-        let due = |last, next| due(Sequence(last), Sequence(next), 128).map(|it| it.0);
-        assert_eq!(due(127, 128), None);
-        assert_eq!(due(128, 129), Some(128));
-        assert_eq!(due(100, 200), Some(128));
-        assert_eq!(due(100, 1000), Some(128));
-        assert_eq!(due(129, 130), None);
-        assert_eq!(due(0, 500), None, "nothing was called yet");
-    }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use byzantine_consensus::Approvals;
 use byzantine_proof::Configuration;
+use byzantine_recovery::dissent;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -39,14 +39,6 @@ impl Foundation {
             Arc::clone(&self.stores.ledger),
         );
         (Switching::new(roles, stores, attempts), tasks)
-    }
-}
-
-/// Until this member approves a text, the core counts every approval as differing.
-const fn dissent(approvals: Approvals) -> usize {
-    match approvals.matching {
-        0 => 0,
-        _ => approvals.differing,
     }
 }
 

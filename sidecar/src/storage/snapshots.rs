@@ -5,8 +5,6 @@
 //! get their names. Only a newer snapshot displaces one: whatever goes wrong here may go wrong on
 //! every replica at once, so no failure relies on the others' copies.
 
-mod catalog;
-mod floor;
 mod manifest;
 mod part;
 mod trust;
@@ -20,15 +18,14 @@ use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use byzantine_recovery::{Catalog, Trust};
 use tokio::sync::watch;
 
 use super::directory_snapshots::DirectorySnapshots;
 use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
-use catalog::{Catalog, Trust};
 
-pub(crate) use catalog::Defect;
-pub(crate) use floor::Floor;
+pub(crate) use byzantine_recovery::Floor;
 pub use manifest::{CHUNK_BYTES, MAX_SNAPSHOT_BYTES, Manifest};
 pub use part::Part;
 pub use writer::SnapshotWriter;
@@ -92,7 +89,7 @@ pub struct Snapshots {
 
 #[derive(Default)]
 struct State {
-    catalog: Catalog,
+    catalog: Catalog<Manifest>,
     /// A single peer's snapshot, which the app has yet to verify. It displaces no other, and is
     /// fetched again after a restart.
     candidate: Option<Stored>,
@@ -164,7 +161,7 @@ impl Snapshots {
 
     /// Takes away what belongs to no snapshot that is kept; parts of others' stay, to go on with.
     fn remove_strangers(&self, state: &State) {
-        let sequences = state.catalog.all().map(|it| it.manifest.sequence);
+        let sequences = state.catalog.sequences().into_iter();
         let known = sequences.flat_map(|sequence| FILES.map(|it| self.file(sequence, it)));
         let known: Vec<PathBuf> = known.collect();
         self.remove_files(|path| !known.contains(path) && !is_part(path));
@@ -182,7 +179,7 @@ impl Snapshots {
     pub fn newest_first(&self) -> Vec<Stored> {
         let state = lock(&self.state);
         let usable = state.catalog.usable().map(|it| Stored {
-            manifest: it.manifest.clone(),
+            manifest: it.clone(),
             expected: None,
         });
         let mut all: Vec<Stored> = usable.chain(state.candidate.clone()).collect();
@@ -303,8 +300,7 @@ impl Snapshots {
     pub fn give_up(&self) {
         let mut state = lock(&self.state);
         (state.generation, state.candidate) = (state.generation + 1, None);
-        let unpinned = state.catalog.unpinned().map(|it| it.manifest.sequence);
-        let unpinned: Vec<Sequence> = unpinned.collect();
+        let unpinned = state.catalog.unpinned_sequences();
         self.remove(&mut state, &unpinned);
         self.remove_strangers(&state);
     }
@@ -320,13 +316,10 @@ impl Snapshots {
     /// Rule 48: pins the first snapshot of this version, and drops those that do not continue it.
     pub(crate) fn set_floor(&self, floor: Floor) -> Result<(), SnapshotError> {
         let mut state = lock(&self.state);
-        state.catalog.floor = Some(floor);
+        let refused = state.catalog.set_floor(floor);
         self.remove_candidate(&mut state, |it| {
             !floor.admits(it.manifest.sequence, it.manifest.digest())
         });
-        let manifests = state.catalog.all().map(|entry| &entry.manifest);
-        let refused = manifests.filter(|manifest| !state.catalog.admits(manifest));
-        let refused: Vec<Sequence> = refused.map(|manifest| manifest.sequence).collect();
         self.remove(&mut state, &refused);
         drop(state);
         let directories = self.directories.as_ref();
@@ -334,7 +327,7 @@ impl Snapshots {
     }
 
     pub(crate) fn floor(&self) -> Option<Floor> {
-        lock(&self.state).catalog.floor
+        lock(&self.state).catalog.floor()
     }
 
     pub(crate) fn stored_at(&self, sequence: Sequence) -> Option<Stored> {
@@ -412,7 +405,7 @@ impl Snapshots {
     /// What is told of them.
     pub fn report(&self) -> SnapshotReport {
         let state = lock(&self.state);
-        let newest = state.catalog.usable().next().map(|it| &it.manifest);
+        let newest = state.catalog.usable().next();
         let mut report = SnapshotReport {
             newest: newest.map(|it| (it.sequence, it.bytes)),
             ..state.report.clone()
@@ -519,11 +512,7 @@ mod tests {
         store(&snapshots, 4, b"trial");
         let digest = store(&snapshots, 8, b"migrated").digest();
         let (sequence, ordinal) = (Sequence(8), 80);
-        let floor = Floor {
-            sequence,
-            ordinal,
-            digest,
-        };
+        let floor = Floor::new(sequence, ordinal, digest);
         snapshots.set_floor(floor).unwrap();
         assert_eq!(sequences(&snapshots), [8]);
         for sequence in [4, 8, 16, 24, 32] {
@@ -534,7 +523,9 @@ mod tests {
         assert_eq!(sequences(&snapshots), [8]);
         assert_eq!(snapshots.digest_at(sequence), Some(digest));
         let digest = Digest::of(b"what a quorum got");
-        snapshots.set_floor(Floor { digest, ..floor }).unwrap();
+        snapshots
+            .set_floor(Floor::new(sequence, ordinal, digest))
+            .unwrap();
         assert!(sequences(&snapshots).is_empty());
     }
 

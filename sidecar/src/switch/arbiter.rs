@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Change, Configuration, Switch};
+use byzantine_recovery::is_outnumbered;
 use tokio::sync::watch;
 
 use super::{Attempt, Pause, Reached, Role, Roles};
@@ -146,7 +147,7 @@ impl Arbiter {
                 )
             }
             (Role::Loading(_), Some(Ok(reached)))
-                if (self.parts.dissent)() > members.n() - members.order_quorum() =>
+                if is_outnumbered((self.parts.dissent)(), members) =>
             {
                 let own = reached
                     .snapshot

@@ -1,10 +1,10 @@
 //! The part that a sidecar's app version plays, which follows from the configurations alone.
 
 use byzantine_consensus::Sequence;
-use byzantine_proof::{Chain, Change, Configuration, Handover, Step, Switch};
+use byzantine_proof::{Chain, Configuration, Handover, Switch};
+pub(crate) use byzantine_recovery::Pause;
+use byzantine_recovery::{Floor, executes};
 use tokio::sync::watch;
-
-use crate::storage::snapshots::Floor;
 
 /// What a sidecar does with its app.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,17 +21,6 @@ pub(crate) enum Role {
     Loading(Pause),
     /// It leaves its app alone. It still helps to end a pause.
     Standby(Option<Pause>),
-}
-
-/// A switch, and the place in the log at which the service paused for it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Pause {
-    pub(crate) switch: Switch,
-    pub(crate) sequence: Sequence,
-    /// The last call of the old version.
-    pub(crate) ordinal: u64,
-    /// The agreed time, in milliseconds.
-    pub(crate) time: u64,
 }
 
 impl Role {
@@ -54,18 +43,6 @@ impl Role {
             Self::Standby(pause) => pause.as_ref(),
             _ => None,
         }
-    }
-}
-
-impl Pause {
-    fn of(step: &Step) -> Option<Self> {
-        let leaf = step.proof().leaf();
-        Some(Self {
-            switch: step.configuration().switch()?.clone(),
-            sequence: Sequence(leaf.sequence),
-            ordinal: leaf.calls,
-            time: leaf.time_ms,
-        })
     }
 }
 
@@ -102,7 +79,7 @@ impl Roles {
     pub(crate) fn current(&self) -> Role {
         let (serves, number, pause) = {
             let chain = self.chain.borrow();
-            let pause = chain.steps().last().and_then(|step| Pause::of(step));
+            let pause = Pause::current(&chain);
             let current = chain.current();
             (current.app() == self.label, current.number(), pause)
         };
@@ -120,8 +97,7 @@ impl Roles {
 
     /// Rule 42: whether this version executes a sequence. One that was replaced executes none.
     pub(crate) fn executes(&self, sequence: Sequence) -> bool {
-        let chain = self.chain.borrow();
-        chain.current().app() == self.label && chain.at(sequence.0).app() == self.label
+        executes(&self.chain.borrow(), &self.label, sequence)
     }
 
     /// Waits until the role may have changed.
@@ -143,27 +119,11 @@ impl Roles {
     /// How this version gets or got its state; `None` while no switch to it is known.
     pub(crate) fn handover(&self) -> Option<Handover> {
         let undecided = self.current().candidacy().map(|switch| switch.handover);
-        undecided.or_else(|| Some(last_switch(&self.chain(), &self.label)?.0.switch.handover))
+        undecided.or_else(|| Some(Pause::before(&self.chain(), &self.label)?.0.switch.handover))
     }
 
     /// Rule 48: the first snapshot of the service's version, if that began with one.
     pub(crate) fn floor(&self) -> Option<Floor> {
-        let chain = self.chain();
-        let (pause, resumed) = last_switch(&chain, chain.current().app())?;
-        Some(Floor {
-            sequence: pause.sequence,
-            ordinal: pause.ordinal,
-            digest: resumed.snapshot()?,
-        })
+        Floor::of(&self.chain())
     }
-}
-
-/// The pause that made a version the service's, and the configuration that ended it.
-fn last_switch<'a>(chain: &'a Chain, label: &str) -> Option<(Pause, &'a Configuration)> {
-    chain.steps().windows(2).rev().find_map(|steps| {
-        let (paused, resumed) = (&steps[0], &steps[1]);
-        let configuration = resumed.configuration();
-        let is_it = matches!(resumed.change(), Change::Resume(_)) && configuration.app() == label;
-        Some((is_it.then(|| Pause::of(paused))??, configuration))
-    })
 }

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::Trust;
 
 use super::{Ended, Transfer};
 use crate::runtime::tasks::beside;
@@ -25,7 +26,7 @@ impl Transfer {
     pub(super) async fn check_certifying(&mut self) -> Result<(), Ended> {
         let mut open = None;
         for manifest in self.parts.snapshots.uncertified() {
-            if self.holders(&manifest) < self.parts.membership.order_quorum() {
+            if self.offers.trust(&manifest) != Trust::Certified {
                 open = open.or(Some(manifest.sequence));
                 continue;
             }
@@ -35,7 +36,7 @@ impl Transfer {
             }
         }
         for manifest in self.parts.snapshots.unverified() {
-            if self.holders(&manifest) >= self.weak_quorum() {
+            if self.offers.trust(&manifest) != Trust::Accepted {
                 self.verify(manifest).await;
             }
         }
@@ -58,13 +59,6 @@ impl Transfer {
             }
         }
         self.ask_for_offers().await
-    }
-
-    /// How many members have a snapshot that is here.
-    fn holders(&self, manifest: &Manifest) -> usize {
-        let is_member = self.parts.membership.member(self.parts.replica).is_some();
-        let peers = self.offers.values().filter(|it| it.contains(manifest));
-        usize::from(is_member) + peers.count()
     }
 
     async fn verify(&self, manifest: Manifest) {

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use byzantine_consensus::{Entries, Follower};
 use byzantine_proof::ReplicaId;
+use byzantine_recovery::is_pruned_by_peers;
 use tokio::sync::oneshot;
 
 use super::{Command, Ended, Message, TICK, Transfer};
@@ -49,8 +50,7 @@ impl Transfer {
     /// Whether f+1 peers have dropped the bodies of what comes next here.
     fn is_without_bodies(&self) -> bool {
         let next = self.parts.ledger.sequence().next();
-        let dropped = self.bodies.values().filter(|first| **first > next);
-        dropped.count() >= self.weak_quorum()
+        is_pruned_by_peers(next, self.bodies.values().copied(), &self.parts.membership)
     }
 
     async fn begin_following(&mut self) -> Result<(), Ended> {

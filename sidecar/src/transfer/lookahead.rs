@@ -185,8 +185,7 @@ impl Transfer {
 
     fn offered_beyond_ledger(&self) -> BTreeSet<Sequence> {
         let end = self.parts.ledger.sequence();
-        let sequences = self.offers.values().flatten().map(|it| it.sequence);
-        sequences.filter(|it| *it > end).collect()
+        self.offers.sequences().filter(|it| *it > end).collect()
     }
 }
 

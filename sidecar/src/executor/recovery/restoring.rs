@@ -13,7 +13,7 @@ use crate::executor::failure::Setback;
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::snapshot_restore::{Cause, Failure, LOG_TARGET, upload};
-use crate::storage::snapshots::{Defect, Stored};
+use crate::storage::snapshots::Stored;
 
 const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state.snapshotPath \
     there is nothing else to rebuild the app from. Give this replica a copy of another replica's \
@@ -172,12 +172,11 @@ impl Rebuilder {
                     .set_applied(instance.clone(), manifest.ordinal);
                 return true;
             };
-            // A faulty peer can craft a snapshot that the app refuses after loading part of it.
-            let refused = failure.cause == Cause::Refused
-                && source == Source::Trusted
-                && (app.kind() != StateKind::Durable
+            let is_intact = failure.cause.keeps_state(stored.expected.is_some())
+                && (failure.cause == Cause::Unreadable
+                    || app.kind() != StateKind::Durable
                     || app.prober().ask_applied().await.ok() == tracker.applied());
-            if !was_marked && (refused || failure.cause == Cause::Unreadable) {
+            if !was_marked && is_intact {
                 self.marks.end_restore();
             }
             Self::restore_failed(tracker, &stored, &failure);
@@ -185,19 +184,14 @@ impl Rebuilder {
         false
     }
 
-    /// Every replica's app may fail alike, so only a snapshot that was never verified is deleted.
     fn restore_failed(tracker: &mut Tracker, stored: &Stored, Failure { why, cause }: &Failure) {
         let sequence = stored.manifest.sequence.0;
         tracing::warn!(target: LOG_TARGET, sequence, why, "cannot restore the app from a snapshot");
-        if stored.expected.is_some() {
-            tracker.snapshots.discard(stored, why);
-        } else {
-            let defect = match cause {
-                Cause::Unreadable => Defect::Unreadable,
-                Cause::Refused | Cause::Mismatch | Cause::Interrupted => Defect::NotLoaded,
-            };
+        if let Some(defect) = cause.defect(stored.expected.is_some()) {
             tracker.snapshots.set_defect(&stored.manifest, Some(defect));
             tracker.snapshots.note_trouble(why);
+        } else {
+            tracker.snapshots.discard(stored, why);
         }
         if *cause == Cause::Interrupted {
             tracker.forget_state();

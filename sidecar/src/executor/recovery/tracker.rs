@@ -112,11 +112,10 @@ impl Tracker {
         }
     }
 
-    /// Rule 48: the floor, unless the app has executed a later call. An app that reports the floor's
-    /// own last call may hold the data of a trial, or of a migration that no quorum shared.
+    /// Rule 48: the floor, unless the app has executed a later call.
     pub(super) fn unmet_floor(&self) -> Option<Floor> {
         let floor = self.snapshots.floor()?;
-        (self.applied()? <= floor.ordinal).then_some(floor)
+        floor.is_unmet(self.applied()?).then_some(floor)
     }
 
     /// Replays calls that all go to one instance.

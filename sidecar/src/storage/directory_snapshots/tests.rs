@@ -505,11 +505,8 @@ fn the_floor_is_certified_and_another_result_of_the_migration_is_dropped() {
     let (agreeing, differing) = (Replica::new(), Replica::new());
     agreeing.write("db", "migrated");
     differing.write("db", "ruined");
-    let floor = crate::storage::snapshots::Floor {
-        sequence: point(2).sequence,
-        ordinal: point(2).ordinal,
-        digest: agreeing.capture(2).digest(),
-    };
+    let (at, digest) = (point(2), agreeing.capture(2).digest());
+    let floor = crate::storage::snapshots::Floor::new(at.sequence, at.ordinal, digest);
     differing.capture(1);
     differing.capture(2);
     for replica in [&agreeing, &differing] {

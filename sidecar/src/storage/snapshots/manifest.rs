@@ -8,6 +8,7 @@ use std::path::Path;
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use byzantine_recovery::Snapshot;
 
 use crate::runtime::atomic_file;
 
@@ -97,6 +98,16 @@ impl Manifest {
     fn encode(&self) -> Vec<u8> {
         // Writing to memory cannot fail.
         borsh::to_vec(self).expect("a manifest fits into memory")
+    }
+}
+
+impl Snapshot for Manifest {
+    fn sequence(&self) -> Sequence {
+        self.sequence
+    }
+
+    fn digest(&self) -> Digest {
+        Self::digest(self)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Records what a replica learns about its snapshots.
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::{Defect, Trust};
 
-use super::catalog::{Defect, Trust};
 use super::manifest::Manifest;
 use super::{CERTIFIED, DOUBTFUL, SnapshotError, Snapshots, VERIFIED, failed};
 use crate::runtime::atomic_file;
@@ -16,41 +16,25 @@ const HELD_BACK: &str = "No recent snapshot is verified, so old bodies are kept 
 impl Snapshots {
     /// Those that peers may fetch, the newest first. There is no need to fetch any of them.
     pub(crate) fn offered(&self) -> Vec<Manifest> {
-        let state = lock(&self.state);
-        let intact = state
-            .catalog
-            .usable()
-            .filter(|it| it.defect != Some(Defect::Unreadable));
-        intact.map(|it| it.manifest.clone()).collect()
+        lock(&self.state).catalog.offered()
     }
 
     /// Those that a divergence would make doubtful, the newest first.
     pub(crate) fn uncertified(&self) -> Vec<Manifest> {
-        let state = lock(&self.state);
-        let uncertified = state.catalog.unpinned().filter(|it| it.is_uncertified());
-        uncertified.map(|it| it.manifest.clone()).collect()
+        lock(&self.state).catalog.uncertified()
     }
 
     /// Those of them for which only this replica speaks.
     pub(crate) fn unverified(&self) -> Vec<Manifest> {
-        let state = lock(&self.state);
-        let accepted = state
-            .catalog
-            .unpinned()
-            .filter(|it| it.trust == Trust::Accepted);
-        accepted.map(|it| it.manifest.clone()).collect()
+        lock(&self.state).catalog.unverified()
     }
 
     /// f+1 replicas have this snapshot, or a certified leaf names its state. Bodies below it may be
     /// pruned, and only another verified one replaces it.
     pub(crate) fn verify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
-        let mut state = lock(&self.state);
-        let entry = state.catalog.find(manifest);
-        let Some(entry) = entry.filter(|it| it.trust == Trust::Accepted) else {
+        if !lock(&self.state).catalog.verify(manifest) {
             return Ok(());
-        };
-        entry.trust = Trust::Verified;
-        drop(state);
+        }
         self.record(manifest, VERIFIED)
     }
 
@@ -62,14 +46,10 @@ impl Snapshots {
 
     /// A quorum has this snapshot, so it is right whatever this replica's app does later.
     pub(crate) fn certify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
-        let mut state = lock(&self.state);
-        let entry = state.catalog.find(manifest);
-        let Some(entry) = entry.filter(|it| it.is_uncertified()) else {
-            return Ok(());
-        };
-        entry.trust = Trust::Certified;
         // The driver takes the lock too, and must not wait for the disk.
-        drop(state);
+        if !lock(&self.state).catalog.certify(manifest) {
+            return Ok(());
+        }
         self.record(manifest, CERTIFIED)?;
         self.remove_doubtful_before(manifest.sequence);
         Ok(())
@@ -88,12 +68,7 @@ impl Snapshots {
     /// A verified snapshot replaces older doubtful ones, whose space the next one may need.
     pub(super) fn remove_doubtful_before(&self, verified: Sequence) {
         let mut state = lock(&self.state);
-        let doubtful = state
-            .catalog
-            .unpinned()
-            .filter(|it| it.trust == Trust::Doubtful);
-        let sequences = doubtful.map(|it| it.manifest.sequence);
-        let older: Vec<Sequence> = sequences.filter(|it| *it < verified).collect();
+        let older = state.catalog.doubtful_before(verified);
         self.remove(&mut state, &older);
     }
 
@@ -103,11 +78,9 @@ impl Snapshots {
         lock(&self.state).generation += 1;
         for manifest in self.uncertified() {
             let mut state = lock(&self.state);
-            let entry = state.catalog.find(&manifest);
-            let Some(entry) = entry.filter(|it| it.is_uncertified()) else {
+            if !state.catalog.doubt(&manifest) {
                 continue;
-            };
-            entry.trust = Trust::Doubtful;
+            }
             let path = self.file(manifest.sequence, DOUBTFUL);
             let renamed = atomic_file::rename(&self.names(manifest.sequence), &path);
             let path = path.display();
@@ -125,10 +98,7 @@ impl Snapshots {
     /// Records how a restore went. No bodies are pruned on a snapshot while it has a defect.
     pub(crate) fn set_defect(&self, manifest: &Manifest, defect: Option<Defect>) {
         let mut state = lock(&self.state);
-        if let Some(entry) = state.catalog.find(manifest)
-            && std::mem::replace(&mut entry.defect, defect).is_some()
-            && defect.is_none()
-        {
+        if state.catalog.set_defect(manifest, defect).is_some() && defect.is_none() {
             state.report.trouble = None;
         }
     }
