@@ -171,6 +171,8 @@ fn affirming(config: &Config, credentials: &Credentials) -> Result<JoinSet<()>, 
 /// What must be good before anything listens.
 struct Foundation {
     config: Arc<Config>,
+    /// The version that the service was created with.
+    behavior: Behavior,
     replica: ReplicaId,
     rules: Arc<RulesHistory>,
     fingerprint: Fingerprint,
@@ -253,6 +255,7 @@ impl Foundation {
         inputs_record::pin(&config)?;
         let foundation = Self {
             published: ReplaySettings::published(&config)?,
+            behavior,
             stores: Stores::open(&config, &chain, behavior)?,
             replica: ReplicaId(config.replica),
             rules: Arc::new(rules),
@@ -362,6 +365,7 @@ impl Foundation {
             return Ok(None);
         };
         let snapshots = (Arc::clone(store), Arc::clone(&stores.snapshots));
+        let settings = (settings, self.behavior);
         RestartPoints::open(settings, snapshots, Arc::clone(&stores.telemetry)).map(Some)
     }
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +35,7 @@ pub struct Rerun {
     /// The files of a `Directory` app, and the calls between two restart points.
     directory: Option<(DirectorySnapshots, u64)>,
     started_after: u64,
+    skipped_points: Vec<RangeInclusive<u64>>,
     instance: Option<Instance>,
 }
 
@@ -72,8 +74,16 @@ impl Rerun {
             blobs,
             directory,
             started_after: 0,
+            skipped_points: Vec::new(),
             instance: None,
         })
+    }
+
+    /// Passes these restart points without a restart, as the replicas did.
+    #[must_use]
+    pub fn skipping(mut self, points: &[RangeInclusive<u64>]) -> Self {
+        self.skipped_points = points.to_vec();
+        self
     }
 
     /// Waits until the app, which has just been started, is healthy.
@@ -100,6 +110,10 @@ impl Rerun {
             ordinal: last,
             time: item.place.time.0,
         })?;
+        if self.skipped_points.iter().any(|run| run.contains(&last)) {
+            self.started_after = last;
+            return None;
+        }
         self.app.inputs().stop_at(point);
         Some(point)
     }

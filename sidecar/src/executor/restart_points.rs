@@ -5,6 +5,7 @@
 //! multiples of `restartEvery`, and a replay begins at such a point with the same time and key.
 
 mod migration;
+mod skipping;
 mod stops;
 
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use super::health::Health;
 use super::instance::Instance;
 use super::probe::LONGEST_PAUSE;
 use super::supervisor::{Ending, Stopped, Supervisor};
-use crate::config::StateDirectory;
+use crate::config::{Behavior, StateDirectory};
 use crate::error::SidecarError;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Shutdown, Topic};
@@ -29,7 +30,7 @@ pub(super) use migration::MAX_STARTS;
 /// together, and a load balancer must keep sending them requests, which wait.
 const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
 
-/// The pause before a failed restore is tried again.
+/// The pause before a failed restore, or a stop whose outcome was not recorded, is tried again.
 const RESTORE_PAUSE: Duration = Duration::from_secs(2);
 
 /// The restart points of one replica's app.
@@ -42,12 +43,14 @@ pub(crate) struct RestartPoints {
     interval: u64,
     /// The last call before the start of the running app.
     started_after: u64,
+    /// The same, or the last restart point that it has skipped since.
+    passed: u64,
 }
 
 impl RestartPoints {
     /// Listens for the app's supervisor.
     pub(crate) fn open(
-        config: &StateDirectory,
+        (config, behavior): (&StateDirectory, Behavior),
         (store, report): (Arc<DirectorySnapshots>, Arc<Snapshots>),
         telemetry: Arc<Telemetry>,
     ) -> Result<Self, SidecarError> {
@@ -57,18 +60,19 @@ impl RestartPoints {
         })?;
         Ok(Self {
             supervisor,
-            stops: Stops::new(config),
+            stops: Stops::new(config, behavior),
             store,
             report,
             telemetry,
             interval: config.restart_every,
             started_after: 0,
+            passed: 0,
         })
     }
 
     /// The last call that the running app may be sent.
     pub(super) const fn last_call(&self) -> u64 {
-        self.started_after.saturating_add(self.interval)
+        self.passed.saturating_add(self.interval)
     }
 
     /// The last call in the newest snapshot.
@@ -95,7 +99,15 @@ impl RestartPoints {
         health: &Health,
     ) -> Option<Instance> {
         let began = Instant::now();
-        let (stopped, shutdown) = self.stop_for(Occasion::RestartPoint, point, app).await?;
+        let Some((stopped, mut shutdown)) = self.stop_for(Occasion::RestartPoint, point, app).await
+        else {
+            self.request_snapshot();
+            return None;
+        };
+        if shutdown == Shutdown::Clean && self.has_unclean_origin() {
+            self.store.warn(Topic::Shutdown, Stops::descent_warning());
+            shutdown = Shutdown::Unclean;
+        }
         let stop = began.elapsed();
         let store = Arc::clone(&self.store);
         if let Err(error) = beside(move || store.capture_after(point, shutdown)).await {
@@ -143,6 +155,16 @@ impl RestartPoints {
                 self.store.warn(Topic::Shutdown, warning);
                 Shutdown::Unclean
             }
+            Verdict::Skip { warning } => {
+                self.store.warn(Topic::Shutdown, warning);
+                drop(stopped);
+                let store = Arc::clone(&self.store);
+                beside(move || store.note_shutdown(Shutdown::Unclean)).await;
+                if !self.record_skip().await {
+                    tokio::time::sleep(RESTORE_PAUSE).await;
+                }
+                return None;
+            }
             Verdict::Retry { warning, pause } => {
                 self.store.warn(Topic::Shutdown, warning);
                 drop(stopped);
@@ -158,6 +180,10 @@ impl RestartPoints {
             beside(move || store.note_shutdown(shutdown)).await;
         }
         Some((stopped, shutdown))
+    }
+
+    fn has_unclean_origin(&self) -> bool {
+        !self.stops.is_crash_safe() && self.store.has_unclean_origin()
     }
 
     /// Replaces the app by one that starts from the newest snapshot, or from the first base.
@@ -222,6 +248,7 @@ impl RestartPoints {
         silent_for: Duration,
     ) -> Option<Instance> {
         self.started_after = point.map_or(0, |point| point.ordinal);
+        self.passed = self.started_after;
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let up = app.prober().wait_for_start(&instance, health, silent_for);

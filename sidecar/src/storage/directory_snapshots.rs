@@ -23,6 +23,8 @@ mod place;
 mod roots;
 mod scan;
 mod shutdown;
+mod skipped;
+mod stops;
 mod summary;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -50,11 +52,13 @@ use displaced::Displaced;
 use omitted::Omitted;
 use roots::Roots;
 use shutdown::LastShutdown;
+use stops::Origin;
 use warnings::Warnings;
 
 pub(crate) use download::Download;
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;
+pub(crate) use skipped::SkippedPoints;
 pub use summary::{Offer, RestartPoint, Summary};
 pub(crate) use warnings::Topic;
 
@@ -73,6 +77,10 @@ pub struct DirectorySnapshots {
     has_garbage: AtomicBool,
     difference: Mutex<Option<DirectoryDifference>>,
     last_shutdown: Mutex<LastShutdown>,
+    origin: Mutex<Origin>,
+    skipped_points: Mutex<SkippedPoints>,
+    /// Whether this replica needs the others' snapshots in place of its own.
+    has_missed: AtomicBool,
     warnings: Mutex<Warnings>,
 }
 
@@ -94,6 +102,9 @@ impl DirectorySnapshots {
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),
             last_shutdown: Mutex::new(LastShutdown::load(store.join("last-shutdown"))),
+            origin: Mutex::default(),
+            skipped_points: Mutex::new(SkippedPoints::load(data)),
+            has_missed: AtomicBool::new(false),
             warnings: Mutex::default(),
         })
     }
@@ -111,9 +122,16 @@ impl DirectorySnapshots {
         shutdown: Shutdown,
     ) -> Result<(), SnapshotError> {
         let mut roots = lock(&self.roots);
-        roots.prepare(false)?;
-        let captured = self.capture_roots(&mut roots, (point, shutdown), true);
-        roots.finish();
+        let captured = roots.prepare(false).and_then(|()| {
+            let captured = self.capture_roots(&mut roots, (point, shutdown), true);
+            roots.finish();
+            captured
+        });
+        *lock(&self.origin) = match shutdown {
+            Shutdown::Clean => Origin::Clean,
+            Shutdown::Unclean => Origin::Unclean(captured.as_ref().ok().map(Summary::digest)),
+        };
+        self.has_missed.store(false, Ordering::Relaxed);
         self.has_garbage.store(true, Ordering::Relaxed);
         captured.map(drop)
     }
@@ -149,17 +167,12 @@ impl DirectorySnapshots {
         lock(&self.catalog).clean().cloned().collect()
     }
 
-    /// How the app stopped the last time that its files were used, if that is known.
-    pub(crate) fn last_shutdown(&self) -> Option<Shutdown> {
-        lock(&self.last_shutdown).get()
-    }
-
-    pub(crate) fn note_shutdown(&self, shutdown: Shutdown) {
-        lock(&self.last_shutdown).set(shutdown);
-    }
-
     pub(crate) fn warn(&self, topic: Topic, text: String) {
         lock(&self.warnings).raise(topic, text);
+    }
+
+    pub(crate) fn has_warning(&self, topic: Topic) -> bool {
+        lock(&self.warnings).has(topic)
     }
 
     pub(crate) fn withdraw_warning(&self, topic: Topic) {
@@ -212,8 +225,17 @@ impl DirectorySnapshots {
 
     /// Records durably that a quorum reported a snapshot, unless it was discarded meanwhile.
     pub(crate) fn certify(&self, summary: Summary) -> Result<(), SnapshotError> {
+        let is_clean = lock(&self.catalog).is_clean(summary.digest());
+        if is_clean {
+            self.certify_by_peers(summary)?;
+        }
+        Ok(())
+    }
+
+    /// The same for a quorum without this replica, which also clears an unclean snapshot.
+    pub(crate) fn certify_by_peers(&self, summary: Summary) -> Result<(), SnapshotError> {
         let mut catalog = lock(&self.catalog);
-        if catalog.clean().any(|offer| offer.summary == summary) {
+        if catalog.usable().any(|offer| offer.summary == summary) {
             lock(&self.difference).take_if(|it| it.ordinal <= summary.point.ordinal);
             catalog.insert(Offer {
                 summary,
@@ -345,9 +367,19 @@ impl DirectorySnapshots {
                     tracing::warn!(%error, ordinal = summary.point.ordinal, "cannot restore a snapshot");
                     lock(&self.catalog).set_complete(summary.digest(), false);
                 }
-                restored => return restored.map(|()| point),
+                restored => {
+                    let digest = summary.digest();
+                    let is_clean = lock(&self.catalog).is_clean(digest);
+                    *lock(&self.origin) = if is_clean {
+                        Origin::Clean
+                    } else {
+                        Origin::Unclean(Some(digest))
+                    };
+                    return restored.map(|()| point);
+                }
             }
         }
+        *lock(&self.origin) = Origin::Clean;
         roots.apply(
             (&Listing::default(), None),
             &self.chunks,

@@ -1,13 +1,15 @@
 //! What a replay needs besides the log, and the document in which a public gateway states it.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 use serde::{Deserialize, Serialize};
 
+use super::directory_snapshots::SkippedPoints;
 use super::inputs_record;
 use super::ledger::Ledger;
 use crate::config::{
@@ -60,13 +62,23 @@ pub struct ReplaySettings {
     pub http: Http,
     /// The digests of the project and of the seed, in hexadecimal.
     pub base: Option<[String; 2]>,
+    /// The restart points at which the app was not restarted, by their last calls.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped_points: Vec<RangeInclusive<u64>>,
+    /// The data directory that records them, if it is local.
+    #[serde(skip)]
+    data: Option<PathBuf>,
 }
 
 impl LedgerDescription {
     /// Describes a ledger as it is now.
-    pub fn new(ledger: &Ledger, settings: ReplaySettings) -> Self {
+    pub fn new(ledger: &Ledger, mut settings: ReplaySettings) -> Self {
+        let sequence = ledger.sequence().0;
+        if let Some(data) = settings.data.take() {
+            settings.skipped_points = SkippedPoints::load(&data).runs().to_vec();
+        }
         Self {
-            sequence: ledger.sequence().0,
+            sequence,
             first_bodies: ledger.first_bodies().0.max(1),
             settings,
         }
@@ -112,6 +124,8 @@ impl ReplaySettings {
             restart_every: directory.map(|it| it.restart_every),
             exclude: directory.map(|it| it.exclude.clone()).unwrap_or_default(),
             base: base_digests(&config.app.secret.with_file_name(BASE_DIGESTS)),
+            skipped_points: Vec::new(),
+            data: directory.map(|_| config.data.clone()),
             state: config.app.state,
             health_path: config.app.health_path,
             http: config.http,

@@ -161,12 +161,19 @@ impl Exchange {
     }
 
     fn certify(&self) {
-        for Offer { summary, certified } in self.store.clean_offers() {
-            if certified || !self.reports.is_certified(summary.digest(), true) {
+        let clean = self.store.clean_offers();
+        for offer in self.store.offers().into_iter().filter(|it| !it.certified) {
+            let (is_clean, summary) = (clean.contains(&offer), offer.summary);
+            if !self.reports.is_certified(summary.digest(), is_clean) {
                 continue;
             }
             let ordinal = summary.point.ordinal;
-            match self.store.certify(summary) {
+            let certified = if is_clean {
+                self.store.certify(summary)
+            } else {
+                self.store.certify_by_peers(summary)
+            };
+            match certified {
                 Ok(()) => tracing::debug!(ordinal, "a snapshot is certified"),
                 Err(error) => self.snapshots.note_trouble(&error.to_string()),
             }
@@ -217,8 +224,9 @@ impl Exchange {
         Ok(())
     }
 
-    /// The newest snapshot that the executor needs, or that was certified in place of a local one.
-    /// The latter lets a replica whose directory differs prune and recover like the others.
+    /// The newest snapshot that the executor needs, or that was certified in place of a local or
+    /// missed one. The latter lets a replica whose directory differs, or whose app fails to stop,
+    /// prune and recover like the others.
     fn candidate(&self, now: Instant) -> Option<Offer> {
         let own = self.store.offers();
         let wanted = self.snapshots.wanted();
@@ -230,6 +238,7 @@ impl Exchange {
             let point = summary.point;
             let useful = match wanted {
                 Some(wanted) => point.sequence >= wanted && point.ordinal >= newest_own,
+                None if point.ordinal > newest_own => self.store.has_missed(),
                 None => own
                     .iter()
                     .any(|it| !it.certified && it.summary.point == point),

@@ -141,7 +141,8 @@ impl Apps {
         let secret = self.secret.as_ref().unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
         let rerun = Rerun::open(&config, settings.behavior(), chain);
-        Ok((app, rerun.map_err(CliError::from)?))
+        let rerun = rerun.map_err(CliError::from)?;
+        Ok((app, rerun.skipping(&settings.skipped_points)))
     }
 
     /// Why this difference may be the auditor's own doing.

@@ -149,6 +149,9 @@ fn stated(settings: &ReplaySettings) -> String {
             counted(calls, "call", "calls")
         );
     }
+    if !settings.skipped_points.is_empty() {
+        let _ = write!(text, " except after calls {:?}", settings.skipped_points);
+    }
     let health = Vec::from_iter(settings.health_path.clone());
     for (name, list) in [
         ("health path", &health),

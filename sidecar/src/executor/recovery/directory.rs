@@ -25,6 +25,8 @@ pub(super) struct Directory {
     fallbacks: u32,
     /// Whether the running replay has asked for a snapshot in place of a body.
     wants_snapshot: bool,
+    /// Whether the last replay has differed.
+    has_differed: bool,
 }
 
 impl Directory {
@@ -34,6 +36,7 @@ impl Directory {
             rebuilds: RebuildBackoff::default(),
             fallbacks: 0,
             wants_snapshot: false,
+            has_differed: false,
         }
     }
 
@@ -49,6 +52,7 @@ impl Directory {
     /// Restores the files, starts a new instance, and replays the calls before `end`.
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         app.cancel_late_call();
+        self.has_differed = false;
         tracker.replayer.suspect(app.take_dropped());
         let (instance, applied) = self.points.restore(app, &tracker.health).await;
         tracing::info!(applied, "restored the app's files and started it");
@@ -95,6 +99,9 @@ impl Directory {
         let Some(applied) = tracker.applied() else {
             return;
         };
+        if self.points.skip().await {
+            return;
+        }
         let ordinal = self.last_call();
         let next = match tracker.replayer.place_of(ordinal + 1).await {
             Ok(place) => place,
@@ -126,6 +133,11 @@ impl Directory {
             Setback::Mismatch(detail) if self.falls_back().await => {
                 tracing::warn!(detail, "the replay from an uncertified snapshot differs");
                 tracker.forget_state();
+            }
+            Setback::Mismatch(_) => {
+                self.has_differed = true;
+                self.points.request_snapshot();
+                tracker.handle_setback(app, instance, setback).await;
             }
             Setback::History(LedgerError::Pruned { first, .. }) => {
                 self.await_snapshot(tracker, Sequence(first)).await;
@@ -188,10 +200,12 @@ impl Directory {
         self.end_pause_if_due(tracker);
     }
 
-    /// Lets the rebuild of an outvoted app begin, if its time has come.
+    /// Lets the rebuild of an outvoted app begin if its time has come, and that of one whose replay
+    /// has differed if a later snapshot has been certified.
     pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
         if matches!(tracker.state, AppState::Invalid { .. })
-            && self.rebuilds.take_due(Instant::now())
+            && (self.rebuilds.take_due(Instant::now())
+                || self.has_differed && self.points.has_requested_snapshot())
         {
             tracker.forget_state();
         }

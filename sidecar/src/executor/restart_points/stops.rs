@@ -1,11 +1,12 @@
 //! Decides what the files of an app that was stopped are good for.
 //!
 //! An app may save its state only on SIGTERM, so after a failed stop its files may lack writes that
-//! it acknowledged. But some apps never stop in an orderly way, and must keep serving.
+//! it acknowledged. But some apps never stop in an orderly way, and must keep serving. Up to
+//! behavior version 2 they continue from those files; from version 3 on they are not restarted.
 
 use std::time::Duration;
 
-use crate::config::StateDirectory;
+use crate::config::{Behavior, StateDirectory};
 use crate::executor::supervisor::Ending;
 use crate::storage::directory_snapshots::Shutdown;
 
@@ -18,6 +19,9 @@ const OVERDUE_ATTEMPTS: u32 = 2;
 /// The pause before another attempt grows by a second each time, up to this many.
 const LONGEST_PAUSE_SECONDS: u32 = 5;
 
+const SKIPPED: &str = "The app is rebuilt by replay and continues without a restart, so no \
+                       snapshot is taken and history is not pruned";
+
 const DECLARE: &str = "if its files are complete at every moment, declare that with --crash-safe \
                        or the annotation byzantine.dev/crash-safe";
 
@@ -25,7 +29,9 @@ const DECLARE: &str = "if its files are complete at every moment, declare that w
 pub(super) struct Stops {
     grace: Duration,
     crash_safe: bool,
-    /// Failed stops since the last one whose files were used.
+    /// Whether the files of a failed stop are never used.
+    is_strict: bool,
+    /// Failed stops since the last one that was not repeated.
     failures: u32,
 }
 
@@ -55,15 +61,18 @@ pub(super) enum Verdict {
     Clean,
     /// Take a snapshot that nothing relies on.
     Unclean { warning: String },
+    /// Restore the files, replay, and pass this restart point without a restart.
+    Skip { warning: String },
     /// Restore the files, replay, and stop the app again.
     Retry { warning: String, pause: Duration },
 }
 
 impl Stops {
-    pub(super) fn new(config: &StateDirectory) -> Self {
+    pub(super) fn new(config: &StateDirectory, behavior: Behavior) -> Self {
         Self {
             grace: config.stop_grace,
             crash_safe: config.crash_safe,
+            is_strict: behavior >= Behavior::V3,
             failures: 0,
         }
     }
@@ -72,7 +81,32 @@ impl Stops {
         self.grace
     }
 
-    /// `last` is how the app stopped the last time that its files were used.
+    pub(super) const fn is_strict(&self) -> bool {
+        self.is_strict
+    }
+
+    pub(super) const fn is_crash_safe(&self) -> bool {
+        self.crash_safe
+    }
+
+    /// For a restart point that is skipped because of an earlier stop.
+    pub(super) fn skipped_warning() -> String {
+        format!(
+            "the app did not stop cleanly at a restart point. {SKIPPED}. Make it exit with status \
+             0 on SIGTERM, and change --stop-grace or the annotation byzantine.dev/stop-grace to \
+             have it stopped again; {DECLARE}"
+        )
+    }
+
+    /// For a clean stop of an app that started from an unclean snapshot.
+    pub(super) fn descent_warning() -> String {
+        "the app's files descend from a stop that was not clean, so they may lack acknowledged \
+         writes, and history is not pruned. Check the app's data. To accept it, set --crash-safe \
+         or the annotation byzantine.dev/crash-safe until the next restart point"
+            .to_owned()
+    }
+
+    /// `last` is how the app stopped the last time that was not repeated.
     pub(super) fn judge(
         &mut self,
         ending: Ending,
@@ -98,7 +132,12 @@ impl Stops {
             _ => return Verdict::Clean,
         };
         let cause = format!("the app {what}, so its files may lack acknowledged writes");
-        if last.map_or(failures >= attempts, |last| last == Shutdown::Unclean) {
+        let is_typical = last.map_or(failures >= attempts, |last| last == Shutdown::Unclean);
+        if is_typical && self.is_strict && occasion == Occasion::RestartPoint {
+            let warning = format!("{cause}. {SKIPPED}. {remedy}; {DECLARE}");
+            return Verdict::Skip { warning };
+        }
+        if is_typical && !self.is_strict {
             let effect = "History is not pruned while it stops like this";
             let warning = format!("{cause}. {effect}. {remedy}; {DECLARE}");
             return Verdict::Unclean { warning };
@@ -121,6 +160,7 @@ mod tests {
         let mut stops = Stops {
             grace: Duration::from_secs(1),
             crash_safe,
+            is_strict: false,
             failures: 0,
         };
         (1..=100).find_map(
@@ -136,6 +176,7 @@ mod tests {
         let mut stops = Stops {
             grace: Duration::from_secs(1),
             crash_safe: false,
+            is_strict: false,
             failures: 0,
         };
         let mut judge = |last| stops.judge(Ending::Failed, Occasion::Handover, last);
@@ -146,6 +187,30 @@ mod tests {
         ));
         let mut migrate = || stops.judge(Ending::Failed, Occasion::Migration, None);
         assert!((0..100).all(|_| matches!(migrate(), Verdict::Retry { .. })));
+    }
+
+    #[test]
+    fn a_new_service_never_uses_the_files_of_a_failed_stop() {
+        let lasts = [None, Some(Shutdown::Clean), Some(Shutdown::Unclean)];
+        for (ending, attempts) in [(Ending::Failed, 4), (Ending::Overdue, 2)] {
+            let skipped_at = |occasion, last| {
+                let mut stops = Stops {
+                    grace: Duration::from_secs(1),
+                    crash_safe: false,
+                    is_strict: true,
+                    failures: 0,
+                };
+                (1..=100).find(|_| match stops.judge(ending, occasion, last) {
+                    Verdict::Retry { .. } => false,
+                    Verdict::Skip { .. } => true,
+                    verdict => panic!("{verdict:?}"),
+                })
+            };
+            let at = |occasion| lasts.map(|last| skipped_at(occasion, last));
+            assert_eq!(at(Occasion::RestartPoint), [Some(attempts), None, Some(1)]);
+            assert_eq!(at(Occasion::Handover), [None; 3]);
+            assert_eq!(at(Occasion::Migration), [None; 3]);
+        }
     }
 
     #[test]

@@ -75,6 +75,11 @@ impl Catalog {
         clean.map(|record| &record.offer)
     }
 
+    pub(super) fn is_clean(&self, digest: Digest) -> bool {
+        let mut records = self.records.iter();
+        records.any(|record| record.digest == digest && record.clean)
+    }
+
     pub(super) fn all(&self) -> impl Iterator<Item = &Summary> {
         self.records.iter().map(|record| &record.offer.summary)
     }

@@ -9,11 +9,11 @@ use crate::runtime::atomic_file;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shutdown {
     Clean,
-    /// The app failed or was killed, and may not have saved everything.
+    /// The app failed or was killed, now or earlier, and may not have saved everything.
     Unclean,
 }
 
-/// The last shutdown whose files were used.
+/// The last shutdown that was not repeated.
 pub(super) struct LastShutdown {
     path: PathBuf,
     known: Option<Shutdown>,

@@ -21,6 +21,10 @@ impl Warnings {
         }
     }
 
+    pub(super) fn has(&self, topic: Topic) -> bool {
+        self.0.contains_key(&topic)
+    }
+
     pub(super) fn withdraw(&mut self, topic: Topic) {
         self.0.remove(&topic);
     }

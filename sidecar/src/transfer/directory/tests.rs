@@ -6,7 +6,7 @@ use byzantine_proof::ServiceName;
 use super::*;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
 use crate::storage::directory_snapshots::tests::{Replica, point};
-use crate::storage::directory_snapshots::{Content, FileTime, Listing, Node, Summary};
+use crate::storage::directory_snapshots::{Content, FileTime, Listing, Node, Shutdown, Summary};
 use crate::storage::keystore::Keystore;
 
 /// The replica that differs, or that has lost its data.
@@ -103,6 +103,24 @@ impl Group {
             Some(point(number))
         );
         assert_eq!(self.replicas[LAST].view(), self.replicas[1].view());
+    }
+}
+
+#[test]
+fn an_unclean_snapshot_is_certified_only_by_a_quorum_of_clean_ones() {
+    for (clean, certified) in [(2, None), (3, Some(100))] {
+        let mut group = Group::new();
+        group.capture(clean, 1, |_, _| {});
+        for Replica { store, .. } in &group.replicas[clean..] {
+            store.capture_after(point(1), Shutdown::Unclean).unwrap();
+        }
+        group.settle();
+        assert_eq!(group.certified(), [certified; 4]);
+        let last = &mut group.replicas[LAST];
+        assert_eq!(last.store.has_unclean_origin(), certified.is_none());
+        last.reopen();
+        last.store.restore().unwrap();
+        assert_eq!(last.store.has_unclean_origin(), certified.is_none());
     }
 }
 

@@ -3,22 +3,60 @@
 
 use std::fs;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::programs::{byz, repository};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_sidecar::status::DirectoryStatus;
 use serde_json::json;
 
 /// The app runs below a shell, which dies of SIGTERM however the app ends.
 fn launch(faults: &Path, options: &[&str]) -> Launch {
-    let project = repository().join("testing/acceptance/apps/projects/saver");
-    let script = format!("FAULTS={} python3 -S app.py; true", faults.display());
-    Launch::command(&["sh", "-c", &script])
-        .in_project(&project)
+    Launch::command(&["sh", "-c", &script(faults)])
+        .in_project(&project())
         .with_options(&["--state", "directory", "--restart-every", "10"])
         .with_options(options)
+}
+
+/// A service of behavior version 2.
+fn existing(faults: &Path, options: &[&str]) -> Launch {
+    let state = json!({"type": "Directory", "path": "/data", "restartEvery": 10});
+    let manifest = json!({
+        "apiVersion": "byzantine.dev/v1alpha1",
+        "kind": "ByzantineService",
+        "metadata": {"name": "saver"},
+        "spec": {
+            "app": {"image": "saver", "command": ["saver"], "state": state},
+            "http": {"behavior": 2},
+        },
+    });
+    let file = faults.join("service.yaml");
+    fs::write(&file, manifest.to_string()).unwrap();
+    Launch::command(&["sh", "-c", &script(faults)])
+        .in_project(&project())
+        .with_options(&["-f", file.to_str().unwrap()])
+        .with_options(options)
+}
+
+fn project() -> PathBuf {
+    repository().join("testing/acceptance/apps/projects/saver")
+}
+
+fn script(faults: &Path) -> String {
+    format!("FAULTS={} python3 -S app.py; true", faults.display())
+}
+
+/// The first report of a replica about its snapshots that is as expected.
+async fn snapshots(
+    service: &Service,
+    replica: u8,
+    expected: impl Fn(&DirectoryStatus) -> bool,
+) -> DirectoryStatus {
+    let seen = async || service.status(replica).await.and_then(|it| it.directory);
+    let is_expected = |it: &Option<_>| it.as_ref().is_some_and(&expected);
+    until("the snapshots", seen, is_expected).await.unwrap()
 }
 
 async fn count(service: &Service, numbers: Range<usize>) {
@@ -50,31 +88,91 @@ async fn a_save_that_fails_on_all_replicas_loses_no_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn snapshots_of_an_app_that_ignores_sigterm_are_certified_only_if_it_is_crash_safe() {
+async fn an_app_that_never_saves_keeps_serving_and_loses_no_write() {
+    let faults = tempfile::tempdir().unwrap();
+    fs::write(faults.path().join("full"), "").unwrap();
+    let mut service = launch(faults.path(), &[]).start().await;
+    count(&service, 0..61).await;
+    let skipped = snapshots(&service, 0, |it| !it.warnings.is_empty()).await;
+    assert_eq!(skipped.snapshot_ordinal, None);
+    let attempts = fs::read(faults.path().join("failures-0")).unwrap();
+    assert_eq!(
+        attempts.len(),
+        4 + 3,
+        "only the first four points are tried"
+    );
+    service.stop().await;
+
+    // Replays and audits skip the same points, although the app now stops cleanly.
+    fs::remove_file(faults.path().join("full")).unwrap();
+    let (data, project) = (service.data(), project());
+    let [data, project] = [&data, &project].map(|it| it.to_str().unwrap());
+    let audit = ["audit", "--replay", "--data", data, "--project", project];
+    let audit = byz([&audit[..], &["--", "sh", "-c", &script(faults.path())]].concat());
+    assert_eq!(audit.code, Some(0), "{audit:#?}");
+    let stated = "except after calls [10..=60]";
+    assert!(audit.output.contains(stated), "{audit:#?}");
+    service.reconfigure(launch(faults.path(), &["--stop-grace=20s"]));
+    service.start().await;
+    count(&service, 61..71).await;
+    let resumed = snapshots(&service, 0, |it| it.certified_ordinal == Some(70)).await;
+    assert_eq!(resumed.warnings, [""; 0]);
+
+    // A replica without that record cannot repeat the history, and takes the others' snapshot.
+    service.stop().await;
+    let store = service
+        .replica_directory(3)
+        .join("ledger/directory-snapshots");
+    fs::remove_dir_all(store).unwrap();
+    service.start().await;
+    service.pause(0);
+    let last = Call::post("/", &json!(0), "last");
+    assert_eq!(service.client().call(&last, 1).await.json(), 72);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_whose_app_alone_fails_to_stop_follows_the_snapshots_of_the_others() {
+    let faults = tempfile::tempdir().unwrap();
+    fs::write(faults.path().join("full-3"), "").unwrap();
+    let mut service = launch(faults.path(), &[]).start().await;
+    count(&service, 0..12).await;
+    snapshots(&service, 3, |it| it.certified_ordinal == Some(10)).await;
+    service.ready(3).await;
+    service.pause(0);
+    let last = Call::post("/", &json!(0), "last");
+    assert_eq!(service.client().call(&last, 1).await.json(), 13);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_existing_service_certifies_nothing_after_an_unclean_stop_unless_it_is_crash_safe() {
     let faults = tempfile::tempdir().unwrap();
     fs::write(faults.path().join("stubborn"), "").unwrap();
-    let mut service = launch(faults.path(), &["--stop-grace=200ms"]).start().await;
+    let launch = existing(faults.path(), &["--stop-grace=200ms"]);
+    let mut service = launch.start().await;
     count(&service, 0..21).await;
-    let directory = async |service: &Service| service.status(0).await.unwrap().directory.unwrap();
-    let taken = async || directory(&service).await;
-    let second = until("two snapshots", taken, |it| it.snapshot_ordinal == Some(20)).await;
+    let second = snapshots(&service, 0, |it| it.snapshot_ordinal == Some(20)).await;
     assert_eq!(second.certified_ordinal, None);
     let shown = status(&service);
     assert!(shown.contains("did not exit within 200ms"), "{shown}");
 
+    // Clean stops do not bring back what the files may have lost.
     service.stop().await;
-    service.reconfigure(launch(
-        faults.path(),
-        &["--stop-grace=200ms", "--crash-safe"],
-    ));
+    fs::remove_file(faults.path().join("stubborn")).unwrap();
+    service.reconfigure(existing(faults.path(), &[]));
     service.start().await;
-    count(&service, 21..31).await;
-    let taken = async || directory(&service).await;
-    let third = until("certification", taken, |it| {
-        it.certified_ordinal == Some(30)
-    })
-    .await;
-    assert_eq!(third.warnings, [""; 0]);
+    count(&service, 21..51).await;
+    let later = snapshots(&service, 0, |it| it.snapshot_ordinal == Some(50)).await;
+    assert_eq!(later.certified_ordinal, None);
+    assert!(later.warnings.concat().contains("descend"), "{later:?}");
+
+    service.stop().await;
+    fs::write(faults.path().join("stubborn"), "").unwrap();
+    let declared = ["--stop-grace=200ms", "--crash-safe"];
+    service.reconfigure(existing(faults.path(), &declared));
+    service.start().await;
+    count(&service, 51..61).await;
+    let last = snapshots(&service, 0, |it| it.certified_ordinal == Some(60)).await;
+    assert_eq!(last.warnings, [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

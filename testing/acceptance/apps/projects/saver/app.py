@@ -1,16 +1,19 @@
 """Counts POSTs in memory, and saves the count only on SIGTERM.
 
-While the directory FAULTS holds the file `full`, the save fails, and the attempt is noted in
-`failures-REPLICA`. With `stubborn` the app saves after each request, and ignores SIGTERM.
+While the directory FAULTS holds the file `full` or `full-REPLICA`, the save fails, and the attempt
+is noted in `failures-REPLICA`. With `stubborn` the app saves after each request, and ignores
+SIGTERM. Each response has a random number, which depends on where the app was last started.
 """
 
 import os
+import random
 import signal
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from types import FrameType
 
 FAULTS = Path(os.environ["FAULTS"])
+REPLICA = os.environ.get("BYZANTINE_REPLICA", "")
 SAVED = Path("count")
 STATE = {"count": int(SAVED.read_text()) if SAVED.exists() else 0}
 STUBBORN = (FAULTS / "stubborn").exists()
@@ -21,6 +24,7 @@ class Counter(BaseHTTPRequestHandler):
         body = str(STATE["count"]).encode()
         self.send_response(200)
         self.send_header("content-length", str(len(body)))
+        self.send_header("dice", str(random.random()))
         self.end_headers()
         self.wfile.write(body)
 
@@ -36,8 +40,8 @@ class Counter(BaseHTTPRequestHandler):
 
 
 def shut_down(number: int, frame: FrameType | None) -> None:
-    if (FAULTS / "full").exists():
-        with (FAULTS / f"failures-{os.environ['BYZANTINE_REPLICA']}").open("a") as failures:
+    if (FAULTS / "full").exists() or (FAULTS / f"full-{REPLICA}").exists():
+        with (FAULTS / f"failures-{REPLICA}").open("a") as failures:
             failures.write("x")
         os._exit(1)
     SAVED.write_text(str(STATE["count"]))

@@ -1,0 +1,52 @@
+//! What the store knows about failed stops of the app, and what follows for its snapshots.
+
+use std::sync::MutexGuard;
+use std::sync::atomic::Ordering;
+
+use byzantine_proof::Digest;
+
+use super::{DirectorySnapshots, Shutdown, SkippedPoints};
+use crate::runtime::tasks::lock;
+
+/// What the files in the roots descend from.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) enum Origin {
+    #[default]
+    Clean,
+    /// Files that may lack writes, with their snapshot if it could be stored.
+    Unclean(Option<Digest>),
+}
+
+impl DirectorySnapshots {
+    /// How the app stopped the last time that was not repeated, if that is known.
+    pub(crate) fn last_shutdown(&self) -> Option<Shutdown> {
+        lock(&self.last_shutdown).get()
+    }
+
+    pub(crate) fn note_shutdown(&self, shutdown: Shutdown) {
+        lock(&self.last_shutdown).set(shutdown);
+    }
+
+    /// Whether the app started from an unclean snapshot that no quorum has confirmed since. What
+    /// that one lacks, all later files lack too.
+    pub(crate) fn has_unclean_origin(&self) -> bool {
+        let Origin::Unclean(digest) = *lock(&self.origin) else {
+            return false;
+        };
+        !digest.is_some_and(|digest| lock(&self.catalog).is_clean(digest))
+    }
+
+    pub(crate) fn skipped_points(&self) -> MutexGuard<'_, SkippedPoints> {
+        lock(&self.skipped_points)
+    }
+
+    /// This replica cannot take its next snapshot. Until it does, it fetches the later ones that
+    /// the others certify.
+    pub(crate) fn note_missed(&self) {
+        self.has_missed.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_missed(&self) -> bool {
+        self.has_missed.load(Ordering::Relaxed)
+    }
+}
