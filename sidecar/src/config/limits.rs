@@ -142,5 +142,11 @@ pub(crate) const UNCERTIFIED_SNAPSHOTS: usize = 2;
 /// What one restore copies to another file system to keep the files that it replaces.
 pub(crate) const DISPLACED_COPY_BYTES: u64 = 1 << 30;
 
+/// The restart points whose excluded database files are kept.
+pub(crate) const EXCLUDED_POINTS: usize = 16;
+
+/// The total size of those files. Only the first and the latest point together may exceed it.
+pub(crate) const EXCLUDED_BYTES: u64 = 1 << 30;
+
 #[cfg(test)]
 mod reference;

@@ -318,11 +318,13 @@ fn directories() -> String {
          | a file | {} GiB |\n\
          | the listing of a snapshot | {} MiB |\n\
          | snapshots kept | {CERTIFIED_SNAPSHOTS} certified, {UNCERTIFIED_SNAPSHOTS} uncertified, 1 that awaits repair, and 1 for each peer that is fetching |\n\
-         | replaced files that a restore copies to another file system | {} GiB; the rest is deleted |\n",
+         | replaced files that a restore copies to another file system | {} GiB; the rest is deleted |\n\
+         | database files in `displaced/excluded` | {EXCLUDED_POINTS} restart points and {} GiB, but always the first and the latest point; the log and `/status` name what is deleted |\n",
         DIRECTORY_CHUNK_BYTES >> 10,
         DIRECTORY_FILE_BYTES >> 30,
         DIRECTORY_LISTING_BYTES >> 20,
         DISPLACED_COPY_BYTES >> 30,
+        EXCLUDED_BYTES >> 30,
     )
 }
 

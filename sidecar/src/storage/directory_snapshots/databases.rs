@@ -9,10 +9,8 @@ use std::path::{Path, PathBuf};
 use super::displaced::Displaced;
 use super::files;
 use super::scan::walk;
+use crate::config::limits::{EXCLUDED_BYTES, EXCLUDED_POINTS};
 use crate::error::SnapshotError;
-
-/// The files of so many restart points are kept: half of them the first, and half the latest.
-const KEPT_POINTS: usize = 16;
 
 const ENDINGS: [&str; 12] = [
     "-wal", "-journal", ".wal", ".aof", ".rdb", ".ldb", ".sst", ".mdb", ".ibd", ".db", ".sqlite",
@@ -93,29 +91,65 @@ impl SetAside {
         self.files.take(from, root, path)
     }
 
-    /// Removes the files of surplus restart points. Returns a warning if anything was set aside.
+    /// Enforces the limits. Returns a warning if anything was set aside, which names what was not kept.
     pub(super) fn finish(self) -> Option<String> {
-        let first = self.first?;
-        let entries = fs::read_dir(&self.directory)
-            .into_iter()
-            .flatten()
-            .flatten();
-        let mut points: Vec<u64> = entries
-            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-            .collect();
-        points.sort_unstable();
-        let surplus = points.len().saturating_sub(KEPT_POINTS);
-        for point in points.iter().skip(KEPT_POINTS / 2).take(surplus) {
-            // The next restart point tries again.
-            let _ = files::remove(&self.directory.join(point.to_string()));
+        let first = self.first.as_ref()?;
+        let mut deleted: Vec<String> = self.files.lost().into_iter().map(String::from).collect();
+        deleted.extend(self.remove_surplus());
+        let mut fate = format!("Such files are moved to {}", self.directory.display());
+        if !deleted.is_empty() {
+            let (deleted, gibibytes) = (deleted.join(", "), EXCLUDED_BYTES >> 30);
+            fate = format!(
+                "{fate}, but {deleted} had to be deleted: it holds at most {EXCLUDED_POINTS} \
+                 restart points and {gibibytes} GiB, and needs free space. Copy what you need"
+            );
         }
         Some(format!(
             "state.exclude (--state-exclude) matches {first}, which belongs to a database: the \
-             app has lost any writes that were only in it. Such files are moved to {}. Change the \
-             pattern so that it matches no file of a database",
-            self.directory.display()
+             app has lost any writes that were only in it. {fate}. Change the pattern so that it \
+             matches no file of a database"
         ))
     }
+
+    /// Deletes restart points from the middle, and names them. The first and the latest always stay.
+    fn remove_surplus(&self) -> Vec<String> {
+        let entries = fs::read_dir(&self.directory).into_iter().flatten();
+        let mut points: Vec<(u64, u64)> = entries
+            .flatten()
+            .filter(|it| it.path().is_dir())
+            .filter_map(|it| Some((it.file_name().to_str()?.parse().ok()?, size(&it.path()))))
+            .collect();
+        points.sort_unstable();
+        let bytes = |points: &[(u64, u64)]| points.iter().map(|(_, bytes)| bytes).sum::<u64>();
+        let mut deleted = Vec::new();
+        while points.len() > EXCLUDED_POINTS || points.len() > 2 && bytes(&points) > EXCLUDED_BYTES
+        {
+            let (point, bytes) = points.remove(points.len() / 2);
+            let path = self.directory.join(point.to_string());
+            // Logged first, so that a crash cannot hide it.
+            tracing::warn!(
+                ?path,
+                bytes,
+                "deleting excluded database files at their limit"
+            );
+            // The next restart point tries again.
+            let _ = files::remove(&path);
+            deleted.push(format!("excluded/{point}"));
+        }
+        deleted
+    }
+}
+
+/// The total length of the files below a directory, as far as it can be listed.
+fn size(directory: &Path) -> u64 {
+    let mut bytes = 0_u64;
+    let _ = walk(directory, |child| {
+        if child.about.is_file() {
+            bytes = bytes.saturating_add(child.about.len());
+        }
+        Ok(true)
+    });
+    bytes
 }
 
 #[cfg(test)]

@@ -25,6 +25,8 @@ pub(super) struct Displaced {
     irreplaceable: bool,
     /// How much more may be copied from another file system.
     budget: u64,
+    /// The first entry that was deleted because it could not be kept, as `root/path`.
+    lost: Option<String>,
 }
 
 impl Displaced {
@@ -35,6 +37,7 @@ impl Displaced {
             directory: directory.to_owned(),
             name: if is_first { UNFINISHED } else { LATEST }.to_owned(),
             started: false,
+            lost: None,
             irreplaceable,
             budget: if irreplaceable {
                 u64::MAX
@@ -71,8 +74,14 @@ impl Displaced {
                 });
             }
             tracing::warn!(path = ?shown(from), error = %source, "a displaced file is not kept");
+            self.lost
+                .get_or_insert_with(|| format!("{root}/{}", path.escape_ascii()));
         }
         files::remove(from).map_err(failed(from))
+    }
+
+    pub(super) fn lost(&self) -> Option<&str> {
+        self.lost.as_deref()
     }
 
     pub(super) fn finish(self) -> Result<(), SnapshotError> {

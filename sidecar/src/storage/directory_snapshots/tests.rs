@@ -8,7 +8,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _, symlink};
 use std::os::unix::net::UnixListener;
 
 use super::*;
-use crate::config::limits::DIRECTORY_CHUNK_BYTES;
+use crate::config::limits::{DIRECTORY_CHUNK_BYTES, EXCLUDED_BYTES};
 
 /// An agreed time in 2026.
 const NOW: u64 = 1_790_000_000_123;
@@ -226,6 +226,35 @@ fn excluded_database_files_are_set_aside_and_named_and_change_no_snapshot() {
             .join("data/000004.log")
             .exists()
     );
+}
+
+#[test]
+fn excluded_database_files_have_a_byte_limit_and_no_deletion_is_silent() {
+    let replica = Replica::new();
+    let aside = replica.home.path().join("displaced/excluded");
+    let pass = |number, bytes| {
+        let file = File::create(replica.path("000003.log")).unwrap();
+        file.set_len(bytes).unwrap();
+        replica.capture(number);
+        let is_kept = |it: &u64| aside.join(format!("{it}00/data/000003.log")).exists();
+        let kept: Vec<u64> = (1..=number).filter(is_kept).collect();
+        (kept, replica.store.status().warnings.concat())
+    };
+    pass(1, EXCLUDED_BYTES / 3);
+    pass(2, EXCLUDED_BYTES / 3);
+    let (kept, warning) = pass(3, EXCLUDED_BYTES / 3);
+    assert!(
+        kept == [1, 2, 3] && !warning.contains("deleted"),
+        "{warning}"
+    );
+    let (kept, warning) = pass(4, 2 * EXCLUDED_BYTES);
+    assert_eq!(kept, [1, 4]);
+    assert!(warning.contains("excluded/300, excluded/200 had to be deleted"));
+
+    // A file is in the way, so nothing can be moved.
+    fs::write(aside.join("500"), "").unwrap();
+    let (_, warning) = pass(5, 1);
+    assert!(warning.contains("but data/000003.log"), "{warning}");
 }
 
 #[test]
