@@ -133,6 +133,10 @@ pub(crate) struct RunArguments {
     /// snapshots and deleted at every start; may be repeated
     #[arg(long = "state-exclude", value_name = "PATTERN")]
     state_exclude: Vec<String>,
+    /// With --state directory: a pattern of log files, such as '*.log', which are kept but not
+    /// compared between replicas; may be repeated
+    #[arg(long, value_name = "PATTERN")]
+    state_logs: Vec<String>,
     /// With --state directory: how long the app may take to exit after SIGTERM before it is killed
     /// [default: 10s]
     #[arg(long, value_name = "DURATION")]

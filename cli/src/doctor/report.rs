@@ -65,7 +65,8 @@ pub(super) fn text(diagnosis: &Diagnosis) -> String {
         let files = in_a_line(&names(&diagnosis.differing_files));
         lines.push(format!(
             "differing  {files} (with --state directory, the history is then never pruned; name \
-             disposable files with --state-exclude, but never those of a database)"
+             logs with --state-logs and disposable files with --state-exclude, but never those of \
+             a database)"
         ));
     }
     let findings = diagnosis.findings.iter();

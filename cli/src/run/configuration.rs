@@ -1,7 +1,7 @@
 //! The sidecars' configuration files.
 
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_resource::{Determinism, MAX_REPLICAS, add_stop_settings};
+use byzantine_resource::{Determinism, MAX_REPLICAS, add_state_logs, add_stop_settings};
 use byzantine_sidecar::Config;
 use byzantine_sidecar::inputs::Inputs;
 use serde_json::{Value, json};
@@ -45,6 +45,7 @@ fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16)
     let first = plan.port_of(replica);
     let mut config = spec.sidecar_settings(&spec.http);
     add_stop_settings(&plan.service.metadata.annotations, &mut config);
+    add_state_logs(&plan.service.metadata.annotations, &mut config);
     config["app"]["address"] = json!(local(app_port));
     config["app"]["instanceFile"] = json!(directory.instance());
     config["app"]["secret"] = json!(run.secret());

@@ -69,6 +69,7 @@ fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliErro
         "spec.app.state.appliedPath" => unchanged("--applied-path"),
         path if path.ends_with("/stop-grace]") => directory_only("--stop-grace"),
         path if path.ends_with("/crash-safe]") => directory_only("--crash-safe"),
+        path if path.ends_with("/state-logs]") => directory_only("--state-logs"),
         "spec.app.state.restartEvery" => directory_only("--restart-every"),
         path if path.starts_with("spec.app.state.exclude") => directory_only("--state-exclude"),
         "spec.app.state.replay" => error(

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_resource::{
     Application, ByzantineService, CRASH_SAFE_ANNOTATION, Determinism, DurationText, Http, Replay,
-    STOP_GRACE_ANNOTATION, StateType, decode, read, read_named,
+    STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType, decode, read, read_named,
 };
 
 use super::{
@@ -57,7 +57,7 @@ impl Plan {
             service.spec.app.determinism = Some(determinism.into());
         }
         override_requests(&mut service, arguments);
-        override_stopping(&mut service, arguments);
+        override_annotations(&mut service, arguments);
         if let Some(limit) = &arguments.changes.max_pause {
             service.spec.rollout.max_pause = DurationText::new(limit);
         }
@@ -322,13 +322,17 @@ fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
     }
 }
 
-fn override_stopping(service: &mut ByzantineService, arguments: &RunArguments) {
+fn override_annotations(service: &mut ByzantineService, arguments: &RunArguments) {
     let annotations = &mut service.metadata.annotations;
     if let Some(grace) = &arguments.stop_grace {
         annotations.insert(STOP_GRACE_ANNOTATION.to_owned(), grace.clone());
     }
     if arguments.crash_safe {
         annotations.insert(CRASH_SAFE_ANNOTATION.to_owned(), "true".to_owned());
+    }
+    for pattern in &arguments.state_logs {
+        let patterns = annotations.entry(STATE_LOGS_ANNOTATION.to_owned());
+        patterns.or_default().extend(["\n", pattern]);
     }
 }
 

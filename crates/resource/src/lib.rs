@@ -24,6 +24,7 @@ mod service;
 mod settings;
 mod sidecar;
 mod spec;
+mod state_logs;
 mod stopping;
 mod storage;
 mod template;
@@ -52,6 +53,7 @@ pub use service::{
 };
 pub use sidecar::{LogFormat, Sidecar};
 pub use spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
+pub use state_logs::{STATE_LOGS_ANNOTATION, add_state_logs};
 pub use stopping::{CRASH_SAFE_ANNOTATION, STOP_GRACE_ANNOTATION, add_stop_settings};
 pub use storage::{LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};

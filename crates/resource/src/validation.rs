@@ -12,7 +12,7 @@ mod volumes;
 use crate::format::{DurationRange, Format};
 use crate::problem::Problem;
 use crate::service::{API_VERSION, ByzantineService, KIND};
-use crate::stopping;
+use crate::{state_logs, stopping};
 
 /// Collects broken rules and warnings.
 #[derive(Default)]
@@ -61,6 +61,8 @@ pub(crate) fn problems(service: &ByzantineService) -> Vec<Problem> {
     findings
         .problems
         .extend(stopping::problems(annotations, state));
+    let logs = state_logs::problem(annotations, state);
+    findings.problems.extend(logs);
     sizes::check(&mut findings, &service.spec);
     application::check(&mut findings, &service.spec);
     http::check(&mut findings, &service.spec.http);

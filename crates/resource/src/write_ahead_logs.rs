@@ -28,7 +28,8 @@ pub(crate) fn problem(patterns: &[String]) -> Option<Problem> {
                 "excluded files are deleted at every start, and this pattern matches files such \
                  as {name}, which hold the committed writes of {databases}"
             ),
-            "name the disposable files or their directory, such as `app.log` or `logs/`",
+            "for logs, use --state-logs or the annotation byzantine.dev/state-logs, which spares \
+             databases; name other disposable files exactly, such as `app.pid`",
         ))
     })
 }

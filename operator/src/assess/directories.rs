@@ -25,7 +25,8 @@ pub(super) fn agree(picture: &Picture<'_>) -> Verdict {
     let message = format!(
         "the files of replicas {} differed from the others' at the last restart point; unless a \
          quorum has equal files, the ledger is not pruned. Replica {ordinal} reports: {}. Next: \
-         add disposable files to spec.app.state.exclude",
+         name logs in the annotation byzantine.dev/state-logs. Only files that are disposable and \
+         no part of a database, such as pid files, belong in spec.app.state.exclude",
         ordinals.join(", "),
         quoted(&files[..files.len().min(NAMED_FILES)].join(", "))
     );

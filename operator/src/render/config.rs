@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_resource::{Determinism, Http, StateType, add_stop_settings};
+use byzantine_resource::{Determinism, Http, StateType, add_state_logs, add_stop_settings};
 use serde_json::{Value, json};
 
 use super::{Origins, Parts, Subject, launcher, pod, secret, seed, state_directory};
@@ -48,6 +48,7 @@ pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origin
         state_directory::configure(&mut config);
         if let Some(annotations) = &subject.service.metadata.annotations {
             add_stop_settings(annotations, &mut config);
+            add_state_logs(annotations, &mut config);
         }
     }
     if Parts::of(spec).seed.is_some() {

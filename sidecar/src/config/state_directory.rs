@@ -32,6 +32,9 @@ pub struct StateDirectory {
     /// Patterns of disposable files. They are in no snapshot, and are deleted at every start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exclude: Vec<String>,
+    /// Patterns of log files. They are in no snapshot, and stay where they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<String>,
     /// The calls between two restart points; equal on all replicas, for the life of the service.
     #[serde(default = "default_restart_every")]
     pub restart_every: u64,
@@ -78,10 +81,15 @@ impl StateDirectory {
             let rule = "name at least one directory";
             return Err(refused("directory.roots", &"[]", rule));
         }
-        if let Some(pattern) = self.pattern_for_everything() {
+        if let Some(pattern) = pattern_for_everything(&self.exclude) {
             let rule = "excluded files are deleted at every start, and this pattern matches all \
                         of the app's data; name only disposable files, such as *.pid";
             return Err(refused("directory.exclude", pattern, rule));
+        }
+        if let Some(pattern) = pattern_for_everything(&self.logs) {
+            let rule = "log files are in no snapshot, and this pattern matches all of the app's \
+                        data; name only logs, such as *.log";
+            return Err(refused("directory.logs", pattern, rule));
         }
         let mut names = BTreeSet::new();
         for root in &self.roots {
@@ -93,21 +101,17 @@ impl StateDirectory {
         }
         Ok(())
     }
+}
 
-    /// A pattern that matches every file, unless a later one makes an exception.
-    fn pattern_for_everything(&self) -> Option<&String> {
-        let mut last = self
-            .exclude
-            .iter()
-            .rev()
-            .take_while(|it| !it.starts_with('!'));
-        last.find(|it| {
-            matches!(
-                it.trim_start_matches("./").trim_start_matches('/'),
-                "*" | "**" | "**/*"
-            )
-        })
-    }
+/// A pattern that matches every file, unless a later one makes an exception.
+fn pattern_for_everything(patterns: &[String]) -> Option<&String> {
+    let mut last = patterns.iter().rev().take_while(|it| !it.starts_with('!'));
+    last.find(|it| {
+        matches!(
+            it.trim_start_matches("./").trim_start_matches('/'),
+            "*" | "**" | "**/*"
+        )
+    })
 }
 
 const fn default_stop_grace() -> Duration {

@@ -32,8 +32,8 @@ pub enum SnapshotError {
     )]
     UnknownRoot { name: String },
     #[error(
-        "state.exclude has the invalid pattern {pattern:?}: {problem}; write a pattern such as \
-         \"*.pid\" or \"cache/**\""
+        "state.exclude or directory.logs has the invalid pattern {pattern:?}: {problem}; write a \
+         pattern such as \"*.pid\" or \"cache/**\""
     )]
     Exclude {
         pattern: String,

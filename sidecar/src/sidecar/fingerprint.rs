@@ -40,12 +40,15 @@ fn of(config: &Config, behavior: Behavior, secret: &Secret) -> Fingerprint {
 fn state(config: &Config) -> String {
     let state = &config.app.state;
     let directory = config.directory.as_ref();
-    let settings = serde_json::json!([
+    let mut settings = serde_json::json!([
         state.kind,
         state.snapshot_path.is_some(),
         config.consensus.checkpoint_interval,
         directory.map(|it| (it.restart_every, &it.exclude)),
     ]);
+    if let Some(directory) = directory.filter(|it| !it.logs.is_empty()) {
+        settings = serde_json::json!([settings, directory.logs]);
+    }
     settings.to_string()
 }
 

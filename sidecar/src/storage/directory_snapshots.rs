@@ -18,6 +18,7 @@ mod files;
 mod handover;
 mod hashes;
 mod listing;
+mod logs;
 mod omitted;
 mod place;
 mod roots;

@@ -201,6 +201,7 @@ impl ReplaySettings {
                 control: place.join("control.sock"),
                 displaced: place.join("displaced"),
                 exclude: self.exclude.clone(),
+                logs: Vec::new(),
                 restart_every,
                 stop_grace: StateDirectory::DEFAULT_STOP_GRACE,
                 crash_safe: false,

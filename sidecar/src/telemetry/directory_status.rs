@@ -59,11 +59,14 @@ impl fmt::Display for DirectoryDifference {
             write!(formatter, " and {} more", self.count - self.files.len())?;
         }
         formatter.write_str(if self.from_certified {
-            ". Restart this replica's app to restore the certified files; if they differ again and \
-             are disposable and no part of a database, add them to state.exclude (--state-exclude)"
+            ". Restart this replica's app to restore the certified files; if they differ again, "
         } else {
-            ". History is not pruned while no snapshot is certified; if the files are disposable \
-             and no part of a database, add them to state.exclude (--state-exclude)"
-        })
+            ". History is not pruned while no snapshot is certified; "
+        })?;
+        formatter.write_str(
+            "name logs with --state-logs or the annotation byzantine.dev/state-logs, which keeps \
+             them without comparing them. Only files that are disposable and no part of a database, \
+             such as pid files, belong in state.exclude (--state-exclude)",
+        )
     }
 }

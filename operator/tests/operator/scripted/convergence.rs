@@ -256,6 +256,20 @@ fn the_grace_period_is_checked_and_reaches_the_sidecars() {
 }
 
 #[test]
+fn log_files_are_checked_and_reach_the_sidecars() {
+    let plan_with = |patterns: &str| {
+        let mut observed = Story::new(0).observe(false);
+        let logs = ("byzantine.dev/state-logs".to_owned(), patterns.to_owned());
+        observed.service.metadata.annotations = Some([logs].into());
+        directory_plan(observed, "*.pid", "30s")
+    };
+    let valid = plan_with("app.log, logs/");
+    assert!(valid.contains(r"logs:\n  - app.log\n  - logs/"), "{valid}");
+    let invalid = plan_with("../app.log");
+    assert!(invalid.contains("inside the state directory"), "{invalid}");
+}
+
+#[test]
 fn without_reports_ready_follows_the_pods() {
     let mut scene = Scene::serving();
     scene.observed.reports.remove(&0);

@@ -21,6 +21,7 @@ use super::exclude::Exclude;
 use super::files::{self, MODE_BITS, Unlocked, failed};
 use super::hashes::Hashes;
 use super::listing::{Content, FileTime, Node, Tree};
+use super::logs::Logs;
 use super::place::{Child, Place, children};
 use super::scan::link_target;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
@@ -41,6 +42,7 @@ pub(super) struct Apply<'a> {
     pub(super) root: &'a Path,
     pub(super) base: &'a Base,
     pub(super) exclude: &'a Exclude,
+    pub(super) logs: &'a Logs,
     pub(super) chunks: &'a Chunks,
     pub(super) hashes: &'a mut Hashes,
     pub(super) leftovers: Leftovers<'a>,
@@ -90,7 +92,7 @@ impl Apply<'_> {
         Ok(())
     }
 
-    /// Removes what is not as in `tree`, and returns the paths that are.
+    /// Removes what is not as in `tree`, except logs, and returns the paths that need not be created.
     fn clear<'t>(
         &mut self,
         tree: &'t Tree,
@@ -98,20 +100,28 @@ impl Apply<'_> {
     ) -> Result<HashSet<&'t [u8]>, SnapshotError> {
         let mut kept = HashSet::new();
         let mut linked: HashMap<u64, Vec<(&[u8], u64)>> = HashMap::new();
-        let mut pending = vec![(&b""[..], false)];
+        let mut pending = vec![(Vec::new(), false)];
         while let Some((directory, in_excluded)) = pending.pop() {
-            for child in children(self.root, directory)? {
+            for child in children(self.root, &directory)? {
                 let Child { path, place, about } = child?;
                 let excluded = in_excluded || self.exclude.matches(&path, about.is_dir());
+                let is_log = !excluded && self.logs.has_file(&path, &about);
                 let Some((path, node)) = tree.get_key_value(&path) else {
-                    self.evict(&path, &about, excluded)?;
+                    if !excluded && about.is_dir() && self.logs.has_directory(&path) {
+                        unlocked.unlock(&path, &about)?;
+                        pending.push((path, false));
+                    } else if !is_log {
+                        self.evict(&path, &about, excluded)?;
+                    }
                     continue;
                 };
-                if !self.is_reusable(&place, &about, file_of(node, tree))? {
+                if is_log && matches!(node, Node::File { .. }) {
+                    kept.insert(path.as_slice());
+                } else if !self.is_reusable(&place, &about, file_of(node, tree))? {
                     self.evict(path, &about, excluded)?;
                 } else if about.is_dir() {
                     unlocked.unlock(path, &about)?;
-                    pending.push((path, excluded));
+                    pending.push((path.clone(), excluded));
                     kept.insert(path.as_slice());
                 } else if about.is_file() && about.nlink() > 1 {
                     linked

@@ -42,8 +42,12 @@ pub(super) fn find(place: &Path, path: &[u8], about: &Metadata) -> Option<Vec<u8
 }
 
 fn is_database(path: &[u8], about: &Metadata) -> bool {
+    about.is_file() && about.len() > 0 && has_database_name(path)
+}
+
+pub(super) fn has_database_name(path: &[u8]) -> bool {
     let path = String::from_utf8_lossy(path);
-    about.is_file() && about.len() > 0 && is_database_name(path.rsplit('/').next().unwrap_or(""))
+    is_database_name(path.rsplit('/').next().unwrap_or(""))
 }
 
 fn is_database_name(name: &str) -> bool {
@@ -107,7 +111,8 @@ impl SetAside {
         Some(format!(
             "state.exclude (--state-exclude) matches {first}, which belongs to a database: the \
              app has lost any writes that were only in it. {fate}. Change the pattern so that it \
-             matches no file of a database"
+             matches no file of a database; for logs, use --state-logs or the annotation \
+             byzantine.dev/state-logs instead"
         ))
     }
 

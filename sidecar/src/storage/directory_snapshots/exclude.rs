@@ -1,4 +1,4 @@
-//! The patterns of `state.exclude`, with the rules of `.gitignore`.
+//! The patterns of `state.exclude` and of log files, with the rules of `.gitignore`.
 
 use glob::{MatchOptions, Pattern};
 
@@ -13,8 +13,11 @@ const OPTIONS: MatchOptions = MatchOptions {
     require_literal_leading_dot: false,
 };
 
-/// Decides which paths are disposable. The last pattern that matches counts.
-pub(super) struct Exclude(Vec<Rule>);
+/// Decides which paths are disposable.
+pub(super) struct Exclude(Patterns);
+
+/// The last one that matches counts.
+pub(super) struct Patterns(Vec<Rule>);
 
 struct Rule {
     pattern: Pattern,
@@ -28,22 +31,33 @@ struct Rule {
 
 impl Exclude {
     pub(super) fn new(patterns: &[String]) -> Result<Self, SnapshotError> {
-        let patterns = patterns.iter().map(String::as_str).chain([ALWAYS]);
-        patterns
-            .map(Rule::parse)
-            .collect::<Result<_, _>>()
-            .map(Self)
+        Patterns::new(patterns.iter().map(String::as_str).chain([ALWAYS])).map(Self)
     }
 
     /// Whether `path` itself matches. The caller skips what is below an excluded directory.
     pub(super) fn matches(&self, path: &[u8], is_directory: bool) -> bool {
+        self.0.verdict(path, is_directory) == Some(true)
+    }
+}
+
+impl Patterns {
+    pub(super) fn new<'a>(texts: impl Iterator<Item = &'a str>) -> Result<Self, SnapshotError> {
+        texts.map(Rule::parse).collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// True if `path` itself is selected, and false if it is an exception.
+    pub(super) fn verdict(&self, path: &[u8], is_directory: bool) -> Option<bool> {
         let path = String::from_utf8_lossy(path);
         let name = path.rsplit('/').next().unwrap_or_default();
         let last = self.0.iter().rfind(|rule| {
             let subject = if rule.anchored { &path } else { name };
             (is_directory || !rule.directories_only) && rule.pattern.matches_with(subject, OPTIONS)
         });
-        last.is_some_and(|rule| !rule.negated)
+        last.map(|rule| !rule.negated)
     }
 }
 

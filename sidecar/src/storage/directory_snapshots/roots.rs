@@ -15,6 +15,7 @@ use super::exclude::Exclude;
 use super::files::{self, Unlocked, failed};
 use super::hashes::{Hashes, hash};
 use super::listing::{FileTime, Listing, Node, Tree};
+use super::logs::Logs;
 use super::omitted::Omitted;
 use super::place::{Child, Place, shown};
 use super::scan::{describe, walk};
@@ -27,6 +28,7 @@ use crate::error::SnapshotError;
 pub(super) struct Roots {
     all: Vec<Root>,
     exclude: Exclude,
+    logs: Logs,
     hashes: Hashes,
     base_hashes: PathBuf,
     has_bases: bool,
@@ -54,6 +56,7 @@ impl Roots {
         Ok(Self {
             all: roots.collect(),
             exclude: Exclude::new(&settings.exclude)?,
+            logs: Logs::new(&settings.logs)?,
             hashes: Hashes::load(store.join("root-hashes")),
             base_hashes: store.join("base-hashes"),
             has_bases: false,
@@ -95,7 +98,8 @@ impl Roots {
         let times = Times::new(point, self.started_at.replace(point));
         let mut listing = Listing::default();
         for root in &self.all {
-            let found = root.scan(&self.exclude, &times, &mut self.hashes, omitted, sink)?;
+            let unlisted = (&self.exclude, &self.logs);
+            let found = root.scan(unlisted, &times, &mut self.hashes, omitted, sink)?;
             let changes = root.base.changes_in(found, &self.exclude);
             if !changes.is_empty() {
                 listing.0.insert(root.name.clone(), changes);
@@ -155,6 +159,7 @@ impl Roots {
                 root: &root.path,
                 base: &root.base,
                 exclude: &self.exclude,
+                logs: &self.logs,
                 chunks,
                 hashes: &mut self.hashes,
                 leftovers: leftovers.reborrow(),
@@ -179,7 +184,7 @@ impl Roots {
 impl Root {
     fn scan(
         &self,
-        exclude: &Exclude,
+        (exclude, logs): (&Exclude, &Logs),
         times: &Times,
         hashes: &mut Hashes,
         omitted: &mut Omitted,
@@ -191,7 +196,7 @@ impl Root {
         unlocked.unlock(b"", &top)?;
         omitted.inspect((&self.name, b""), &self.path, &top);
         walk(&self.path, |Child { path, place, about }| {
-            if exclude.matches(path, about.is_dir()) {
+            if exclude.matches(path, about.is_dir()) || logs.has_file(path, about) {
                 return Ok(false);
             }
             omitted.inspect((&self.name, path), place, about);
@@ -225,6 +230,7 @@ impl Root {
             let link = Node::HardLink { target };
             tree.extend(names.into_iter().map(|name| (name, link.clone())));
         }
+        logs.remove_directories(&mut tree);
         Ok(tree)
     }
 }

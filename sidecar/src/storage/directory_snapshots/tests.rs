@@ -33,6 +33,7 @@ fn settings(home: &Path) -> StateDirectory {
         "control": home.join("control"),
         "displaced": home.join("displaced"),
         "exclude": ["*.log"],
+        "logs": ["*.out", "*-wal", "logs/", "!logs/state"],
     });
     serde_json::from_value(settings).unwrap()
 }
@@ -255,6 +256,38 @@ fn excluded_database_files_have_a_byte_limit_and_no_deletion_is_silent() {
     fs::write(aside.join("500"), "").unwrap();
     let (_, warning) = pass(5, 1);
     assert!(warning.contains("but data/000003.log"), "{warning}");
+}
+
+#[test]
+fn logs_stay_in_place_and_change_no_snapshot_and_hide_no_state() {
+    let seed = |base: &Path| write(&base.join("app.out"), "seeded");
+    let (replica, other) = (Replica::with_base(seed), Replica::with_base(seed));
+    for (replica, name) in [(&replica, "one"), (&other, "other")] {
+        for log in ["app.out", "a/b.out", &format!("logs/{name}/today")] {
+            replica.write(log, name);
+        }
+        for state in ["app.db-wal", "logs/state", "logs/db/000003.ldb"] {
+            replica.write(state, "first");
+        }
+    }
+    assert_eq!(replica.capture(1), other.capture(1));
+    let read = |path| fs::read_to_string(replica.path(path)).unwrap_or_default();
+    let logs = || ["app.out", "a/b.out", "logs/one/today"].map(read);
+    let state = || ["app.db-wal", "logs/state", "logs/db/000003.ldb"].map(read);
+    assert_eq!(logs(), ["one"; 3]);
+
+    for path in ["app.out", "app.db-wal", "logs/state", "logs/one/new.db"] {
+        replica.write(path, "later");
+    }
+    replica.store.restore().unwrap();
+    assert_eq!(logs(), ["later", "one", "one"]);
+    assert_eq!(state(), ["first"; 3]);
+    assert!(!replica.path("logs/one/new.db").exists());
+
+    replica.wipe();
+    replica.store.restore().unwrap();
+    assert_eq!(state(), ["first"; 3]);
+    assert_eq!(replica.capture(2), other.capture(2));
 }
 
 #[test]

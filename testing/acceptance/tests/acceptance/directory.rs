@@ -148,6 +148,22 @@ async fn directories_that_differ_still_give_short_restarts() {
     assert_eq!(replayed(&service).await, 3, "the calls after the 20th");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn logs_that_differ_are_kept_and_hinder_no_certification() {
+    let launch = launch(&["LOG=1"]).with_options(&["--state-logs", "*.log"]);
+    let mut service = launch.start().await;
+    write_all(&service, 0..22).await;
+    let certified = async || service.status(VICTIM).await?.directory?.certified_ordinal;
+    until("certification", certified, |it| *it == Some(20)).await;
+    settle(&mut service).await;
+    service.stop().await;
+    service.start().await;
+    assert_eq!(state_with_victim(&service, "after").await["count"], 22);
+    let log = service.replica_directory(VICTIM).join("app/app.log");
+    let starts = std::fs::read_to_string(log).unwrap();
+    assert_eq!(starts.lines().count(), 4, "one line for each start");
+}
+
 #[test]
 fn a_new_service_may_not_exclude_a_write_ahead_log() {
     let home = tempfile::tempdir().unwrap();

@@ -1,0 +1,61 @@
+//! The app's log files, which stay where they are and enter no snapshot.
+//!
+//! A restore leaves them as the later calls have written them, so none may hold state. Files of
+//! databases therefore never count, whatever the patterns say.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt as _;
+
+use super::databases::has_database_name;
+use super::exclude::Patterns;
+use super::listing::{Tree, parent};
+use crate::error::SnapshotError;
+
+pub(super) struct Logs(Patterns);
+
+impl Logs {
+    pub(super) fn new(patterns: &[String]) -> Result<Self, SnapshotError> {
+        Patterns::new(patterns.iter().map(String::as_str)).map(Self)
+    }
+
+    /// Whether an entry is a log file. One with a second name may be state under that name.
+    pub(super) fn has_file(&self, path: &[u8], about: &Metadata) -> bool {
+        about.is_file()
+            && self.covers(path, false)
+            && about.nlink() == 1
+            && !has_database_name(path)
+    }
+
+    /// Whether a directory is one for logs, or lies in one.
+    pub(super) fn has_directory(&self, path: &[u8]) -> bool {
+        self.covers(path, true)
+    }
+
+    /// Removes the directories inside a log directory that hold nothing of `tree`. The outermost
+    /// stays, because an app may expect to find it.
+    pub(super) fn remove_directories(&self, tree: &mut Tree) {
+        let is_inner = |path: &[u8]| parent(path).is_some_and(|it| self.has_directory(it));
+        let inner = tree.iter().rev();
+        let inner = inner.filter(|(path, node)| {
+            node.is_directory() && is_inner(path) && self.has_directory(path)
+        });
+        for path in inner.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
+            let prefix = [&path, &b"/"[..]].concat();
+            let next = tree.range(prefix.clone()..).next();
+            if !next.is_some_and(|(next, _)| next.starts_with(&prefix)) {
+                tree.remove(&path);
+            }
+        }
+    }
+
+    /// The nearest of the path and its directories that a pattern matches decides.
+    fn covers(&self, path: &[u8], is_directory: bool) -> bool {
+        if self.0.is_empty() {
+            return false;
+        }
+        let above = std::iter::successors(parent(path), |it| parent(it));
+        let mut above = above.filter_map(|it| self.0.verdict(it, true));
+        let verdict = self.0.verdict(path, is_directory);
+        verdict.or_else(|| above.next()) == Some(true)
+    }
+}
