@@ -12,6 +12,7 @@ const VOTES_AGAIN: &str = "it votes again once sequence ";
 const DISK_FULL: &str = "the disk is nearly full";
 const CUT_OFF: &str = "replicas are connected, and";
 const ONLY_HTTP2: &str = "speaks only HTTP/2";
+const BLOCKED: &str = "blocked by a call";
 
 /// The state of a service. The names are part of the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -122,6 +123,7 @@ fn app_fails(status: &Status) -> bool {
     app.diverged
         || app.replay_mismatch
         || app.detail.contains(ONLY_HTTP2)
+        || app.detail.contains(BLOCKED)
         || says(status, "the app does not answer")
 }
 

@@ -6,6 +6,10 @@ use super::protocol::Protocol;
 use crate::submission::AppHealth;
 use crate::telemetry::status::ReplayDifferences;
 
+/// `byz status` matches the words "blocked by a call".
+const BLOCKED: &str = "The app is blocked by a call that has exceeded app.timeout, so later \
+                       requests wait. It is restarted if that lasts; see its log for the cause.";
+
 /// The sender of [`AppHealth`].
 pub(super) struct Health {
     sender: watch::Sender<AppHealth>,
@@ -37,6 +41,16 @@ impl Health {
             healthy: true,
             ..AppHealth::default()
         });
+    }
+
+    /// Says whether a late call holds up a healthy app. The replica stays ready: the other apps
+    /// have the same call, so no other gateway would respond sooner.
+    pub(super) fn set_blocked(&self, is_blocked: bool) {
+        let last = self.sender.borrow().clone();
+        if last.healthy && last.detail.contains(BLOCKED) != is_blocked {
+            let detail = if is_blocked { BLOCKED } else { "" }.to_owned();
+            self.publish(AppHealth { detail, ..last });
+        }
     }
 
     pub(super) fn unhealthy(&self, detail: &str) {

@@ -169,7 +169,7 @@ impl Recovery {
 
     /// Waits for the late call, if there is one, and records its effect on the app's state.
     async fn settle_late_call(&mut self, app: &mut Caller) {
-        let Some(late) = self.tracker.replayer.finish_late_call(app).await else {
+        let Some(late) = self.tracker.await_late_call(app).await else {
             return;
         };
         let ordinal = late.ordinal;
@@ -269,7 +269,7 @@ impl Recovery {
     pub(super) async fn check_app(&mut self, app: &mut Caller) {
         app.client().close_idle();
         if app.is_busy().await {
-            return;
+            return self.tracker.health.set_blocked(true);
         }
         self.settle_late_call(app).await;
         self.end_pause_if_due();

@@ -1,6 +1,7 @@
 """A single-threaded counter that some requests break. Usage: brittle.py TYPE DATA FAULTS
 
 /hang     Never responds, and blocks all other requests.
+/stall    Blocks all requests while the file FAULTS/locked exists.
 /explode  Responds, and then exits.
 /store    Gets a 500 without any effect while the file FAULTS/full exists.
 /heavy    Exits without any effect while the file FAULTS/scarce exists.
@@ -37,6 +38,8 @@ class Counter(BaseHTTPRequestHandler):
     def call(self, amount: int) -> None:
         if self.path == "/hang":
             threading.Event().wait()
+        while self.path == "/stall" and (FAULTS / "locked").exists():
+            threading.Event().wait(0.1)
         if self.path == "/heavy" and (FAULTS / "scarce").exists():
             os._exit(1)
         if self.path == "/store" and (FAULTS / "full").exists():

@@ -1,12 +1,13 @@
 //! Replacing an app that hangs or fails in a replay, and noticing one that has exited. None of it
 //! touches its data.
 
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use super::tracker::{Restarter, Tracker};
 use crate::config::StateKind;
 use crate::executor::app_state::AppState;
-use crate::executor::caller::Caller;
+use crate::executor::caller::{Caller, LateResult};
 use crate::executor::failure::{CallFailure, Setback};
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
@@ -30,6 +31,22 @@ impl Tracker {
         self.note_exit(app, u64::MAX);
         self.replayer.suspect(app.take_dropped());
         Some(instance)
+    }
+
+    /// Waits for the late call, if there is one, and reports meanwhile that it blocks the app.
+    pub(super) async fn await_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
+        if !app.has_late_call() {
+            return None;
+        }
+        let mut finishing = pin!(self.replayer.finish_late_call(app));
+        let late = if let Ok(late) = tokio::time::timeout(LONGEST_PAUSE, &mut finishing).await {
+            late
+        } else {
+            self.health.set_blocked(true);
+            finishing.await
+        };
+        self.health.set_blocked(false);
+        late
     }
 
     /// After a call that did not reach the app.

@@ -6,7 +6,7 @@ use std::fs;
 use std::time::Duration;
 
 use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::repository;
+use byzantine_acceptance::programs::{Ran, byz, repository};
 use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_sidecar::status::Status;
 use serde_json::json;
@@ -62,6 +62,34 @@ async fn a_hung_app_of_any_state_type_is_restarted() {
     };
     tokio::join!(check("Memory", 1), check("Durable", 1));
     tokio::join!(check("Directory", 1), check("None", 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_says_that_apps_fail_while_a_call_blocks_them() {
+    let check = async |kind, has_follower| {
+        let mut counter = Counter::start(kind).await;
+        let (data, lock) = (counter.service.data(), counter.faults.path().join("locked"));
+        let status = async || byz(["status", "--data", data.to_str().unwrap()]);
+        fs::write(&lock, "").unwrap();
+        assert_eq!(counter.write("/stall").await, 502);
+        let observe = async {
+            let fails = |it: &Ran| it.code == Some(1) && it.output.contains("NO QUORUM of apps");
+            let told = until("the apps fail", status, fails).await;
+            assert!(told.output.contains("blocked by a call"), "{told:#?}");
+            assert!(counter.service.status(0).await.unwrap().ready);
+            fs::remove_file(&lock).unwrap();
+        };
+        let follow = async {
+            if has_follower {
+                assert_eq!(counter.write("/add").await, 200);
+            }
+        };
+        tokio::join!(follow, observe);
+        let serves = |it: &Ran| it.code == Some(0) && !it.output.contains("blocked");
+        until("it serves", status, serves).await;
+        counter.has(1 + u64::from(has_follower)).await;
+    };
+    tokio::join!(check("Memory", false), check("Directory", true));
 }
 
 #[tokio::test(flavor = "multi_thread")]
