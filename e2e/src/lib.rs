@@ -25,6 +25,7 @@ pub mod namespace;
 pub mod node;
 pub mod payer;
 pub mod proxy;
+pub mod replicas;
 pub mod service;
 
 pub use cluster::Cluster;

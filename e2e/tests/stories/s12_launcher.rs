@@ -8,7 +8,6 @@ mod directory;
 mod django;
 mod go;
 mod pypiserver;
-mod replicas;
 
 use byzantine_e2e::node::Node;
 use byzantine_e2e::{Namespace, Service};

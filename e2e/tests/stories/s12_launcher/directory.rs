@@ -7,12 +7,11 @@ use std::time::Duration;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::node::Node;
 use byzantine_e2e::proxy::Proxy;
+use byzantine_e2e::replicas::{self, Admin, Recovery, number};
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, Service};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
-
-use super::replicas::{self, Admin, Recovery, number};
 
 /// The number of requests in the long form.
 const REQUESTS: &str = "BYZANTINE_REQUESTS";

@@ -7,10 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use byzantine_acceptance::Call;
 use byzantine_e2e::customer::persist;
 use byzantine_e2e::node::Node;
-use byzantine_e2e::{Namespace, Service};
+use byzantine_e2e::{Namespace, Service, replicas};
 use serde_json::{Value, json};
-
-use super::replicas;
 
 pub(super) fn manifest(namespace: &Namespace) -> Value {
     json!({

@@ -4,23 +4,25 @@ use std::time::{Duration, Instant};
 
 use byzantine_acceptance::eventually::within;
 use byzantine_acceptance::exchange::Http;
-use byzantine_e2e::Service;
-use byzantine_e2e::forward::Forward;
-use byzantine_e2e::node::Node;
-use byzantine_e2e::service::{ADMIN_PORT, LIMIT};
 use serde_json::Value;
 
+use crate::Service;
+use crate::forward::Forward;
+use crate::node::Node;
+use crate::service::{ADMIN_PORT, LIMIT};
+
 /// The administration port of one pod.
-pub(super) struct Admin(Forward);
+#[derive(Debug)]
+pub struct Admin(Forward);
 
 impl Admin {
-    pub(super) fn of(service: &Service, replica: u64) -> Self {
+    pub fn of(service: &Service, replica: u64) -> Self {
         let pod = format!("pod/{}", service.pod(replica));
         Self(Forward::to(service.namespace(), &pod, ADMIN_PORT).expect("the pod runs"))
     }
 
     /// The first status that satisfies `wanted`.
-    pub(super) async fn until(&self, what: &str, wanted: impl Fn(&Value) -> bool) -> Value {
+    pub async fn until(&self, what: &str, wanted: impl Fn(&Value) -> bool) -> Value {
         let url = format!("http://127.0.0.1:{}/status", self.0.port());
         let http = Http::default();
         let seen = async || {
@@ -30,29 +32,25 @@ impl Admin {
         within(LIMIT, what, seen).await
     }
 
-    pub(super) async fn status(&self) -> Value {
+    pub async fn status(&self) -> Value {
         self.until("the sidecar responds", |_| true).await
     }
 }
 
-pub(super) fn number(status: &Value, pointer: &str) -> u64 {
+pub fn number(status: &Value, pointer: &str) -> u64 {
     let value = status.pointer(pointer).and_then(Value::as_u64);
     value.unwrap_or_default()
 }
 
 /// How a replica came back after its app was killed.
-pub(super) struct Recovery {
-    pub(super) time: Duration,
-    pub(super) replayed: u64,
+#[derive(Debug)]
+pub struct Recovery {
+    pub time: Duration,
+    pub replayed: u64,
 }
 
 /// Sends SIGKILL to the app of a replica that has calls to replay, and waits until it is ready.
-pub(super) async fn kill_app(
-    service: &Service,
-    node: &Node,
-    replica: u64,
-    program: &str,
-) -> Recovery {
+pub async fn kill_app(service: &Service, node: &Node, replica: u64, program: &str) -> Recovery {
     let (admin, pod) = (Admin::of(service, replica), service.pod_uid(replica));
     let replayed = |status: &Value| number(status, "/past/replayedCalls");
     let before = replayed(&admin.status().await);
@@ -67,7 +65,7 @@ pub(super) async fn kill_app(
 }
 
 /// Checks that every replica, and not only a quorum, has given the certified responses so far.
-pub(super) async fn all_agree(service: &Service) {
+pub async fn all_agree(service: &Service) {
     let admins = [0, 1, 2, 3].map(|replica| Admin::of(service, replica));
     let mut settled = 0;
     for admin in &admins {
