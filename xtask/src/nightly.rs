@@ -72,6 +72,7 @@ const STEPS: &[Step] = &[
     step("e2e-adoption", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s16_long"),
     step("e2e-convictions", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s21_long"),
     step("e2e-banks", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s22_long"),
+    step("e2e-app-faults", 60, "BYZANTINE_REQUESTS=1 cargo xtask e2e s23_long"),
     step("releases", 90, "cargo xtask releases"),
     step("debug-build", 30, "cargo build --locked --workspace --bins --examples"),
     step("js-client", 40, "BYZANTINE_FULL=1 sh clients/js/check").needs(&["debug-build"]),

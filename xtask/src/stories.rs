@@ -25,7 +25,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
     ("byz", &["helm_test"]),
     ("wallet-v2", &["s14_long_"]),
     ("index", &[]),
-    ("json-server", &["json_server", "s15_long_re"]),
+    ("json-server", &["json_server", "s15_long_re", "s23_long"]),
     ("httpbin", &["httpbin"]),
     ("pypiserver", &["pypiserver"]),
     ("orders", &["s12_go_", "launcher_that_gives_up"]),
