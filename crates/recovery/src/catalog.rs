@@ -131,6 +131,13 @@ impl<M: Snapshot> Catalog<M> {
         manifests(self.unpinned().filter(|it| it.trust == Trust::Accepted))
     }
 
+    /// Whether a sound, verified snapshot is at this sequence. A new one must not take its place:
+    /// its bytes may differ, and the bodies below it may be gone.
+    pub fn is_verified_at(&self, sequence: Sequence) -> bool {
+        let entry = self.entries.get(&sequence);
+        entry.is_some_and(|it| self.standing(it).1 == Standing::Verified)
+    }
+
     /// Makes an unverified snapshot verified, and returns whether it did.
     pub fn verify(&mut self, manifest: &M) -> bool {
         self.change(manifest, |it| it == Trust::Accepted, Trust::Verified)

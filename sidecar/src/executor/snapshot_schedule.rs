@@ -71,7 +71,8 @@ impl SnapshotSchedule {
         if app.snapshot_path().is_none() || execution.recorded.is_some() {
             return;
         }
-        if let Some(sequence) = snapshot_due(last, execution.sequence, self.interval) {
+        let due = snapshot_due(last, execution.sequence, self.interval);
+        if let Some(sequence) = due.filter(|it| !self.snapshots.is_verified_at(*it)) {
             self.take(sequence, first, recovery, app).await;
         }
     }

@@ -29,6 +29,11 @@ impl Snapshots {
         lock(&self.state).catalog.unverified()
     }
 
+    /// Whether one is at this sequence that no new snapshot may replace.
+    pub(crate) fn is_verified_at(&self, sequence: Sequence) -> bool {
+        lock(&self.state).catalog.is_verified_at(sequence)
+    }
+
     /// f+1 replicas have this snapshot, or a certified leaf names its state. Bodies below it may be
     /// pruned, and only another verified one replaces it.
     pub(crate) fn verify(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
@@ -152,6 +157,19 @@ mod tests {
         let doubtful = snapshots.file(own.sequence, DOUBTFUL);
         fs::rename(doubtful, snapshots.names(own.sequence)).unwrap();
         assert_eq!(open(&directory).chunk(own.digest(), 0).unwrap(), b"maybe");
+    }
+
+    #[test]
+    fn only_a_sound_verified_one_keeps_its_sequence_from_a_new_snapshot() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        let fetched = store(&snapshots, 8, b"a peer's");
+        assert!(!snapshots.is_verified_at(Sequence(8)));
+        snapshots.verify(&fetched).unwrap();
+        assert!(open(&directory).is_verified_at(Sequence(8)));
+        assert!(!snapshots.is_verified_at(Sequence(16)));
+        snapshots.set_defect(&fetched, Some(Defect::NotLoaded));
+        assert!(!snapshots.is_verified_at(Sequence(8)));
     }
 
     #[test]
