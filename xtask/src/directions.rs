@@ -24,7 +24,7 @@ const MAY_LINK: &str = "
     byzantine-chart:
     byzantine-models:
     byzantine-operator: consensus determinism evidence resource proof version
-    byzantine-simulator: consensus evidence journal proof
+    byzantine-simulator: consensus evidence journal proof recovery
     byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof recovery version
     byzantine-e2e-tool:
     byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof recovery version

@@ -7,6 +7,11 @@ pub const ACCOUNTS: usize = 5;
 /// What each holds at the start.
 pub const OPENING: i64 = 100;
 
+/// The taints of a partly restored state and of a liar's, and the first of a diverged one.
+pub const PARTIAL: u64 = 1;
+pub const FORGED: u64 = 2;
+pub const FIRST_DIVERGENCE: u64 = 3;
+
 /// The bank's state; a clone is a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bank {
@@ -15,6 +20,10 @@ pub struct Bank {
     pub applied: u64,
     /// Its answer, stored with the state.
     pub last: String,
+    /// The migration that it descends from; 0 if there is none.
+    pub origin: u64,
+    /// Why it is wrong; 0 if it is right.
+    pub taint: u64,
 }
 
 impl Default for Bank {
@@ -23,6 +32,8 @@ impl Default for Bank {
             balances: [OPENING; ACCOUNTS],
             applied: 0,
             last: String::new(),
+            origin: 0,
+            taint: 0,
         }
     }
 }
@@ -84,6 +95,16 @@ impl Bank {
         self.last = answer.unwrap_or_else(|| UNKNOWN.to_owned());
         self.applied += 1;
         &self.last
+    }
+
+    /// What a new version makes of it. Migrations with different inputs give different results.
+    #[must_use]
+    pub fn migrated(&self, input: u64) -> Self {
+        let mixed = (self.origin.rotate_left(20) ^ input).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        Self {
+            origin: mixed.max(1),
+            ..self.clone()
+        }
     }
 
     /// Whether no money came or went, and nobody owes any.

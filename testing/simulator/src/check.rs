@@ -13,7 +13,9 @@ mod judgements;
 mod linearizability;
 mod order;
 mod reads;
+mod recovery;
 mod verdicts;
+mod voids;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +30,9 @@ pub use history::{Runs, witness};
 pub use judgements::judged_rightly;
 pub use linearizability::linearizable;
 pub use reads::{bank_after, place_reads};
+pub use recovery::Holdings;
+pub use verdicts::is_verdict;
+pub use voids::{Counted, voids_agree, voids_have_quorums};
 pub use votes::Speaker;
 
 use votes::Votes;
@@ -87,6 +92,9 @@ pub struct Checks {
     largest: BTreeMap<ReplicaId, u64>,
     /// Whether apps may differ, so that an odd answer blames nobody.
     pub odd_apps: bool,
+    /// The last sequence whose bodies any correct machine has dropped.
+    pub most_pruned: Sequence,
+    recovery: recovery::Recovery,
 }
 
 impl Checks {

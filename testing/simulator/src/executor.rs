@@ -2,6 +2,7 @@
 //! app is brought back to where it was, and an answer that cannot be known is `Lost`.
 
 mod reads;
+mod rebuild;
 mod tentative;
 
 use std::cell::RefCell;
@@ -14,15 +15,18 @@ use byzantine_consensus::{
     ReadCall, Request, RequestId, Sequence, UnixMillis, VerdictWriter,
 };
 use byzantine_proof::{FieldBlock, LeafKind, RequestFields, ResponseLeaf};
+use byzantine_recovery::RestoreFailure;
 
 use crate::app::Bank;
 use crate::check::Violation;
 use crate::fault::Fault;
 use crate::ledger::Ledger;
-use crate::plan::AppKind;
+use crate::plan::{AppKind, Plan, SnapshotPlan};
 use crate::random::QuickMap;
+use rebuild::Rebuild;
 use tentative::Tentative;
 
+pub use rebuild::Versions;
 pub use tentative::{DISCARDED, Scope, USED};
 
 /// The content of a 408.
@@ -111,6 +115,23 @@ pub struct Executor {
     pub oddness: Option<Oddness>,
     pub scope: Scope,
     tentative: Tentative,
+    snapshots: Option<SnapshotPlan>,
+    pub versions: Versions,
+    pub rebuild: Rebuild,
+    /// How the next restores fail.
+    pub failures: Vec<RestoreFailure>,
+    /// Makes each of its snapshots unlike any other, where the app does that.
+    salt: u64,
+    /// What the world has yet to count, and to check.
+    pub events: Vec<&'static str>,
+    pub responses: Vec<Response>,
+}
+
+/// The state from which the app has responded to a call.
+#[derive(Debug)]
+pub struct Response {
+    pub sequence: Sequence,
+    pub bank: Bank,
 }
 
 /// What running one batch came to.
@@ -136,9 +157,9 @@ pub struct Called {
 
 impl Executor {
     /// An app at genesis.
-    pub fn new(kind: AppKind, answers: Rc<Answers>) -> Self {
+    pub fn new(plan: &Plan, place: usize, answers: Rc<Answers>) -> Self {
         Self {
-            kind,
+            kind: plan.app,
             answers,
             bank: Bank::default(),
             queue: VecDeque::new(),
@@ -148,6 +169,13 @@ impl Executor {
             oddness: None,
             scope: Scope::default(),
             tentative: Tentative::default(),
+            snapshots: plan.snapshots,
+            versions: Versions::default(),
+            rebuild: Rebuild::default(),
+            failures: Vec::new(),
+            salt: (place as u64) << 32,
+            events: Vec::new(),
+            responses: Vec::new(),
         }
     }
 
@@ -167,7 +195,7 @@ impl Executor {
 
     /// Whether a batch waits to be run.
     pub fn has_work(&self) -> bool {
-        !self.queue.is_empty() || self.tentative.offer.is_some()
+        !self.rebuild.is_waiting && (!self.queue.is_empty() || self.tentative.offer.is_some())
     }
 
     /// The core is replaced. The app keeps running, and the new core gives it again whatever the
@@ -186,16 +214,29 @@ impl Executor {
         if power {
             self.noted = Default::default();
         }
+        self.rebuild = Rebuild::default();
+        self.versions
+            .all_mut()
+            .for_each(crate::snapshots::Store::reopen);
         self.app_dies();
     }
 
-    /// Runs the next batch.
-    pub fn run(&mut self, ledger: &Ledger, accident: Option<Accident>) -> Result<Ran, Violation> {
+    /// Runs the next batch; `None` if it must wait for a snapshot.
+    pub fn run(
+        &mut self,
+        ledger: &Ledger,
+        accident: Option<Accident>,
+    ) -> Result<Option<Ran>, Violation> {
         let execution = self
             .queue
-            .pop_front()
+            .front()
+            .cloned()
             .expect("an app is started for a batch");
         let sequence = execution.sequence;
+        self.rebuild.is_waiting = true;
+        if !self.before(&execution, ledger)? {
+            return Ok(None);
+        }
         if self.noted.0 < sequence {
             self.noted = (sequence, BTreeMap::new());
         }
@@ -211,68 +252,91 @@ impl Executor {
                 Judgement::Call(ordinal) => {
                     calls.push(Called { ordinal, id, time });
                     let point = accident.filter(|it| it.item == number).map(|it| it.point);
-                    self.call(ordinal, item, ledger, point)?
+                    let Some(outcome) = self.call(ordinal, item, ledger, point)? else {
+                        return Ok(None);
+                    };
+                    outcome
                 }
             });
         }
+        self.queue.pop_front();
+        self.rebuild.is_waiting = false;
+        self.note_outcomes(sequence, &outcomes);
         let held = self.release(&execution, &outcomes)?;
         let outcomes = execution.recorded.is_none().then_some(outcomes);
-        Ok(Ran {
+        Ok(Some(Ran {
             sequence,
             outcomes,
             calls,
             held,
-        })
+        }))
     }
 
-    /// A durable app that is further already knows its last answer, and no other.
+    /// A durable app that is further already knows its last answer, and no other. `None` if the call
+    /// must wait for a snapshot.
     fn call(
         &mut self,
         ordinal: u64,
         item: &ExecutionItem,
         ledger: &Ledger,
         accident: Option<Fault>,
-    ) -> Result<Outcome, Violation> {
-        if ordinal < self.bank.applied {
-            return Ok(self.noted.1.get(&ordinal).cloned().unwrap_or(None));
-        }
-        if accident == Some(Fault::AppBefore) {
+    ) -> Result<Option<Outcome>, Violation> {
+        if ordinal >= self.bank.applied && accident == Some(Fault::AppBefore) {
             self.app_dies();
+        }
+        if !self.prepare_replay(ordinal, ledger) {
+            return Ok(None);
         }
         if self.bank.applied + 1 == ordinal {
             self.bank.call(&item.request);
         }
-        if accident == Some(Fault::AppAfter) {
+        if ordinal >= self.bank.applied && accident == Some(Fault::AppAfter) {
             self.app_dies();
         }
-        self.bring_to(ordinal, ledger)?;
+        if !self.bring_to(ordinal, ledger)? {
+            return Ok(None);
+        }
+        if ordinal < self.bank.applied {
+            return Ok(Some(self.noted.1.get(&ordinal).cloned().unwrap_or(None)));
+        }
+        if self.snapshots.is_some() {
+            let (sequence, bank) = (item.place.sequence, self.bank.clone());
+            self.responses.push(Response { sequence, bank });
+        }
         let outcome = Some(self.answers.write(item, LeafKind::App, self.last_answer()));
         self.noted.1.insert(ordinal, outcome.clone());
         if accident == Some(Fault::AppRecorded) {
             self.app_dies();
         }
-        Ok(outcome)
+        Ok(Some(outcome))
     }
 
     fn last_answer(&self) -> String {
         let Bank { applied, last, .. } = &self.bank;
         let mark = self.oddness.and_then(|oddness| oddness.mark(*applied));
+        let mark = mark.or_else(|| self.symptom());
         mark.map_or_else(|| last.clone(), |mark| format!("{last} at {mark}"))
     }
 
     fn app_dies(&mut self) {
         if self.kind == AppKind::Memory {
-            self.bank = Bank::default();
+            self.reset_app();
         }
     }
 
-    /// Replays every call up to `last` that the app has not executed.
-    fn bring_to(&mut self, last: u64, ledger: &Ledger) -> Result<(), Violation> {
-        let applied = self.bank.applied;
-        if applied == last {
-            return Ok(());
+    /// Replays every call up to `last` that the app has not executed. Returns false if that must
+    /// wait for a snapshot.
+    fn bring_to(&mut self, last: u64, ledger: &Ledger) -> Result<bool, Violation> {
+        if !self.prepare_replay(last, ledger) {
+            return Ok(false);
         }
-        let lacking = ledger.since(Sequence(1)).filter(|it| it.ordinal > applied);
+        let applied = self.bank.applied;
+        if applied >= last {
+            return Ok(true);
+        }
+        let lacking = ledger
+            .since(ledger.first_bodies())
+            .filter(|it| it.ordinal > applied);
         let certified = lacking.filter_map(|it| it.calls().map(Rc::new));
         for execution in certified.chain(self.history.iter().cloned()) {
             for item in &execution.items {
@@ -284,7 +348,8 @@ impl Executor {
         }
         Violation::unless(self.bank.applied == last, "exactly-once", || {
             format!("an app is given call {last} after {}", self.bank.applied)
-        })
+        })?;
+        Ok(true)
     }
 }
 

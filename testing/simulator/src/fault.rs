@@ -90,6 +90,25 @@ pub enum Fault {
     Tentative,
     /// Clients ask for balances without ordering. Drawn only with `context`.
     Reads,
+    /// Replicas take snapshots, prune bodies, and switch between real app versions. Drawn only with
+    /// `context`; the next six need it.
+    Snapshots,
+    /// One app, f+1 or all lose their state, and refuse restores or die in them.
+    RefusedRestore,
+    /// One process, f+1 or all end between two writes to their snapshots.
+    SnapshotCrash,
+    /// A bit of a snapshot flips. Counted as a fault of its replica.
+    CorruptSnapshot,
+    /// An app's state goes wrong, which may show only later. Counted as a fault of its replica.
+    Divergence,
+    /// A replica is down until the healing.
+    Absence,
+    /// Liars offer false snapshots, confirm any, send false chunks or none, and claim to have pruned.
+    FalseSnapshots,
+    /// Members vote to make calls void. Drawn only with `context`.
+    Voids,
+    /// Liars vote for writes and future calls, flood, and repeat old votes. It needs `voids`.
+    FalseVotes,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -100,6 +119,16 @@ static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
 });
 
 impl Fault {
+    /// These have an effect only with [`Fault::Snapshots`].
+    pub const OF_SNAPSHOTS: [Self; 6] = [
+        Self::RefusedRestore,
+        Self::SnapshotCrash,
+        Self::CorruptSnapshot,
+        Self::Divergence,
+        Self::Absence,
+        Self::FalseSnapshots,
+    ];
+
     /// The word on the command line.
     pub fn name(self) -> &'static str {
         &NAMES[self as usize]
@@ -114,7 +143,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::Reads as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::FalseVotes as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

@@ -24,6 +24,10 @@ pub struct Ledger {
     durable: usize,
     /// Whether its index drops what the agreed time has passed. A core must not depend on that.
     prunes: bool,
+    /// The last sequence without bodies, as far as that is durable.
+    bare: Sequence,
+    /// The first and the last that were appended without bodies since then.
+    followed: Option<(Sequence, Sequence)>,
 }
 
 /// An answer with its proof, as a gateway hands it out.
@@ -43,6 +47,8 @@ impl Ledger {
             checkpoints: Vec::new(),
             durable: 0,
             prunes,
+            bare: Sequence(0),
+            followed: None,
         }
     }
 
@@ -69,8 +75,46 @@ impl Ledger {
         })
     }
 
-    pub const fn make_durable(&mut self) {
+    /// Appends sequences without bodies. No earlier body can be used after that.
+    pub fn keep_bare(&mut self, certified: Certified) -> Result<(), Violation> {
+        let first = self.followed.map_or(self.last().next(), |(first, _)| first);
+        self.keep(certified)?;
+        self.followed = Some((first, self.last()));
+        Ok(())
+    }
+
+    /// Drops the durable bodies up to a sequence, and returns whether there were any.
+    pub fn prune(&mut self, upto: Sequence) -> bool {
+        let durable = self.checkpoints[..self.durable].last();
+        let upto = upto.min(durable.map_or(Sequence(0), CheckpointCertificate::sequence));
+        let drops = upto >= self.first_bodies();
+        self.bare = self.bare.max(upto);
+        drops
+    }
+
+    pub fn first_bodies(&self) -> Sequence {
+        self.followed.map_or(self.bare, |(_, last)| last).next()
+    }
+
+    /// The number of the last call up to a sequence.
+    pub fn calls_up_to(&self, sequence: Sequence) -> u64 {
+        self.log.borrow().at(sequence).map_or(0, |it| it.ordinal)
+    }
+
+    /// The last sequence that has a call.
+    pub fn last_with_call(&self) -> Sequence {
+        let calls = self.calls_up_to(self.last());
+        let mut all = (0..=self.last().0).map(Sequence);
+        all.find(|it| self.calls_up_to(*it) == calls)
+            .unwrap_or(Sequence(0))
+    }
+
+    pub fn make_durable(&mut self) {
         self.durable = self.checkpoints.len();
+        let end = self.last();
+        if let Some((_, last)) = self.followed.take().filter(|(first, _)| *first <= end) {
+            self.bare = last.min(end);
+        }
     }
 
     /// Loses what was not durable: mostly all of it, else any end.
@@ -78,10 +122,12 @@ impl Ledger {
         let lucky = random.place(self.checkpoints.len() - self.durable + 1);
         self.durable += if random.chance(300) { lucky } else { 0 };
         self.checkpoints.truncate(self.durable);
+        self.make_durable();
     }
 
     pub fn wipe(&mut self) {
         (self.checkpoints, self.durable) = (Vec::new(), 0);
+        (self.bare, self.followed) = (Sequence(0), None);
     }
 
     pub fn last(&self) -> Sequence {

@@ -1,7 +1,8 @@
 //! The whole protocol in one thread: seeded worlds in virtual time, liars, broken disks, checkers.
 //!
-//! The production core and journal run unmodified, over everything that can go wrong. A run is a
-//! function of its options, so a seed is a reproduction. `docs/internals/testing.md` tells how to use it.
+//! The production core, journal and recovery decisions run unmodified, over everything that can go
+//! wrong. A run is a function of its options, so a seed is a reproduction.
+//! `docs/internals/testing.md` tells how to use it.
 
 #![allow(
     missing_docs,
@@ -32,8 +33,10 @@ pub mod say;
 pub mod seeds;
 pub mod selection;
 pub mod signers;
+pub mod snapshots;
 pub mod tally;
 pub mod trace;
+pub mod transfer;
 pub mod world;
 
 pub use adversary::AttackKind;

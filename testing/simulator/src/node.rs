@@ -16,12 +16,13 @@ use crate::blobs::Blobs;
 use crate::check::Speaker;
 use crate::client::Call;
 use crate::disk::SimulatedDisk;
-use crate::executor::Executor;
+use crate::executor::{Executor, Versions};
 use crate::fault::Fault;
 use crate::journal::{Opened, Promise, Witnessed};
 use crate::ledger::{Ledger, Proven};
 use crate::plan::{MILLISECOND, Plan};
 use crate::random::Random;
+use crate::snapshots::Store;
 
 pub use turn::{Ended, Fuse, Sent, Turn};
 
@@ -46,6 +47,9 @@ struct Process {
     replica: Replica,
     journal: Witnessed,
     booted: u64,
+    /// Whether the ledger moves without the core.
+    is_suspended: bool,
+    has_turned: bool,
 }
 
 /// What a machine is in one configuration. It follows from the proofs beside its keys.
@@ -95,6 +99,7 @@ pub struct Backup {
     disk: SimulatedDisk,
     ledger: Ledger,
     bank: Bank,
+    versions: Versions,
     role: Role,
     journal_of: usize,
 }
@@ -178,6 +183,50 @@ impl Node {
         self.inbox = Vec::from_iter((!waiting.is_empty()).then_some(Event::Submitted(waiting)));
     }
 
+    pub fn is_suspended(&self) -> bool {
+        self.process.as_ref().is_some_and(|it| it.is_suspended)
+    }
+
+    /// Whether the core has had a turn. As in the sidecar, it is never suspended before that.
+    pub fn has_turned(&self) -> bool {
+        self.process.as_ref().is_some_and(|it| it.has_turned)
+    }
+
+    /// The core rests, and its clients ask elsewhere.
+    pub fn suspend(&mut self) {
+        if let Some(process) = &mut self.process {
+            process.is_suspended = true;
+        }
+        self.executor.change_core();
+        self.abandon();
+    }
+
+    /// The core as after a restart, on the ledger as it is now. It keeps all its votes.
+    pub fn resume(&mut self, now: u64) {
+        let Some(mut process) = self.process.take() else {
+            return;
+        };
+        self.abandon();
+        self.ledger.make_durable();
+        self.executor.start_after(&self.ledger);
+        let (ledger, records) = (self.ledger.state(), process.replica.base());
+        let (role, time) = (self.role.clone(), self.time(now, process.booted));
+        process.replica = Replica::among(
+            role.config,
+            role.members,
+            Recovered { ledger, records },
+            time,
+        );
+        (process.is_suspended, process.has_turned) = (false, false);
+        self.process = Some(process);
+    }
+
+    fn abandon(&mut self) {
+        self.inbox.clear();
+        self.submitted.clear();
+        self.reading.clear();
+    }
+
     /// Starts the process from what its disk holds.
     pub fn start(&mut self, now: u64) -> Started {
         self.disk.set_fuse(None);
@@ -195,6 +244,8 @@ impl Node {
             replica,
             journal,
             booted: now,
+            is_suspended: false,
+            has_turned: false,
         }));
         started
     }
@@ -233,9 +284,7 @@ impl Node {
     /// The process ends at once; `power` when the machine does too.
     pub fn crash(&mut self, power: bool) {
         (self.process, self.fuse) = (None, None);
-        self.inbox.clear();
-        self.submitted.clear();
-        self.reading.clear();
+        self.abandon();
         self.disk.set_fuse(None);
         if power {
             self.disk.lose_power(&mut self.random);
@@ -252,6 +301,10 @@ impl Node {
         }
         if ledger {
             self.ledger.wipe();
+            self.executor
+                .versions
+                .all_mut()
+                .for_each(|it| *it = Store::default());
         }
     }
 
@@ -263,6 +316,7 @@ impl Node {
             disk,
             ledger: self.ledger.clone(),
             bank: self.executor.bank.clone(),
+            versions: self.executor.versions.clone(),
             role: self.role.clone(),
             journal_of: self.journal_of,
         }
@@ -273,13 +327,14 @@ impl Node {
         self.disk.copy_from(&backup.disk);
         self.promise.forget();
         (self.ledger, self.executor.bank) = (backup.ledger, backup.bank);
+        self.executor.versions = backup.versions;
         (self.role, self.journal_of) = (backup.role, backup.journal_of);
         self.crash(true);
     }
 
     /// When a turn is due without any event, in virtual time.
     pub fn deadline(&self) -> Option<u64> {
-        let process = self.process.as_ref()?;
+        let process = self.process.as_ref().filter(|it| !it.is_suspended)?;
         let due = process.replica.wake();
         let fraction = u64::from(due.subsec_nanos().div_ceil(1000));
         Some(process.booted + due.as_secs() * 1_000_000 + fraction)

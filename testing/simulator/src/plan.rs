@@ -116,6 +116,25 @@ pub enum AppKind {
     Durable,
 }
 
+/// How the snapshots of equal states compare.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SnapshotBytes {
+    Equal,
+    Unequal,
+    /// The app has no `snapshotPath`, so it is switched by replay.
+    Absent,
+}
+
+/// The snapshots of a run with [`Fault::Snapshots`].
+#[derive(Debug, Clone, Copy)]
+pub struct SnapshotPlan {
+    /// Sequences between two. As in production, that is no less than the window.
+    pub interval: u64,
+    pub bytes: SnapshotBytes,
+    /// Whether responses have `Byzantine-State`.
+    pub names_state: bool,
+}
+
 /// Everything that a seed decides before the first event.
 #[derive(Debug, Clone)]
 pub struct Plan {
@@ -158,6 +177,7 @@ pub struct Plan {
     pub real_keys: bool,
     /// Whether frames are encoded and read back.
     pub encodes: bool,
+    pub snapshots: Option<SnapshotPlan>,
 }
 
 /// How often frames suffer, per mille.
@@ -184,7 +204,7 @@ impl Plan {
         let slow = faults.has(Fault::SlowApp);
         let latency = random.pick(&[1, 3, 10, 40, 40, 250]) * MILLISECOND;
         let request_timeout = random.pick(&[300, 500, 1000, 2000]) * MILLISECOND;
-        Self {
+        let plan = Self {
             options: options.clone(),
             faulty: tolerated,
             reply_quorum: usize::try_from(reply_quorum).unwrap_or(low),
@@ -209,6 +229,37 @@ impl Plan {
             payloads: random.chance(100),
             real_keys: random.chance(2),
             encodes: random.chance(30),
+            snapshots: None,
+        };
+        if faults.has(Fault::Snapshots) {
+            plan.with_snapshots()
+        } else {
+            plan
+        }
+    }
+
+    /// Short intervals, so that the few sequences of a run are pruned.
+    fn with_snapshots(self) -> Self {
+        use SnapshotBytes::{Absent, Equal, Unequal};
+        let mut random = Random::new(self.options.seed, "snapshot plan");
+        let (window, kind) = (random.pick(&[4, 4, 5]), random.below(20));
+        let (bytes, names_state) = match kind {
+            0 => (Unequal, false),
+            1 | 2 if self.changes > 0 => (Absent, false),
+            3..7 => (Unequal, true),
+            7..10 => (Equal, true),
+            _ => (Equal, false),
+        };
+        let snapshots = SnapshotPlan {
+            interval: window + random.below(2),
+            bytes,
+            names_state,
+        };
+        Self {
+            window,
+            renewal: self.renewal.min(random.pick(&[2, 4])),
+            snapshots: Some(snapshots),
+            ..self
         }
     }
 
@@ -235,13 +286,19 @@ impl Plan {
     }
 
     /// The longest time that a client waits between two requests, during chaos. Where there are
-    /// changes, the requests are spread over all of it.
+    /// changes or snapshots, the requests are spread over all of it.
     pub fn think_time(&self) -> u64 {
         let spread = 2 * self.chaos * self.clients as u64 / self.options.requests.max(1) as u64;
-        match self.changes {
-            0 => self.chaos / 20,
-            _ => spread.min(self.chaos / 2),
+        if self.is_spread() {
+            spread.min(self.chaos / 2)
+        } else {
+            self.chaos / 20
         }
+    }
+
+    /// Whether requests are spread over the whole chaos.
+    pub const fn is_spread(&self) -> bool {
+        self.changes > 0 || self.snapshots.is_some()
     }
 
     /// q.
@@ -257,12 +314,7 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     if Random::new(options.seed, "context").chance(500) {
         faults = faults.with(Fault::Context);
     }
-    let drawn = Faults::ALL
-        .without(Fault::Context)
-        .without(Fault::Tentative)
-        .without(Fault::Reads)
-        .without(Fault::Signatures);
-    for fault in drawn.iter() {
+    for fault in Faults::ALL.iter().take_while(|it| *it < Fault::Context) {
         let per_mille = match fault {
             Fault::Liar => 600,
             Fault::Blackout | Fault::Twin | Fault::Ahead | Fault::DaysPass => 150,
@@ -303,6 +355,23 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     }
     for fault in options.forced.iter() {
         chosen = chosen.with(fault);
+    }
+    with_recovery(options, chosen)
+}
+
+/// Adds the faults of recovery, from a stream of their own.
+fn with_recovery(options: &Options, mut chosen: Faults) -> Faults {
+    let mut random = Random::new(options.seed, "recovery");
+    let features = [
+        (Fault::Snapshots, Fault::Context, 700),
+        (Fault::Voids, Fault::Context, 200),
+    ];
+    let faults = Fault::OF_SNAPSHOTS.map(|it| (it, Fault::Snapshots, 500));
+    let votes = [(Fault::FalseVotes, Fault::Voids, 800)];
+    for (fault, needed, per_mille) in features.into_iter().chain(faults).chain(votes) {
+        if random.chance(per_mille) && chosen.has(needed) && options.allowed.has(fault) {
+            chosen = chosen.with(fault);
+        }
     }
     chosen
 }

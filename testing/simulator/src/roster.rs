@@ -36,7 +36,7 @@ pub enum Edit {
     Grow,
     Shrink,
     Http,
-    Pause,
+    Pause(Handover),
 }
 
 /// The first slot and the first key that nothing has used yet.
@@ -90,7 +90,9 @@ impl Roster {
                 let signs = self.configuration.http().client_signatures;
                 return self.changed(Change::Http(http(2 + unused.key(), signs)));
             }
-            Edit::Pause => return self.changed(Change::Pause(switch(unused.key(), random))),
+            Edit::Pause(handover) => {
+                return self.changed(Change::Pause(switch(unused.key(), handover, random)));
+            }
             Edit::Replace(number) => {
                 (next.slots[number], next.keys[number]) = (unused.slot(), unused.key());
                 seats[number].incarnation += 1;
@@ -134,11 +136,12 @@ impl Unused {
     }
 }
 
-fn switch(number: usize, random: &mut Random) -> Switch {
+fn switch(number: usize, handover: Handover, random: &mut Random) -> Switch {
     Switch {
         version: format!("v{number}"),
-        handover: Handover::Replay,
-        max_pause_ms: random.pick(&[300, 600, 2000]),
+        handover,
+        max_pause_ms: random.pick(&[300, 600, 2000])
+            * if handover == Handover::Snapshot { 3 } else { 1 },
     }
 }
 

@@ -46,6 +46,17 @@ const AROUND_READS: [&str; 5] = [
     "read ordered: timeout",
 ];
 
+/// What must occur in runs with snapshots.
+pub const AROUND_SNAPSHOTS: [&str; 7] = [
+    "pruned",
+    "followed without bodies",
+    "snapshot fetched",
+    "snapshot restored",
+    "restore failed",
+    "outvoted",
+    "batch passed over",
+];
+
 /// The share of runs in which everything must occur, in per cent, and how many runs it takes to
 /// judge that.
 const LEAST_PER_CENT: u64 = 1;
@@ -104,7 +115,14 @@ impl Tally {
         if self.runs < LEAST_RUNS || self.narrowed {
             return Vec::new();
         }
-        let faults = Faults::ALL.iter().map(Fault::name);
+        let general = Faults::ALL
+            .iter()
+            .filter(|it| !Fault::OF_SNAPSHOTS.contains(it));
+        let faults = general.map(Fault::name);
+        // Too close to the limit for random seeds to judge; `tests/seeds.rs` shows that it strikes.
+        let frequent = Fault::OF_SNAPSHOTS
+            .into_iter()
+            .filter(|it| *it != Fault::CorruptSnapshot);
         let rejections = Rejection::VARIANTS.iter().map(<&str>::from);
         let all = faults.chain(MESSAGES).chain(ANSWERS).chain(rejections);
         let runs = |name: &str| self.runs_with.get(name).copied().unwrap_or(0);
@@ -120,6 +138,17 @@ impl Tally {
                 AROUND_READS
                     .into_iter()
                     .filter(|it| rare(it, runs(Fault::Reads.name()))),
+            )
+            .chain(
+                AROUND_SNAPSHOTS
+                    .into_iter()
+                    .chain(frequent.map(Fault::name))
+                    .filter(|it| rare(it, runs(Fault::Snapshots.name()))),
+            )
+            .chain(
+                ["call voided"]
+                    .into_iter()
+                    .filter(|it| rare(it, runs(Fault::Voids.name()))),
             )
             .map(|name| (name.to_owned(), runs(name)))
             .collect()

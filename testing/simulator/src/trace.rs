@@ -7,9 +7,12 @@ use byzantine_consensus::{
     Ask, Batch, Content, Digest, Evidence, Frame, Give, Notice, RequestId, Resolution, Status,
     Submitted, ViewChange, Vote, request_id,
 };
+use byzantine_recovery::Snapshot as _;
 
 use crate::random::QuickMap;
 use crate::say::say;
+use crate::snapshots::Image;
+use crate::transfer::Message;
 
 /// The record of one run.
 #[derive(Debug, Default)]
@@ -111,6 +114,22 @@ pub fn describe(frame: &Frame) -> String {
         Frame::State(_) | Frame::Blob(_) => String::new(),
     };
     format!("{}({said})", frame.kind())
+}
+
+/// A message of state transfer in one line.
+pub fn describe_transfer(message: &Message) -> String {
+    match message {
+        Message::Entries(it) => format!("{} bare entries from s{}", it.entries.len(), it.first),
+        Message::Offers(all) => {
+            let show = |it: &Image| format!("s{} {}", it.sequence(), short(it.digest()));
+            format!("Offers({})", list(all, show))
+        }
+        Message::AskChunk(snapshot, index) => format!("AskChunk({} {index})", short(*snapshot)),
+        Message::Chunk(snapshot, index, is_right) => {
+            format!("Chunk({} {index} {is_right})", short(*snapshot))
+        }
+        other => format!("{other:?}"),
+    }
 }
 
 fn given(give: &Give) -> String {

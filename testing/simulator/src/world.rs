@@ -11,12 +11,16 @@ mod happening;
 mod lie;
 mod links;
 mod reading;
+mod recovering;
+mod switching;
+mod transferring;
 mod transition;
+mod voting;
 mod watch;
 mod witness;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -39,12 +43,16 @@ use crate::plan::{MILLISECOND, Options, Plan, SECOND};
 use crate::random::Random;
 use crate::roster::{MOST_JOINING, Roster, http};
 use crate::trace::Trace;
+use crate::transfer::Transfer;
 use administer::Administration;
 use happening::{Happening, Queue};
 use links::{Link, SILENCE};
+use switching::{Attempt, Switches};
 use transition::Stage;
+use voting::Voting;
 
 pub use administer::CHANGES;
+pub use recovering::COPIED;
 pub use transition::CUTS;
 
 /// The most events of one run: far more than any that ends.
@@ -122,6 +130,13 @@ struct Place {
     approves: Option<usize>,
     /// Whether it has fetched the proof that ends its configuration.
     has_proof: bool,
+    /// Whether it stays down until the healing.
+    is_away: bool,
+    transfer: Option<Transfer>,
+    /// What its process has made of the new version in this pause.
+    attempt: Option<Attempt>,
+    /// Since when it waits for a snapshot that its correct peers cannot give it.
+    helpless_since: Option<u64>,
 }
 
 struct World {
@@ -165,6 +180,10 @@ struct World {
     injected: usize,
     /// The last read that a liar's gateway proved.
     last_read: Option<ProvedRead>,
+    /// Machines that are impaired only until their app has recovered, or their trial has ended.
+    excused: BTreeSet<usize>,
+    switches: Switches,
+    voting: Option<Voting>,
 }
 
 impl World {
@@ -208,6 +227,9 @@ impl World {
             ahead: false,
             injected: 0,
             last_read: None,
+            excused: BTreeSet::new(),
+            switches: Switches::default(),
+            voting: Voting::of(&plan),
             witnesses: BTreeMap::new(),
             misjudged: None,
             places: Vec::new(),
@@ -229,7 +251,7 @@ impl World {
 
     fn new_node(&self, machine: usize) -> Node {
         let ledger = Ledger::new(Rc::clone(&self.log), machine % 2 == 1);
-        let mut executor = Executor::new(self.plan.app, Rc::clone(&self.answers));
+        let mut executor = Executor::new(&self.plan, machine, Rc::clone(&self.answers));
         executor.scope = Scope::of(&self.plan, machine);
         let machine = replica_id(machine);
         let role = self.stages[0].role(machine, &self.notary);
@@ -278,15 +300,19 @@ impl World {
         }
         self.links_change(0);
         for client in 0..self.plan.clients {
-            let within = match self.plan.changes {
-                0 => 100 * MILLISECOND,
-                _ => self.plan.think_time(),
+            let within = if self.plan.is_spread() {
+                self.plan.think_time()
+            } else {
+                100 * MILLISECOND
             };
             let at = self.random.below(within);
             self.at(at, Happening::Invoke(client));
         }
         self.at(self.plan.disturbance / 4, Happening::Disturb);
         self.at(self.plan.chaos, Happening::Heal);
+        if self.plan.snapshots.is_some() || self.voting.is_some() {
+            self.at(0, Happening::Tick);
+        }
         Ok(())
     }
 
@@ -314,6 +340,8 @@ impl World {
             Happening::Disturb => self.disturb(),
             Happening::Administer => self.administer()?,
             Happening::Heal => self.heal()?,
+            Happening::Tick => self.tick()?,
+            Happening::Transfer(parcel) => self.receive(*parcel)?,
         }
         Ok(())
     }
@@ -378,7 +406,12 @@ impl World {
     fn start(&mut self, slot: usize) -> Result<(), Violation> {
         let healing = self.healed_at.is_some();
         let place = &self.places[slot];
-        if place.node.is_up() || (healing && place.remains) || self.admin.keeps_down(slot) {
+        let stays_down = if healing {
+            place.remains
+        } else {
+            place.is_away
+        };
+        if place.node.is_up() || stays_down || self.admin.keeps_down(slot) {
             return Ok(());
         }
         self.complete_transition(slot)?;
@@ -404,6 +437,7 @@ impl World {
             Started::Abstaining(lost) => self.note_abstaining(slot, lost)?,
             Started::Broken(how) => return Err(Violation::new("journal", how)),
         }
+        self.begin_transfer(slot);
         self.wake_at(slot, self.now);
         if std::mem::take(&mut self.places[slot].doomed) {
             self.kill_soon(slot);
@@ -436,6 +470,7 @@ impl World {
             return;
         }
         place.node.crash(power);
+        place.helpless_since = None;
         (place.running, place.accident, self.wakes[slot]) = (false, None, NEVER);
         let (id, how) = (
             place.node.id(),
@@ -467,6 +502,10 @@ impl Place {
             links: BTreeMap::new(),
             approves: None,
             has_proof: false,
+            is_away: false,
+            transfer: None,
+            attempt: None,
+            helpless_since: None,
         }
     }
 }

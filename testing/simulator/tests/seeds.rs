@@ -1,9 +1,11 @@
 //! Bugs that were found once stay found; and a seed says everything.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use byzantine_simulator::AttackKind;
+use byzantine_simulator::fault::Faults;
 use byzantine_simulator::plan::Options;
 use byzantine_simulator::seeds::read;
 use byzantine_simulator::world::run;
@@ -79,4 +81,37 @@ fn unordered_reads_are_linearizable_under_attack() {
         ordered += count("read ordered: unmatched");
     }
     assert!(served > 50 && ordered > 0, "{served} and {ordered}");
+}
+
+#[test]
+fn replicas_prune_transfer_state_and_void_calls() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..12 {
+        let options = Options {
+            forced: Faults::parse("context,snapshots,absence,voids").unwrap(),
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        seen.extend(report.counts.into_keys());
+    }
+    for event in ["pruned", "snapshot fetched", "call voided"] {
+        assert!(seen.contains(event), "no run had: {event}");
+    }
+}
+
+#[test]
+fn a_replica_recovers_from_a_corrupt_snapshot() {
+    let faults = Faults::parse("context,snapshots,corrupt-snapshot").unwrap();
+    let strikes = |seed: &u64| {
+        let options = Options {
+            allowed: faults,
+            forced: faults,
+            ..Options::swarm(*seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        report.counts.contains_key("corrupt-snapshot")
+    };
+    assert!((0..8).filter(strikes).count() > 0);
 }

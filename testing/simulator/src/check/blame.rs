@@ -27,11 +27,12 @@ impl Checks {
         Ok(())
     }
 
-    /// Unless apps are odd, a correct replica's RESULT names the certified leaves. Sidecars blame
-    /// a member whose RESULT does not.
+    /// Unless its app is odd or has diverged, a correct replica's RESULT names the certified leaves.
+    /// Sidecars blame a member whose RESULT does not.
     pub fn outvotes_nobody(&self, settled: &Settled) -> Result<(), Violation> {
         let sequence = settled.sequence;
         let results = self.results.get(&sequence).into_iter().flatten();
+        let results = results.filter(|(by, _)| !self.recovery.excused.contains(&(**by, sequence)));
         for (by, leaves) in results.filter(|(by, _)| !self.odd_apps && self.is_correct(**by)) {
             let right = leaves.iter().zip(&settled.answers).all(|(leaf, it)| {
                 leaf.is_none_or(|leaf| leaf == it.answer.leaf_hash()) || is_verdict(&it.answer)

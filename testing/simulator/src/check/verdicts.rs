@@ -59,7 +59,7 @@ impl Checks {
 }
 
 /// Whether an answer is a certified 502.
-pub(super) fn is_verdict(answer: &Answer) -> bool {
+pub fn is_verdict(answer: &Answer) -> bool {
     let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&answer.leaf));
     leaf.is_ok_and(|it| it.kind == LeafKind::Verdict)
 }

@@ -13,8 +13,8 @@ use crate::fault::Faults;
 use crate::plan::Options;
 use crate::say::say;
 use crate::selection::allowed;
-use crate::tally::Tally;
-use crate::world::{CHANGES, CUTS};
+use crate::tally::{AROUND_SNAPSHOTS, Tally};
+use crate::world::{CHANGES, COPIED, CUTS};
 
 /// Arguments of `sim swarm`.
 #[derive(Debug, Args)]
@@ -151,6 +151,10 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         tally.slowest_ms
     );
     let told = ["reconfigured"].into_iter().chain(CHANGES).chain(CUTS);
+    let told =
+        told.chain(["snapshots"])
+            .chain(AROUND_SNAPSHOTS)
+            .chain([COPIED, "voids", "call voided"]);
     let told = told.filter_map(|name| Some(format!("{name} {}", tally.runs_with.get(name)?)));
     say!("runs with: {}", told.collect::<Vec<_>>().join(", "));
     tell_failures(tally);

@@ -17,14 +17,20 @@ impl Answers {
 }
 
 impl Executor {
-    /// Ends the reads for which no waiting batch brings the app further.
-    pub fn run_reads(&mut self) -> Vec<Event> {
-        let (bank, answers, idle) = (&self.bank, &self.answers, self.queue.is_empty());
+    /// Ends the reads for which no waiting batch brings the app further. Only the service's version
+    /// `serves` any.
+    pub fn run_reads(&mut self, serves: bool) -> Vec<Event> {
+        let is_ready = serves && self.is_usable();
+        let (bank, answers, idle) = (
+            &self.bank,
+            &self.answers,
+            self.queue.is_empty() || self.rebuild.is_waiting,
+        );
         let due = self
             .reads
             .extract_if(.., |it| idle || it.calls <= bank.applied);
         let run = |it: ReadCall| {
-            let exact = it.calls == bank.applied;
+            let exact = is_ready && it.calls == bank.applied;
             Event::WasRead(
                 it.ticket,
                 exact.then(|| answers.read(bank, it.place, &it.request)),

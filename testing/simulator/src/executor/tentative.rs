@@ -77,7 +77,7 @@ impl Executor {
     /// outcomes that were held.
     pub fn run_tentatively(&mut self, execution: Execution) -> bool {
         let first = execution.items.iter().find_map(ordinal);
-        if first != Some(self.bank.applied + 1) {
+        if first != Some(self.bank.applied + 1) || !self.is_usable() || self.bank.taint != 0 {
             return false;
         }
         let (before, mut outcomes) = (self.bank.clone(), Vec::new());
@@ -115,7 +115,7 @@ impl Executor {
     }
 }
 
-const fn ordinal(item: &ExecutionItem) -> Option<u64> {
+pub(super) const fn ordinal(item: &ExecutionItem) -> Option<u64> {
     match item.judgement {
         Judgement::Call(ordinal) => Some(ordinal),
         _ => None,

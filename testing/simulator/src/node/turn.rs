@@ -31,6 +31,8 @@ pub struct Turn {
     pub replies: Vec<Reply>,
     /// The unordered reads that ended, by the number of their call.
     pub reads: Vec<(usize, ReadEnd)>,
+    /// The peers that asked for pruned entries.
+    pub too_late: Vec<ReplicaId>,
     pub ended: Option<Ended>,
 }
 
@@ -60,9 +62,10 @@ pub enum Fuse {
 impl Node {
     /// Gives the core all that came. `turn` is empty before.
     pub fn turn(&mut self, now: u64, turn: &mut Turn) {
-        let Some(mut process) = self.process.take() else {
+        let Some(mut process) = self.process.take_if(|it| !it.is_suspended) else {
             return;
         };
+        process.has_turned = true;
         let mut events = std::mem::take(&mut self.inbox);
         // Not at once, so that a journal begins anew in every kind of turn.
         if self.ledger.last() >= self.renewed + self.renewal && self.random.chance(200) {
@@ -92,9 +95,16 @@ impl World for Surroundings<'_> {
         Ok(self.node.ledger.find(key, id))
     }
 
-    fn entries(&mut self, _: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped> {
+    fn entries(&mut self, to: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped> {
         self.call()?;
-        let fitting = self.node.random.pick(&[1, 3, WINDOW, WINDOW]);
+        let bodies = self.node.ledger.first_bodies();
+        if bodies > Sequence(1) && first < bodies {
+            self.turn.too_late.push(to);
+            return Ok(None);
+        }
+        // As in production, a snapshot interval is no shorter than the way to the next certificate.
+        let most = self.node.executor.snapshot_interval().unwrap_or(WINDOW);
+        let fitting = self.node.random.pick(&[1, 3, most, most]);
         Ok(self.node.ledger.entries(first, fitting))
     }
 

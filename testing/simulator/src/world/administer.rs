@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_consensus::{Event, Sequence};
-use byzantine_proof::Change;
+use byzantine_proof::{Change, Handover, Switch};
 
 use super::{Happening, NEVER, Place, World, replica_id};
 use crate::adversary::AttackKind;
 use crate::check::Violation;
-use crate::plan::{MILLISECOND, Plan, SECOND};
+use crate::plan::{MILLISECOND, Plan, SECOND, SnapshotBytes};
 use crate::random::Random;
 use crate::roster::{Edit, Roster, Unused};
 
@@ -183,11 +183,30 @@ impl World {
             withdrawn_at: if withdrawn { self.now + lasts } else { NEVER },
             catch_up: Sequence(self.log.borrow().sequences().len() as u64),
         });
+        if let Some(switch) = self
+            .proposed_switch()
+            .filter(|_| self.plan.snapshots.is_some())
+        {
+            self.plan_switch(&switch);
+        }
         while self.places.len() < self.admin.unused.slot {
             self.add_machine()?;
         }
         self.links_change(0);
         Ok(())
+    }
+
+    /// The switch for which a pause is proposed.
+    pub(super) fn proposed_switch(&self) -> Option<Switch> {
+        let next = &self.admin.successors[self.admin.campaign.as_ref()?.successor];
+        next.roster.configuration.switch().cloned()
+    }
+
+    /// The administrators withdraw their proposal at their next round.
+    pub(super) const fn withdraw(&mut self) {
+        if let Some(campaign) = &mut self.admin.campaign {
+            campaign.withdrawn_at = self.now;
+        }
     }
 
     /// A group that has grown mostly shrinks again, and a broken member is often the one replaced.
@@ -209,13 +228,17 @@ impl World {
             0 | 3 if self.plan.options.members == 1 => 1,
             kind => kind,
         };
+        let handover = match self.plan.snapshots.map(|it| it.bytes) {
+            None | Some(SnapshotBytes::Absent) => Handover::Replay,
+            Some(_) => Handover::Snapshot,
+        };
         let edits = [
             Edit::Replace(replaced),
             Edit::RotateKeys,
             Edit::Grow,
             Edit::Shrink,
             Edit::Http,
-            Edit::Pause,
+            Edit::Pause(handover),
         ];
         (edits[kind], CHANGES[kind])
     }
@@ -245,7 +268,7 @@ impl World {
         (admin.campaign, admin.may_withdraw) = (None, true);
         admin.successors.clear();
         admin.loading.clear();
-        if roster.configuration.switch().is_some() {
+        if roster.configuration.switch().is_some() && self.plan.snapshots.is_none() {
             admin.offer(roster.changed(Change::Resume(None)), "resumed");
             admin.offer(roster.changed(Change::Abort), "aborted");
         }
@@ -295,6 +318,8 @@ impl World {
             let node = &self.places[*joining].node;
             node.configuration() + 1 == self.stages.len() && node.ledger.last() >= campaign.catch_up
         });
+        let ready =
+            ready && (next.configuration.switch().is_none() || self.switches.allows_pause());
         let goes_on = self.places[slot].approves == Some(campaign.successor);
         (campaign.given_at[slot] <= self.now && (ready || goes_on)).then_some(campaign.successor)
     }
@@ -307,8 +332,30 @@ impl World {
             let takes = random.pick(&[0, longest / 4, longest * 3 / 4, longest]);
             (now + takes, now + longest)
         });
+        if self.plan.snapshots.is_some() {
+            let change = self.end_of_pause(slot, given_up_at <= now)?;
+            return Some(self.successor_with(change));
+        }
         let loaded = (loaded_at <= now).then_some(RESUME);
         (given_up_at <= now).then_some(ABORT).or(loaded)
+    }
+
+    /// The place of the successor that ends the pause in this way.
+    fn successor_with(&mut self, change: Change) -> usize {
+        let name = if change == Change::Abort {
+            "aborted"
+        } else {
+            "resumed"
+        };
+        let (next, admin) = (self.newest().roster.changed(change), &mut self.admin);
+        let known = admin
+            .successors
+            .iter()
+            .position(|it| it.roster.configuration == next.configuration);
+        known.unwrap_or_else(|| {
+            admin.offer(next, name);
+            admin.successors.len() - 1
+        })
     }
 
     /// Whether a member holds a successor that names a machine, and so lets it fetch the ledger.

@@ -21,6 +21,7 @@ impl World {
             self.answer(slot, reply, delay);
         }
         self.end_reads(slot, turn, delay);
+        self.tell_pruned(slot, &turn.too_late);
         let speak = if self.lies(slot) {
             Self::speak_falsely
         } else {
@@ -112,7 +113,14 @@ impl World {
     }
 
     pub(super) fn run_app(&mut self, slot: usize) -> Result<(), Violation> {
-        for outcome in self.places[slot].node.executor.run_reads() {
+        self.run_batch(slot)?;
+        self.after_recovery_step(slot)
+    }
+
+    fn run_batch(&mut self, slot: usize) -> Result<(), Violation> {
+        self.pass_over(slot);
+        let serves = self.plan.snapshots.is_none() || self.serves(slot);
+        for outcome in self.places[slot].node.executor.run_reads(serves) {
             self.input(slot, outcome);
         }
         let place = &mut self.places[slot];
@@ -135,6 +143,10 @@ impl World {
             .node
             .executor
             .run(&place.node.ledger, place.accident.take())?;
+        let Some(ran) = ran else {
+            self.start_app(slot);
+            return Ok(());
+        };
         let (id, sequence, calls) = (place.node.id(), ran.sequence, ran.calls.len());
         self.trace.line(self.now, || {
             format!("r{id} ran s{sequence} ({calls} calls)")

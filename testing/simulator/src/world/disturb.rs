@@ -15,7 +15,7 @@ use crate::random::Random;
 pub(super) const DAY: i64 = 86_400_000;
 
 /// Faults that strike at a moment, rather than frame by frame.
-const STRIKING: [Fault; 23] = [
+const STRIKING: [Fault; 28] = [
     Fault::Call,
     Fault::LostSync,
     Fault::PowerThenKill,
@@ -39,15 +39,21 @@ const STRIKING: [Fault; 23] = [
     Fault::Twin,
     Fault::Sieve,
     Fault::DaysPass,
+    Fault::RefusedRestore,
+    Fault::SnapshotCrash,
+    Fault::CorruptSnapshot,
+    Fault::Divergence,
+    Fault::Absence,
 ];
 
 /// Faults that are there all the time.
-const FROM_THE_START: [Fault; 5] = [
+const FROM_THE_START: [Fault; 6] = [
     Fault::Reorder,
     Fault::SlowApp,
     Fault::Liar,
     Fault::Mutation,
     Fault::KeyReuse,
+    Fault::Snapshots,
 ];
 
 impl World {
@@ -100,6 +106,7 @@ impl World {
                     .contains(&self.places[*slot].node.machine)
             })
             .filter(|slot| !self.plan.liars.contains(slot) && !self.admin.keeps_down(*slot))
+            .filter(|slot| !self.excused.contains(slot))
             .collect();
         let spare = self.checks.impaired.len() < self.plan.faulty;
         if spare && (impaired.is_empty() || self.random.chance(300)) {
@@ -145,6 +152,20 @@ impl World {
         self.strike(fault);
     }
 
+    /// Damage needs room among the f, which a disturbance seldom finds. So each tick tries too.
+    pub(super) fn damage_now_and_then(&mut self) {
+        let fault = self
+            .random
+            .pick(&[Fault::CorruptSnapshot, Fault::Divergence]);
+        let is_possible = self.healed_at.is_none()
+            && self.plan.faults.has(fault)
+            && self.checks.impaired.len() < self.plan.faulty
+            && self.checks.most_pruned.0 > 0;
+        if is_possible && self.random.chance(100) {
+            self.strike(fault);
+        }
+    }
+
     fn strike(&mut self, fault: Fault) {
         let slot = self.random.place(self.places.len());
         self.trace
@@ -155,6 +176,11 @@ impl World {
             }
             Fault::Partition | Fault::OneWay | Fault::Twin | Fault::Sieve => {
                 self.break_network(fault, slot);
+            }
+            _ if Fault::OF_SNAPSHOTS.contains(&fault) => {
+                if self.plan.snapshots.is_none() || !self.break_recovery(fault, slot) {
+                    return;
+                }
             }
             Fault::Blackout => (0..self.places.len()).for_each(|slot| self.crash(slot, true)),
             Fault::DaysPass => {
@@ -245,6 +271,7 @@ impl World {
 
     fn break_disk(&mut self, fault: Fault) {
         let Some(slot) = self.victim() else { return };
+        self.checks.gave_up_history(slot);
         let broken = match fault {
             Fault::Rollback => self.roll_back(slot),
             Fault::BlankDisk => {
@@ -307,6 +334,13 @@ impl World {
             (place.accident, place.node.fuse, place.doomed) = (None, None, false);
             place.node.skew = self.days + place.skew;
             place.node.disk.set_fuse(None);
+            place.node.executor.failures.clear();
+            place
+                .node
+                .executor
+                .versions
+                .all_mut()
+                .for_each(|it| it.fuse = None);
             self.start(slot)?;
             self.plan_wake(slot);
         }

@@ -90,6 +90,7 @@ impl World {
             && (self.stages.len() == 1 || first.certified.0 > self.newest().chain.start())
             && standings.iter().all(|at| rests(at) && alike(at))
             && self.abstainers_follow(alike)
+            && self.whole().into_iter().all(|slot| self.is_recovered(slot))
     }
 
     /// A replica that abstains takes no part, and yet must be where the others are.
@@ -159,6 +160,7 @@ impl World {
             (at.changing, "?"),
             (at.sits_out, " sits out"),
             (at.abstention.is_some(), " abstains"),
+            (!self.is_recovered(slot), " recovers"),
             (!self.is_correct(slot), " (faulty)"),
         ];
         let flags: String = flags.iter().filter(|it| it.0).map(|it| it.1).collect();

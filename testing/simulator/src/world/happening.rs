@@ -7,6 +7,7 @@ use std::rc::Rc;
 use byzantine_consensus::Frame;
 
 use crate::client::{ReadReply, Reply};
+use crate::transfer::Message;
 
 #[derive(Debug)]
 pub(super) enum Happening {
@@ -23,6 +24,17 @@ pub(super) enum Happening {
     Disturb,
     Administer,
     Heal,
+    Tick,
+    Transfer(Box<Parcel>),
+}
+
+/// A message of state transfer on its way.
+#[derive(Debug)]
+pub(super) struct Parcel {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) configuration: usize,
+    pub(super) message: Message,
 }
 
 /// A frame on its way from one place to another.
@@ -51,6 +63,8 @@ impl Happening {
             Self::Disturb => [10, 0],
             Self::Heal => [11, 0],
             Self::Administer => [12, 0],
+            Self::Tick => [13, 0],
+            Self::Transfer(it) => [14, it.from * 64 + it.to],
             Self::ReadReply(reply) => [20, reply.call],
         }
     }

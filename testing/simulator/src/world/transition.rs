@@ -146,7 +146,7 @@ impl World {
 
     /// A RECONFIGURE is certified. The first proof of it is signed anew with real keys and extends
     /// the real chain, so Ed25519 runs once for a reconfiguration, and not once for each replica.
-    fn ends(&mut self, number: usize, ending: &Ending) -> Result<(), Violation> {
+    pub(super) fn ends(&mut self, number: usize, ending: &Ending) -> Result<(), Violation> {
         if let Some(step) = self.newest().chain.steps().get(number) {
             let first = (step.sequence(), step.proof().text());
             let same = first == (ending.sequence().0, &ending.text);
@@ -192,7 +192,7 @@ impl World {
     }
 
     /// Rule 39, write by write. The process may end before any of them.
-    fn leave(&mut self, slot: usize) -> Result<(), Violation> {
+    pub(super) fn leave(&mut self, slot: usize) -> Result<(), Violation> {
         let (faults, random) = (self.plan.faults, &mut self.admin.random);
         let crashes = [Fault::Kill, Fault::Power, Fault::Call].map(|it| faults.has(it));
         let cut = crashes.contains(&true) && self.healed_at.is_none() && random.chance(200);

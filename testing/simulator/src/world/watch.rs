@@ -107,7 +107,9 @@ impl World {
             Notice::Dropped(id, Dropped::Gone) => self.is_long_over(slot, *id),
             Notice::Proposed(sequence, _) => self.proposes_news(slot, *sequence, turn),
             Notice::VotesAgain(_) => {
-                self.checks.impaired.remove(&place.node.machine);
+                if !self.excused.contains(&slot) {
+                    self.checks.impaired.remove(&place.node.machine);
+                }
                 Ok(())
             }
             _ => self.checks.noticed(place.node.speaker(), notice),
