@@ -6,6 +6,7 @@ mod full_disk;
 mod opening;
 mod report;
 mod server;
+mod voids;
 mod waiting;
 
 use std::sync::Arc;

@@ -49,7 +49,7 @@ use std::time::Duration;
 
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome, Sequence};
-use byzantine_proof::{RequestBase, ResponseLeaf};
+use byzantine_proof::{Chain, RequestBase, ResponseLeaf};
 use tokio::sync::watch;
 
 use crate::config::{App, Behavior, ReplayCheck, StateKind};
@@ -61,6 +61,7 @@ use crate::storage::blobs::BlobStore;
 use crate::storage::disk_space::{RoomWatch, is_full, when_it_fits};
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{IDLE_RECORD, REPLAY_MISMATCH};
+use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
 
@@ -77,7 +78,7 @@ pub(crate) use listening::listening_in_pod;
 use outcome_log::OutcomeLog;
 use reads::ReadQueue;
 use recovery::Recovery;
-use replay::{MAX_ATTEMPTS, Replayer};
+use replay::{MAX_ATTEMPTS, Replayer, Voids};
 use replay_check::ReplayChecker;
 use skipped_calls::SkippedCalls;
 use snapshot_schedule::SnapshotSchedule;
@@ -257,6 +258,17 @@ impl Executor {
         self
     }
 
+    /// Lets the executor count the votes for void calls, and publish its own stance.
+    #[must_use]
+    pub(crate) fn voiding(
+        mut self,
+        chain: watch::Receiver<Chain>,
+        view: watch::Sender<VoidView>,
+    ) -> Self {
+        self.recovery.follow_votes(Voids::new(chain, view));
+        self
+    }
+
     /// Overrides what a replayed write with another response leads to.
     #[must_use]
     pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
@@ -328,6 +340,7 @@ impl Executor {
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
                     self.recovery.check_app(&mut self.app).await;
+                    self.recovery.publish_stance(&self.app).await;
                     self.snapshots.while_idle(&mut self.recovery, &mut self.app).await;
                     self.do_duty().await;
                 }
@@ -343,6 +356,7 @@ impl Executor {
             return Ok(true);
         }
         let sequence = execution.sequence;
+        self.recovery.count_votes(&mut self.app, &execution).await;
         self.snapshots
             .before(&execution, &mut self.recovery, &mut self.app)
             .await;

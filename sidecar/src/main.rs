@@ -23,7 +23,8 @@ struct Command {
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    if let Some(code) = program::run_volume_tool().or_else(copy::run_if_asked) {
+    let tool = program::run_volume_tool().or_else(program::run_void_tool);
+    if let Some(code) = tool.or_else(copy::run_if_asked) {
         return code;
     }
     let command = Command::parse();

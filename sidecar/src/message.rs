@@ -8,3 +8,4 @@ pub mod request;
 pub mod response;
 pub(crate) mod rules;
 pub(crate) mod signature_cache;
+pub mod void_vote;

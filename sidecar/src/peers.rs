@@ -13,6 +13,7 @@ mod identity;
 mod lane;
 mod pinning;
 mod proofs;
+mod releases;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,9 +33,11 @@ use crate::storage::blobs::BlobStore;
 use accept::{Inbound, Inbounds};
 use identity::Identity;
 use lane::Lane;
+use releases::Release;
 
 pub(crate) use bodies::BodyLinks;
 pub(crate) use proofs::fetch_proofs;
+pub(crate) use releases::Releases;
 
 /// The numbers of guests start here, above those of all members.
 const FIRST_GUEST: u8 = 128;
@@ -197,7 +200,12 @@ impl Peers {
 
     /// Rule 54: whether the link to a replica is up, and it runs a release that cannot reconfigure.
     pub(crate) fn is_released(&self, replica: ReplicaId) -> bool {
-        self.lane(replica).is_some_and(Lane::is_released)
+        self.lane(replica).and_then(Lane::release) == Some(Release::Unnamed)
+    }
+
+    /// The releases of the other members, and of the guests that are admitted now.
+    pub(crate) fn releases(&self) -> Releases {
+        Releases(self.lanes.clone().into_iter().collect())
     }
 
     /// The connections for large bodies, if the service streams any.

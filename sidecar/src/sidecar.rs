@@ -13,9 +13,11 @@ mod state_roots;
 mod successor;
 mod switching;
 mod term;
+mod void_tool;
 mod volume_tool;
 mod volumes;
 mod vote_recovery;
+mod voting;
 
 use std::fs::File;
 use std::future::Future;
@@ -58,6 +60,7 @@ use crate::storage::scrub;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{self, Versions};
 use crate::submission::reads::{AppRead, READ_QUEUE};
+use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, OutcomeSender};
 use crate::telemetry::Telemetry;
 use crate::telemetry::status::{AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint};
@@ -215,6 +218,7 @@ struct Shared {
     verdict: watch::Sender<Option<Configuration>>,
     approvals: watch::Sender<Approvals>,
     version: watch::Sender<AppVersionStatus>,
+    voids: watch::Sender<VoidView>,
 }
 
 /// A sidecar at work.
@@ -296,6 +300,7 @@ impl Foundation {
             verdict: watch::Sender::default(),
             approvals: watch::Sender::default(),
             version: watch::Sender::default(),
+            voids: watch::Sender::default(),
         };
         let port = ExecutorPort {
             executions: to_run,
@@ -309,12 +314,12 @@ impl Foundation {
             .executor(port, inputs, health, Arc::clone(&shared.interposer))
             .following(Arc::clone(&self.rules))
             .with_switching(switching)
+            .voiding(shared.chain.subscribe(), shared.voids.clone())
             .with_tentative(self.tentative(&shared))
             .reading(to_read)
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
-            .with_restart_points(self.restart_points(&self.stores)?)
-            .checking_replays(self.config.replay);
+            .with_restart_points(self.restart_points(&self.stores)?);
         let inheritance = Inheritance {
             outcomes,
             stop,
@@ -401,6 +406,7 @@ impl Foundation {
             interposer,
             observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
         })
+        .checking_replays(self.config.replay)
     }
 
     fn gateway(&self, parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Gateway {

@@ -18,3 +18,5 @@ pub mod replay_settings;
 pub(crate) mod scrub;
 pub mod snapshots;
 pub(crate) mod versions;
+pub mod void_approval;
+pub(crate) mod void_log;

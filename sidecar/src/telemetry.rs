@@ -12,6 +12,7 @@ mod metrics;
 mod observations;
 pub mod status;
 mod version_status;
+mod void_status;
 
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};

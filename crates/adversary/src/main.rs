@@ -21,6 +21,7 @@ const NAME: &str = "byzantine-sidecar-test";
 
 fn main() -> ExitCode {
     program::run_volume_tool()
+        .or_else(program::run_void_tool)
         .or_else(copy::run_if_asked)
         .unwrap_or_else(|| program::run(NAME, &Arguments::parse(), liar))
 }

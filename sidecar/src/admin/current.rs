@@ -8,9 +8,12 @@ use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::Admin;
 use super::server::{Page, Pages, json, plain, serve};
+use super::{Admin, voids};
+use crate::peers::Releases;
+use crate::submission::voids::VoidView;
 use crate::telemetry::status::{AppVersionStatus, ConfigurationStatus, Fingerprint};
+use crate::telemetry::unix_milliseconds;
 
 /// How long a terminating pod keeps serving while kube-proxy removes it from the Service. A
 /// connection that is routed to a pod that is gone hangs, instead of being refused.
@@ -25,6 +28,8 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) in_pod: bool,
     pub(crate) version: watch::Receiver<AppVersionStatus>,
     pub(crate) fingerprint: Fingerprint,
+    pub(crate) voids: watch::Receiver<VoidView>,
+    pub(crate) releases: Releases,
 }
 
 impl ConfiguredAdmin {
@@ -37,6 +42,12 @@ impl ConfiguredAdmin {
     fn awaits_endpoint_removal(&self) -> bool {
         let (ready, _) = self.admin.reporter.readiness(&self.admin.snapshot.borrow());
         self.in_pod && ready && self.chain.current().switch().is_none()
+    }
+
+    fn voids(&self) -> Page {
+        let now = unix_milliseconds().max(self.admin.reporter.ledger.time().0);
+        let members = (self.chain.current().membership(), &self.releases);
+        json(&voids::status(&self.voids.borrow(), members, now))
     }
 
     fn status(&self) -> Page {
@@ -66,6 +77,7 @@ impl Pages for watch::Receiver<Arc<ConfiguredAdmin>> {
         let current = Arc::clone(&self.borrow());
         match path {
             "/status" => Some(current.status()),
+            "/voids" => Some(current.voids()),
             "/configuration" => Some(plain(StatusCode::OK, current.chain.current().to_text())),
             "/wait-for-drain" if current.awaits_endpoint_removal() => {
                 tokio::time::sleep(ENDPOINT_REMOVAL).await;

@@ -25,7 +25,7 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Between two looks for connections that are over their time.
 const TIMEOUT_CHECK: Duration = Duration::from_secs(5);
 
-const PAGES: &str = "Not found. Available paths: /configuration /metrics /livez /livez/app /readyz /status /wait-for-drain\n";
+const PAGES: &str = "Not found. Available paths: /configuration /metrics /livez /livez/app /readyz /status /voids /wait-for-drain\n";
 
 /// What the port says at one stage of the sidecar's life.
 pub(super) trait Pages: Send + Sync + 'static {

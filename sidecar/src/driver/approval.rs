@@ -9,7 +9,7 @@ use byzantine_proof::{Configuration, Member, ReplicaId};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::Driver;
-use crate::peers::{PeerEvent, guest_id};
+use crate::peers::{PeerEvent, guest_id, is_guest};
 use crate::telemetry::status::SuccessorStatus;
 
 /// A replica has caught up if it has what was certified here one to two of these periods ago.
@@ -121,6 +121,20 @@ impl Driver {
         if let Some(old) = staying().find(|id| peers.is_released(*id)) {
             return Some(format!(
                 "replica {old} runs a release that cannot reconfigure; upgrade its sidecar"
+            ));
+        }
+        let releases = peers.releases();
+        let remains = |id: &ReplicaId| is_guest(*id) || successor.staying.contains(id);
+        if successor.configuration.http().behavior >= 3
+            && let Some(old) = releases.outdated().find(remains)
+        {
+            let who = if is_guest(old) {
+                "a new replica".to_owned()
+            } else {
+                format!("replica {old}")
+            };
+            return Some(format!(
+                "{who} runs a release without behavior version 3; upgrade its sidecar"
             ));
         }
         for (Member { id, .. }, address) in &successor.joining {

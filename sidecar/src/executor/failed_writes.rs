@@ -12,6 +12,9 @@ const MAX_GUESSES: usize = 4;
 /// The most series of failed writes that are omitted. Each costs a replay.
 const MAX_SERIES: usize = 256;
 
+/// The most omitted writes of one replay that are proposed for voiding.
+const MAX_LISTED: usize = 4096;
+
 /// What the log says about a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Certified {
@@ -27,6 +30,8 @@ pub(super) enum Certified {
 pub(super) struct FailedWrites {
     /// The last ones that the running instance was sent.
     sent: VecDeque<u64>,
+    /// The first ones that it was not sent.
+    omitted: BTreeSet<u64>,
     /// Those whose own response differed. Each is omitted with the failed writes directly after it.
     series: BTreeSet<u64>,
     in_series: bool,
@@ -42,6 +47,7 @@ impl FailedWrites {
     /// A new instance is being rebuilt.
     pub(super) fn start_over(&mut self) {
         self.sent.clear();
+        self.omitted.clear();
         (self.in_series, self.differed) = (false, None);
     }
 
@@ -51,6 +57,9 @@ impl FailedWrites {
         self.in_series = has_failed && (self.in_series || self.series.contains(&call));
         let omits =
             (self.in_series && certified == Certified::Failure) || self.guesses.contains(&call);
+        if omits && self.omitted.len() < MAX_LISTED {
+            self.omitted.insert(call);
+        }
         if has_failed && !omits {
             self.sent.push_back(call);
             if self.sent.len() > MAX_GUESSES {
@@ -58,6 +67,10 @@ impl FailedWrites {
             }
         }
         omits
+    }
+
+    pub(super) const fn omitted(&self) -> &BTreeSet<u64> {
+        &self.omitted
     }
 
     /// Whether an omission depends on the response to this call, even if it is a read.

@@ -89,6 +89,9 @@ pub(super) enum Setback {
     /// The peers may have pruned it, and then have a snapshot in its place.
     #[error("a body of batch {0} cannot be read")]
     MissingBody(Sequence),
+    /// The app may have executed this write before the replay began.
+    #[error("call {0} is void, and the app may have executed it")]
+    VoidWrite(u64),
     /// A replayed write gave another response than the certified one.
     #[error("{0}")]
     Mismatch(String),

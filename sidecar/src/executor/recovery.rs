@@ -12,6 +12,7 @@ mod restoring;
 mod strategy;
 mod tracker;
 mod version;
+mod voiding;
 
 use std::io;
 use std::ops::Range;
@@ -114,6 +115,9 @@ impl Recovery {
     /// The same, and replays skip it too.
     pub(super) fn abandon(&mut self, ordinal: u64) {
         self.tracker.replayer.skip_from_now_on(ordinal);
+        if self.applied().is_some_and(|it| it + 1 == ordinal) {
+            self.tracker.replayer.witness_skip(ordinal);
+        }
         self.tracker.state.skip(ordinal);
     }
 
@@ -195,6 +199,7 @@ impl Recovery {
         self.settle_late_call(app).await;
         self.end_pause_if_due();
         loop {
+            self.resume_if_unblocked(app).await;
             self.review_skipped(app).await;
             let present = app.instances().recent();
             match &self.tracker.state {
@@ -273,6 +278,7 @@ impl Recovery {
         }
         self.settle_late_call(app).await;
         self.end_pause_if_due();
+        self.resume_if_unblocked(app).await;
         self.review_skipped(app).await;
         let present = app.instances().current();
         match &self.tracker.state {
@@ -354,12 +360,16 @@ impl Recovery {
 
     async fn reconcile(&mut self, app: &mut Caller, end: u64) {
         self.strategy.reconcile(&mut self.tracker, app, end).await;
+        self.discard_void_write(app).await;
+        // An app that lacked no call has had no replay.
+        self.check_for_void_write(app, Ok(())).await;
     }
 
     async fn replay(&mut self, app: &mut Caller, instance: &Instance, calls: Range<u64>) {
         self.strategy
             .replay(&mut self.tracker, app, instance, calls)
             .await;
+        self.discard_void_write(app).await;
     }
 
     /// Whether a restart point lies between the running app's start and this call.

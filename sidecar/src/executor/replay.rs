@@ -1,5 +1,7 @@
 //! Sends an app the calls that its state lacks, and checks its responses.
 
+mod voids;
+
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,12 +23,15 @@ use super::suspects::{End, Suspects};
 use crate::config::ReplayCheck;
 use crate::error::LedgerError;
 use crate::message::migrated::MigratedCall;
+use crate::message::void_vote::is_vote;
 use crate::runtime::tasks::beside;
 use crate::storage::blobs::BlobStore;
 use crate::storage::ledger::History;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::AppHealth;
 use crate::telemetry::status::ReplayProgress;
+
+pub(super) use voids::Voids;
 
 /// How often a call that the app does not survive is sent. Once may be an accident; each further
 /// attempt costs every replica a restart of its app.
@@ -58,6 +63,10 @@ pub(super) struct Replayer {
     suspect: Option<u64>,
     suspects: Suspects,
     failed_writes: FailedWrites,
+    /// The last call whose replay differed in the running instance.
+    last_difference: u64,
+    /// Without it, no call is void.
+    voids: Option<Voids>,
 }
 
 /// One replay: the app, and how far to bring it.
@@ -90,6 +99,8 @@ impl Replayer {
             suspect: None,
             suspects: Suspects::default(),
             failed_writes: FailedWrites::default(),
+            last_difference: 0,
+            voids: None,
         }
     }
 
@@ -105,6 +116,8 @@ impl Replayer {
     pub(super) fn start_over(&mut self, health: &mut Health) {
         self.checker.start_over();
         self.failed_writes.start_over();
+        self.skipped.start_over();
+        self.last_difference = 0;
         health.set_differences(self.checker.reported());
     }
 
@@ -129,6 +142,9 @@ impl Replayer {
         }
         let mut logged = Instant::now();
         let mut sequence = self.batch_of(replay.calls.start).await?;
+        let applied = replay.calls.start - 1;
+        self.prepare_voids((sequence, applied), replay.health)
+            .await?;
         while sequence <= replay.last_batch {
             let mut batches = self.read_history(sequence, REPLAYED_BATCHES).await?;
             batches.retain(|batch| batch.sequence <= replay.last_batch);
@@ -151,6 +167,13 @@ impl Replayer {
             let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
                 continue;
             };
+            let is_void = self.is_void(item);
+            if is_void || is_vote(&item.request) {
+                self.skipped.add_void(is_void.then_some(ordinal));
+                replay.state.set_applied(replay.instance.clone(), ordinal);
+                self.pause_after(replay, item, ordinal).await?;
+                continue;
+            }
             let expected = Expected::of(batch, position);
             if expected.is_some() && self.checker.is_strict_about(item) {
                 self.insist_on(replay.health, item, ordinal)?;
@@ -160,11 +183,12 @@ impl Replayer {
                 // A response that is not certified yet may be on its way to the client.
                 if is_write(item) && (expected.is_some() || batch.recorded.is_none()) {
                     let how = "made the app exit or hang after its response, each time";
-                    self.differed(replay.health, (item, ordinal), how)?;
+                    self.did_not_survive(replay.health, (item, ordinal), how)?;
                 }
                 self.skip_from_now_on(ordinal);
             }
             if self.skipped.contains(ordinal) {
+                self.skipped.witness(ordinal);
                 if is_write(item) && batch.recorded.is_none() {
                     self.skipped.await_confirmation(ordinal, batch.sequence);
                 } else if is_write(item) && expected.is_some() && !is_convicted {
@@ -231,6 +255,12 @@ impl Replayer {
         (item, ordinal): (&ExecutionItem, u64),
         how: &str,
     ) -> Result<(), Setback> {
+        if self.is_excused(item, ordinal) {
+            self.checker.excused(item, how);
+            self.last_difference = ordinal;
+            health.set_differences(self.checker.reported());
+            return Ok(());
+        }
         let mut verdict = self.differed(health, (item, ordinal), how);
         if verdict.is_ok() && self.failed_writes.depends_on(ordinal) {
             verdict = Err(Setback::Mismatch(how.to_owned()));
@@ -254,6 +284,18 @@ impl Replayer {
         }
         self.failures = (0, 0);
         let how = "got no response: the app closed the connection, exited or hung each time";
+        self.did_not_survive(health, (item, ordinal), how)
+    }
+
+    fn did_not_survive(
+        &mut self,
+        health: &mut Health,
+        (item, ordinal): (&ExecutionItem, u64),
+        how: &str,
+    ) -> Result<(), Setback> {
+        if self.offer_void(item, ordinal) {
+            return Err(Setback::Mismatch(ReplayChecker::blocked(item, how)));
+        }
         self.differed(health, (item, ordinal), how)
     }
 
@@ -264,6 +306,7 @@ impl Replayer {
         how: &str,
     ) -> Result<(), Setback> {
         let verdict = self.checker.differed(item, ordinal, how);
+        self.last_difference = ordinal;
         health.set_differences(self.checker.reported());
         verdict.map_err(Setback::Mismatch)
     }
@@ -396,6 +439,11 @@ impl Replayer {
         );
         self.skipped.add(ordinal);
         self.suspects.explained();
+    }
+
+    /// The app's state goes past this skipped call without it.
+    pub(super) fn witness_skip(&mut self, ordinal: u64) {
+        self.skipped.witness(ordinal);
     }
 
     /// A durable app has stored this call, although it never responded.

@@ -11,6 +11,7 @@ use byzantine_proof::{LeafKind, ResponseLeaf};
 use crate::config::{ReplayCheck, StateKind};
 use crate::message::diff::{differences, leaf};
 use crate::runtime::atomic_file;
+use crate::storage::void_log::position;
 use crate::telemetry::status::ReplayDifferences;
 
 /// The most characters of a path, or of the place of a difference, in a message.
@@ -72,6 +73,17 @@ pub(super) fn difference(replayed: &Answer, certified: &Answer) -> String {
     }
 }
 
+/// The method and path of a call, safe to print.
+pub(super) fn summary(item: &ExecutionItem) -> String {
+    let path = item.request.target.split('?').next().unwrap_or_default();
+    format!("{} {}", item.request.method, shown(path))
+}
+
+fn finding(item: &ExecutionItem, how: &str) -> String {
+    let (summary, request) = (summary(item), position(item));
+    format!("The replay of {summary} (request {request}) {how}.")
+}
+
 fn shown(text: &str) -> String {
     let printable = |letter: char| if letter.is_control() { '?' } else { letter };
     text.chars().take(SHOWN).map(printable).collect()
@@ -131,10 +143,7 @@ impl ReplayChecker {
         ordinal: u64,
         how: &str,
     ) -> Result<(), String> {
-        let (request, place) = (&item.request, item.place);
-        let path = shown(request.target.split('?').next().unwrap_or_default());
-        let (method, sequence, index) = (&request.method, place.sequence, place.index);
-        let found = format!("The replay of {method} {path} (request {sequence}.{index}) {how}.");
+        let found = finding(item, how);
         let found = if self.is_new_version {
             found
         } else {
@@ -145,6 +154,26 @@ impl ReplayChecker {
             self.mark(ordinal, &message);
             return Err(message);
         }
+        self.report(found);
+        Ok(())
+    }
+
+    /// The message for a write that the app does not survive, and that an administrator may void.
+    pub(super) fn blocked(item: &ExecutionItem, how: &str) -> String {
+        let (found, request) = (finding(item, how), position(item));
+        format!(
+            "{found} If the app cannot be corrected, `byz void {request}` gives up this write. \
+             Next: correct the app, or restore it as it was, and restart it."
+        )
+    }
+
+    /// Records a difference that a void write explains.
+    pub(super) fn excused(&mut self, item: &ExecutionItem, how: &str) {
+        let found = finding(item, how);
+        self.report(format!("{found} It followed a write that is now void."));
+    }
+
+    fn report(&mut self, found: String) {
         if self.reported.is_none() {
             tracing::error!(
                 detail = found,
@@ -156,7 +185,6 @@ impl ReplayChecker {
         if reported.count == 1 {
             reported.first = found;
         }
-        Ok(())
     }
 
     fn ways_forward(&self) -> String {

@@ -40,6 +40,11 @@ pub struct Rerun {
 }
 
 impl Rerun {
+    /// Whether a call is meant to change the app's state.
+    pub fn is_write(item: &ExecutionItem) -> bool {
+        super::replay_check::is_write(item)
+    }
+
     /// Lays out what the app starts with: its time and randomness, and the files of a `Directory` app.
     pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
         config.check()?;

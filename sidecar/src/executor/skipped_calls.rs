@@ -20,6 +20,9 @@ const MAX_SKIPPED: usize = 4096;
 /// Begins the line of an unconfirmed write. Earlier releases ignore such lines.
 const UNCONFIRMED: &str = "unconfirmed ";
 
+/// Begins the line of a void call. Earlier releases ignore it too, so the call also has a plain line.
+const VOID: &str = "void ";
+
 /// Their numbers.
 #[derive(Debug)]
 pub(super) struct SkippedCalls {
@@ -28,6 +31,11 @@ pub(super) struct SkippedCalls {
     /// The writes among them that the app's state lacks, and that the others may still
     /// acknowledge, each with its batch.
     unconfirmed: BTreeMap<u64, Sequence>,
+    /// The newest void calls that the app's state is known to lack.
+    void: BTreeSet<u64>,
+    /// Those that this process has seen the app's state go past. The file proves less: a `Durable`
+    /// app may have stored a listed call, and a replay without it may have differed.
+    witnessed: BTreeSet<u64>,
 }
 
 impl SkippedCalls {
@@ -39,15 +47,55 @@ impl SkippedCalls {
             let (ordinal, batch) = line.strip_prefix(UNCONFIRMED)?.split_once(' ')?;
             Some((ordinal.parse().ok()?, Sequence(batch.parse().ok()?)))
         });
+        let void = text.lines().filter_map(|line| line.strip_prefix(VOID));
         Self {
+            void: void.filter_map(|it| it.parse().ok()).collect(),
             file,
             ordinals,
             unconfirmed: unconfirmed.collect(),
+            witnessed: BTreeSet::new(),
         }
     }
 
     pub(super) fn contains(&self, ordinal: u64) -> bool {
         self.ordinals.contains(&ordinal)
+    }
+
+    /// The app's state goes past this call without it.
+    pub(super) fn witness(&mut self, ordinal: u64) {
+        self.witnessed.retain(|it| self.ordinals.contains(it));
+        self.witnessed.insert(ordinal);
+    }
+
+    pub(super) fn witnessed(&self) -> impl Iterator<Item = u64> {
+        self.witnessed.intersection(&self.ordinals).copied()
+    }
+
+    /// Another state is being built.
+    pub(super) fn start_over(&mut self) {
+        self.witnessed.clear();
+    }
+
+    /// Whether the app lacks this void call. That is assumed of those that no longer fit the list.
+    pub(super) fn has_done_without(&self, ordinal: u64) -> bool {
+        self.void.contains(&ordinal)
+            || (self.void.len() >= MAX_SKIPPED && Some(&ordinal) < self.void.first())
+    }
+
+    /// The app's state lacks these void calls.
+    pub(super) fn add_void(&mut self, ordinals: impl IntoIterator<Item = u64>) {
+        let is_new = |it: &u64| !self.has_done_without(*it);
+        let new: Vec<u64> = ordinals.into_iter().filter(is_new).collect();
+        for ordinal in &new {
+            self.unconfirmed.remove(ordinal);
+            self.void.insert(*ordinal);
+            if self.void.len() > MAX_SKIPPED {
+                self.void.pop_first();
+            }
+        }
+        if !new.is_empty() {
+            self.write();
+        }
     }
 
     pub(super) fn add(&mut self, ordinal: u64) {
@@ -61,7 +109,9 @@ impl SkippedCalls {
 
     /// The others executed this one.
     pub(super) fn remove(&mut self, ordinal: u64) {
-        if self.unconfirmed.remove(&ordinal).is_some() | self.ordinals.remove(&ordinal) {
+        self.witnessed.remove(&ordinal);
+        let was_listed = self.ordinals.remove(&ordinal) | self.void.remove(&ordinal);
+        if self.unconfirmed.remove(&ordinal).is_some() || was_listed {
             self.write();
         }
     }
@@ -89,6 +139,7 @@ impl SkippedCalls {
 
     /// The others may have executed one of them.
     pub(super) fn clear(&mut self) {
+        self.witnessed.clear();
         if !self.ordinals.is_empty() {
             self.ordinals.clear();
             self.write();
@@ -103,7 +154,8 @@ impl SkippedCalls {
     }
 
     fn write(&self) {
-        let lines = self.ordinals.iter().map(|ordinal| format!("{ordinal}\n"));
+        let lines = self.ordinals.union(&self.void).map(|it| format!("{it}\n"));
+        let lines = lines.chain(self.void.iter().map(|it| format!("{VOID}{it}\n")));
         let unconfirmed = self.unconfirmed.iter();
         let lines = lines
             .chain(unconfirmed.map(|(call, batch)| format!("{UNCONFIRMED}{call} {}\n", batch.0)));
@@ -130,6 +182,20 @@ mod tests {
         assert!(calls.contains(7) && calls.contains(12) && !calls.contains(8));
         calls.clear();
         assert!(!SkippedCalls::open(file).contains(7));
+    }
+
+    #[test]
+    fn a_void_call_stays_when_the_others_are_forgotten() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("left-out");
+        let mut calls = SkippedCalls::open(file.clone());
+        calls.add(7);
+        calls.add_void([9]);
+        calls.clear();
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), "9\nvoid 9\n");
+        assert!(SkippedCalls::open(file).has_done_without(9) && !calls.has_done_without(7));
+        calls.add_void(10..5000);
+        assert!(calls.has_done_without(9) && !calls.has_done_without(5000));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use super::PeerEvent;
 use super::framing::write_frame;
 use super::identity::Identity;
 use super::lane::Lane;
+use super::releases::Release;
 use crate::runtime::interposer::Isolation;
 use crate::runtime::resolver;
 use crate::runtime::tasks::jittered;
@@ -123,10 +124,8 @@ impl Dialler {
     /// Writes what waits until the link breaks.
     async fn serve(&self, link: Link) {
         let (peer, mut isolation) = (self.peer, self.isolation.clone());
-        match link.get_ref().1.alpn_protocol() {
-            Some(_) => self.lane.open(),
-            None => self.lane.open_released(),
-        }
+        let release = self.identity.release_of(link.get_ref().1.alpn_protocol());
+        self.lane.open(release.unwrap_or(Release::Unnamed));
         tracing::info!(%peer, "link to a peer is up");
         self.tell(PeerEvent::Connected).await;
         let (read, write) = tokio::io::split(link);

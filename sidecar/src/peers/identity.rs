@@ -11,6 +11,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use zeroize::Zeroizing;
 
 use super::pinning::Pinned;
+use super::releases::Release;
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
 
@@ -24,8 +25,8 @@ pub(super) struct Identity {
     membership: Arc<Membership>,
     guests: Mutex<Vec<Member>>,
     chain: Option<Chain>,
-    /// The ALPN name of links, which contains the configuration's digest.
-    protocol: Option<Vec<u8>>,
+    /// The ALPN names of links, the preferred one first. Each contains the configuration's digest.
+    protocols: Vec<(Release, Vec<u8>)>,
     provider: Arc<CryptoProvider>,
     certificate: CertificateDer<'static>,
     seed: Zeroizing<[u8; 32]>,
@@ -40,11 +41,14 @@ impl Identity {
         // Names mean nothing to either side, so there are none.
         let parameters = CertificateParams::new(Vec::new()).map_err(tls)?;
         let certificate = parameters.self_signed(&LinkKey::new(key)).map_err(tls)?;
-        let name = |chain: &Chain| format!("byzantine/2/{}", chain.current().digest());
+        let names = |chain: &Chain| {
+            let name = |prefix| format!("{prefix}/{}", chain.current().digest()).into_bytes();
+            Release::NAMED.map(|(release, prefix)| (release, name(prefix)))
+        };
         let identity = Self {
             membership,
             guests: Mutex::default(),
-            protocol: chain.as_ref().map(|it| name(it).into_bytes()),
+            protocols: chain.iter().flat_map(names).collect(),
             chain,
             provider: Arc::new(rustls::crypto::ring::default_provider()),
             certificate: certificate.der().clone(),
@@ -75,9 +79,20 @@ impl Identity {
     /// Rule 54: whether a negotiated protocol makes a link. Only configuration 0 allows none.
     pub(super) fn is_link(&self, negotiated: Option<&[u8]>) -> bool {
         match negotiated {
-            Some(_) => negotiated == self.protocol.as_deref(),
+            Some(_) => self.release_of(negotiated).is_some(),
             None => self.chain.as_ref().is_none_or(|it| it.steps().is_empty()),
         }
+    }
+
+    /// The release that prefers this name, if it is one of this configuration.
+    pub(super) fn release_of(&self, negotiated: Option<&[u8]>) -> Option<Release> {
+        let mut protocols = self.protocols.iter();
+        let (release, _) = protocols.find(|(_, name)| Some(&name[..]) == negotiated)?;
+        Some(*release)
+    }
+
+    fn names(&self) -> impl Iterator<Item = &[u8]> {
+        self.protocols.iter().map(|(_, name)| &name[..])
     }
 
     /// Accepts any member or guest.
@@ -87,7 +102,7 @@ impl Identity {
 
     /// Dials one member and nobody else.
     pub(super) fn connector(&self, peer: ReplicaId) -> Result<TlsConnector, rustls::Error> {
-        self.connector_for(peer, self.protocol.as_deref().as_slice())
+        self.connector_for(peer, &self.names().collect::<Vec<_>>())
     }
 
     /// The same, offering these application protocols.
@@ -119,7 +134,9 @@ impl Identity {
         // Every connection proves its key afresh.
         config.send_tls13_tickets = 0;
         config.alpn_protocols = vec![super::bodies::PROTOCOL.to_vec()];
-        config.alpn_protocols.extend(self.protocol.clone());
+        config
+            .alpn_protocols
+            .extend(self.names().map(<[u8]>::to_vec));
         Ok(config)
     }
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::releases::Release;
 use crate::config::limits::{LINK_BYTES, OFFERED_BYTES};
 use crate::runtime::tasks::lock;
 
@@ -19,6 +20,7 @@ const QUEUE_FRAMES: usize = 4096;
 #[derive(Default)]
 pub(super) struct Lane {
     open: Mutex<Option<Open>>,
+    last_release: Mutex<Option<Release>>,
     flushed: Notify,
     cuts: AtomicU64,
 }
@@ -29,8 +31,7 @@ struct Open {
     bytes: usize,
     /// No frame here is longer. So many bytes do not count, so that any one frame fits.
     longest: usize,
-    /// Whether the peer negotiated no protocol, as releases that cannot reconfigure do.
-    released: bool,
+    release: Release,
 }
 
 /// A frame that waits.
@@ -42,20 +43,22 @@ pub(super) struct Queued {
 
 impl Lane {
     /// Opens the lane for a new connection; what waited for an old one is gone.
-    pub(super) fn open(&self) {
-        *lock(&self.open) = Some(Open::default());
-    }
-
-    /// The same for a connection to such a release.
-    pub(super) fn open_released(&self) {
+    pub(super) fn open(&self, release: Release) {
+        *lock(&self.last_release) = Some(release);
         *lock(&self.open) = Some(Open {
-            released: true,
+            release,
             ..Open::default()
         });
     }
 
-    pub(super) fn is_released(&self) -> bool {
-        lock(&self.open).as_ref().is_some_and(|it| it.released)
+    /// The peer's release, while the lane is open.
+    pub(super) fn release(&self) -> Option<Release> {
+        lock(&self.open).as_ref().map(|it| it.release)
+    }
+
+    /// The release on its latest connection, if it had one.
+    pub(super) fn last_release(&self) -> Option<Release> {
+        *lock(&self.last_release)
     }
 
     pub(super) fn close(&self) {
@@ -127,7 +130,7 @@ mod tests {
 
     fn lane_with(lengths: &[usize]) -> Lane {
         let lane = Lane::default();
-        lane.open();
+        lane.open(Release::Voiding);
         for length in lengths {
             lane.push(vec![0; *length].into(), Duration::ZERO);
         }
@@ -153,7 +156,7 @@ mod tests {
     fn nothing_is_kept_for_a_link_that_is_down() {
         let lane = Lane::default();
         lane.push(Bytes::from_static(b"lost"), Duration::ZERO);
-        lane.open();
+        lane.open(Release::Voiding);
         lane.push(Bytes::from_static(b"sent"), Duration::ZERO);
         assert_eq!(lane.pop().unwrap().frame, &b"sent"[..]);
         assert!(lane.pop().is_none() && lane.cuts() == 0);

@@ -14,6 +14,7 @@ use crate::sidecar;
 use crate::storage::inputs_record;
 use crate::telemetry::logging;
 
+pub use super::void_tool::run_void_tool;
 pub use super::volume_tool::run_volume_tool;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.

@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use super::identity::{address_of, keys_for};
 use super::successor::{later_chain, watch_successor};
 use super::vote_recovery::Memory;
+use super::voting::Voting;
 use super::{Foundation, Shared};
 use crate::admin::{Admin, ConfiguredAdmin, Excerpts, Reporter};
 use crate::config::Behavior;
@@ -20,10 +21,11 @@ use crate::config::limits::buffered_bytes;
 use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts};
 use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
-use crate::peers::{BodyLinks, Neighbourhood, PeerEvents, Peers, guest_id};
+use crate::peers::{BodyLinks, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
 use crate::storage::directory;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::keystore::Keystore;
+use crate::storage::void_approval::VoidApproval;
 use crate::submission::reads::{ReadPort, Reader};
 use crate::submission::{Driver, Submission};
 
@@ -142,6 +144,7 @@ impl Opened<'_> {
         let (reader, reads) = seat.reads(shared).filter(|_| seat.member).unzip();
         let (peers, peer_events) = seat.peers(shared)?;
         let links: Option<Arc<BodyLinks>> = peers.bodies().cloned();
+        let releases = seat.releases(&peers);
         // In this order, a switch that has begun never looks withdrawn.
         shared.chain.send_replace(seat.chain.clone());
         shared.proposal.send_replace(Proposal::None);
@@ -176,11 +179,11 @@ impl Opened<'_> {
         let mut term = Term {
             driver: driver::spawn_term(parts, term)?,
             front: seat.front(&gateway, links, reader),
-            admin: Arc::new(seat.admin(shared)),
+            admin: Arc::new(seat.admin(shared, releases.clone())),
+            watcher: seat.watcher(shared, &gateway.driver, releases),
             gateway,
             superseded,
             transfer: JoinSet::new(),
-            watcher: seat.watcher(shared),
             chain: seat.chain,
         };
         term.transfer.spawn(transfer.run());
@@ -237,13 +240,31 @@ impl Seat<'_> {
         Members::of(&self.chain, |membership| self.authority(membership))
     }
 
-    /// Only a member follows its administrator's successor.
-    fn watcher(&self, shared: &Shared) -> JoinSet<()> {
+    /// No outdated release runs behavior version 3, so there no member can pose as one.
+    fn releases(&self, peers: &Peers) -> Releases {
+        match self.chain.current().http().behavior {
+            ..3 => peers.releases(),
+            _ => Releases::default(),
+        }
+    }
+
+    /// Only a member follows its administrator's successor, and votes for voiding calls.
+    fn watcher(&self, shared: &Shared, driver: &Driver, releases: Releases) -> JoinSet<()> {
         let mut watcher = JoinSet::new();
         if self.member {
             let subject = (Arc::clone(&self.foundation.config), self.chain.clone());
             let (verdict, proposal) = (shared.verdict.subscribe(), shared.proposal.clone());
             watcher.spawn(watch_successor(subject, verdict, proposal));
+            let voting = Voting {
+                member: self.id,
+                key: self.keys.vote.clone(),
+                driver: driver.clone(),
+                releases,
+                approval: VoidApproval::of(&self.foundation.config.data),
+                view: shared.voids.subscribe(),
+                health: shared.health.clone(),
+            };
+            watcher.spawn(voting.run());
         }
         watcher
     }
@@ -371,7 +392,7 @@ impl Seat<'_> {
         Arc::new(front.reading(reader).after(self.foundation.rules.earlier()))
     }
 
-    fn admin(&self, shared: &Shared) -> ConfiguredAdmin {
+    fn admin(&self, shared: &Shared, releases: Releases) -> ConfiguredAdmin {
         let Foundation { config, stores, .. } = self.foundation;
         let reporter = Reporter {
             membership: Arc::new(self.membership().clone()),
@@ -396,6 +417,8 @@ impl Seat<'_> {
             in_pod: config.enrolment.is_some(),
             version: shared.version.subscribe(),
             fingerprint: self.foundation.fingerprint.clone(),
+            voids: shared.voids.subscribe(),
+            releases,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! The copy is on disk, so memory does not grow with the log, and a second replay reads the same
 //! calls as the first whatever the source does meanwhile.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,9 +14,11 @@ use byzantine_consensus::{
     Keys, Members, Misjudgement, Rejection, Request, RequestId, Sequence, Settled, Stopped,
 };
 use byzantine_proof::{Chain, Checkpoint, Digest, Membership, ReplicaId, SecretKey, Step};
+use byzantine_recovery::Position;
 
 use super::directory::LEDGER;
 use super::ledger::{History as _, Ledger, LedgerError};
+use super::void_log::VoidLog;
 use crate::config::Config;
 use crate::error::SidecarError;
 use crate::message::migrated::MigratedCall;
@@ -143,6 +146,13 @@ impl LedgerCopy {
     /// The first batch from a sequence on that calls the app, with its certified answers.
     pub fn calls_from(&self, sequence: Sequence) -> Result<Option<Execution>, LedgerError> {
         Ok(self.ledger.calls_from(sequence, 1)?.pop())
+    }
+
+    /// Rule 59: the requests that a quorum has made void.
+    pub fn void_requests(&self) -> Result<BTreeSet<Position>, LedgerError> {
+        let mut log = VoidLog::default();
+        while !log.read(&self.ledger, &self.chain, Sequence(1))? {}
+        Ok(log.voids().keys().copied().collect())
     }
 
     /// A follower relies on a correct signer for the numbers, and for one log behind all pieces.

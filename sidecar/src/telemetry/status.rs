@@ -11,6 +11,7 @@ pub use super::configuration_status::{ConfigurationStatus, SuccessorStatus};
 pub use super::convictions::EvidenceStatus;
 pub use super::directory_status::{DirectoryDifference, DirectoryStatus};
 pub use super::version_status::{AppVersionStatus, VersionPhase};
+pub use super::void_status::{BlockingRequest, VoidStatus};
 
 /// Digests of what all replicas must share, by the name of each part.
 pub type Fingerprint = BTreeMap<String, String>;

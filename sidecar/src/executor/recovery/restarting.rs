@@ -68,6 +68,10 @@ impl Tracker {
     ) {
         match setback {
             Setback::Mismatch(detail) => self.retry_or_halt(app, instance, detail).await,
+            Setback::VoidWrite(call) => {
+                self.void_write = Some((instance.clone(), call));
+                self.state = AppState::Invalid { instance };
+            }
             Setback::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
             setback => self.replay_failed(app, instance, &setback).await,
         }
@@ -148,7 +152,7 @@ impl Tracker {
         }
     }
 
-    async fn restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
+    pub(super) async fn restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
         self.replayer.suspects().stopped();
         if self.restarter == Restarter::Sidecar {
             tracing::warn!(detail, "restarting the app");

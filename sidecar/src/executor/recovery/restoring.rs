@@ -153,6 +153,9 @@ impl Rebuilder {
             if manifest.ordinal < ordinal || app.snapshot_path().is_none() || tracker.is_unknown() {
                 break;
             }
+            if stored.expected.is_some() && !Self::lacks_void_writes(tracker, &stored).await {
+                continue;
+            }
             let was_marked = self.marks.is_restoring();
             let source = stored
                 .expected
@@ -182,6 +185,19 @@ impl Rebuilder {
             Self::restore_failed(tracker, &stored, &failure);
         }
         false
+    }
+
+    /// A certified state vouches for a single peer's snapshot even if it has a void write.
+    async fn lacks_void_writes(tracker: &mut Tracker, stored: &Stored) -> bool {
+        let end = (stored.manifest.sequence, stored.manifest.ordinal);
+        let had = tracker.replayer.had_approved_void(end, &tracker.health);
+        let had = had.await;
+        match &had {
+            Ok(true) => tracker.snapshots.discard(stored, "it has a void write"),
+            Ok(false) => {}
+            Err(setback) => tracker.snapshots.note_trouble(&setback.to_string()),
+        }
+        matches!(had, Ok(false))
     }
 
     fn restore_failed(tracker: &mut Tracker, stored: &Stored, Failure { why, cause }: &Failure) {

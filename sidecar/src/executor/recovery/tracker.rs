@@ -43,6 +43,8 @@ pub(super) struct Tracker {
     pub(super) starting: bool,
     /// Why a replay last stopped at a differing write.
     pub(super) mismatch: Option<String>,
+    /// An instance that may have executed a void write, and that write. Its strategy discards it.
+    pub(super) void_write: Option<(Instance, u64)>,
     /// Since when an instance has reacted to no probe.
     pub(super) hung_since: Option<(Instance, Instant)>,
     /// A divergence before this batch concerned an earlier instance of the app.
@@ -61,6 +63,7 @@ impl Tracker {
             due: 0,
             starting: true,
             mismatch: None,
+            void_write: None,
             hung_since: None,
             rebuilt_from: Sequence(0),
         }

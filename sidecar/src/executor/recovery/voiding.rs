@@ -1,0 +1,86 @@
+//! Rule 61: what happens to an app when a call becomes void.
+
+use byzantine_consensus::Execution;
+
+use super::Recovery;
+use crate::config::StateKind;
+use crate::executor::app_state::AppState;
+use crate::executor::caller::Caller;
+use crate::executor::failure::Setback;
+use crate::executor::replay::Voids;
+
+const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \
+                         rebuilt without that request.";
+
+impl Recovery {
+    pub(in crate::executor) fn follow_votes(&mut self, voids: Voids) {
+        self.tracker.replayer.follow_votes(voids);
+    }
+
+    /// Rule 61: counts the votes of a batch before it runs, and gives up a state that has a void write.
+    pub(in crate::executor) async fn count_votes(&mut self, app: &mut Caller, batch: &Execution) {
+        if app.kind() != StateKind::None {
+            let counted = self.tracker.replayer.count_votes(batch).await;
+            self.check_for_void_write(app, counted).await;
+        }
+    }
+
+    /// Gives up a state that has a void write, or for which the votes could not be `counted`.
+    pub(super) async fn check_for_void_write(
+        &mut self,
+        app: &mut Caller,
+        counted: Result<(), Setback>,
+    ) {
+        let mut executed = counted.map(|()| None);
+        if let (Ok(_), Some(applied)) = (&executed, self.tracker.applied()) {
+            executed = self.tracker.replayer.executed_void(applied).await;
+        }
+        match (executed, &self.tracker.state) {
+            (Ok(Some(call)), AppState::Current { instance, .. }) => {
+                self.tracker.void_write = Some((instance.clone(), call));
+                self.discard_void_write(app).await;
+            }
+            (Err(setback), state) => {
+                tracing::warn!(%setback, "cannot read the votes for void requests");
+                // The app must not pass a vote unchecked. The next replay reads them again.
+                if matches!(state, AppState::Current { .. }) {
+                    self.tracker.forget_state();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Gives up the state in which a void write was found, if there is one.
+    pub(super) async fn discard_void_write(&mut self, app: &mut Caller) {
+        let Some((instance, ordinal)) = self.tracker.void_write.take() else {
+            return;
+        };
+        tracing::warn!(ordinal, "the app has executed a write that is now void");
+        self.strategy
+            .discard(&mut self.tracker, app, Some(instance), ordinal)
+            .await;
+        self.tracker.replayer.note_without(ordinal);
+    }
+
+    /// Replays again once the write that stopped the last replay is void.
+    pub(super) async fn resume_if_unblocked(&mut self, app: &mut Caller) {
+        if let AppState::Invalid { instance } = &self.tracker.state
+            && self.tracker.replayer.is_unblocked()
+        {
+            let instance = instance.clone();
+            self.tracker.mismatch = None;
+            self.tracker.replayer.suspects().explained();
+            self.tracker.health.rebuilding(UNBLOCKED);
+            self.tracker.restart(app, instance, UNBLOCKED).await;
+        }
+    }
+
+    /// Tells the voter which calls the app has done without, or cannot get past.
+    pub(in crate::executor) async fn publish_stance(&mut self, app: &Caller) {
+        let is_up_to_date = app.kind() != StateKind::None && self.up_to_date(app).is_some();
+        let stopped = matches!(self.tracker.state, AppState::Invalid { .. });
+        let replayer = &mut self.tracker.replayer;
+        replayer.publish_stance(is_up_to_date, stopped).await;
+    }
+}

@@ -1,0 +1,273 @@
+//! Rules 60 and 61: the void calls that a replay skips, and the calls that this replica would void.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use byzantine_consensus::{Execution, ExecutionItem, Sequence};
+use byzantine_proof::Chain;
+use byzantine_recovery::Position;
+use tokio::sync::watch;
+
+use super::Replayer;
+use crate::error::LedgerError;
+use crate::executor::failure::Setback;
+use crate::executor::health::Health;
+use crate::executor::replay_check::{has_failed, is_write, summary};
+use crate::executor::stamp::ordinal;
+use crate::runtime::tasks::beside;
+use crate::storage::void_log::{VoidLog, position};
+use crate::submission::voids::{Blocker, VoidView};
+
+/// The most calls that are looked up in the ledger between two batches.
+const MAX_LOOKUPS: usize = 16;
+
+/// What a replayer knows about voiding.
+pub(in crate::executor) struct Voids {
+    log: VoidLog,
+    chain: watch::Receiver<Chain>,
+    view: watch::Sender<VoidView>,
+    /// The calls that were left out, each with its position if it is a read or has failed.
+    judged: BTreeMap<u64, Option<Position>>,
+    /// The write at which the last replay has stopped.
+    blocker: Option<Blocker>,
+}
+
+impl Voids {
+    pub(in crate::executor) fn new(
+        chain: watch::Receiver<Chain>,
+        view: watch::Sender<VoidView>,
+    ) -> Self {
+        Self {
+            log: VoidLog::default(),
+            chain,
+            view,
+            judged: BTreeMap::new(),
+            blocker: None,
+        }
+    }
+
+    fn publish_log(&self) {
+        self.view.send_modify(|it| it.log.clone_from(&self.log));
+    }
+}
+
+impl Replayer {
+    pub(in crate::executor) fn follow_votes(&mut self, voids: Voids) {
+        self.voids = Some(voids);
+    }
+
+    /// Counts the votes up to the batch that is about to be executed.
+    pub(in crate::executor) async fn count_votes(
+        &mut self,
+        batch: &Execution,
+    ) -> Result<(), Setback> {
+        if self.voids.as_mut().is_none_or(|it| it.log.passes(batch)) {
+            return Ok(());
+        }
+        self.read_votes(batch.sequence, None).await?;
+        if let Some(voids) = &mut self.voids {
+            voids.log.count(batch, &voids.chain.borrow());
+            voids.publish_log();
+        }
+        Ok(())
+    }
+
+    /// Before a replay that begins in this batch, to an app that has the calls up to `applied`.
+    pub(super) async fn prepare_voids(
+        &mut self,
+        (first, applied): (Sequence, u64),
+        health: &Health,
+    ) -> Result<(), Setback> {
+        let Some(voids) = &mut self.voids else {
+            return Ok(());
+        };
+        voids.blocker = None;
+        voids.view.send_modify(|it| it.blocker = None);
+        self.read_votes(first, Some(health)).await?;
+        let executed = self.executed_void(applied).await?;
+        executed.map_or(Ok(()), |call| Err(Setback::VoidWrite(call)))
+    }
+
+    async fn read_votes(&mut self, from: Sequence, health: Option<&Health>) -> Result<(), Setback> {
+        let Some(voids) = &mut self.voids else {
+            return Ok(());
+        };
+        loop {
+            let (history, chain) = (Arc::clone(&self.history), voids.chain.borrow().clone());
+            let mut log = std::mem::take(&mut voids.log);
+            let read = beside(move || (log.read(&*history, &chain, from), log));
+            let is_done;
+            (is_done, voids.log) = read.await;
+            if is_done? {
+                voids.publish_log();
+                return Ok(());
+            }
+            if let Some(health) = health {
+                health.rebuilding("Reading the log for void requests.");
+            }
+        }
+    }
+
+    /// The first void write that an app with the calls up to `applied` may have executed.
+    ///
+    /// An app that is past the deciding vote was checked there. A snapshot below which bodies are
+    /// pruned is final, because no replica can go back before it. So is a version's first one.
+    pub(in crate::executor) async fn executed_void(
+        &mut self,
+        applied: u64,
+    ) -> Result<Option<u64>, Setback> {
+        let all = self.voids.iter().flat_map(|it| it.log.voids());
+        let pending = all.filter(|(_, void)| void.decided_at > applied);
+        let is_final = |call: &Position| {
+            let floor = self.snapshots.floor();
+            floor.is_some_and(|it| call.sequence() <= it.sequence.0)
+        };
+        let pending = pending.filter(|(call, _)| !is_final(call));
+        let (mut lacking, mut executed) = (Vec::new(), None);
+        for call in pending.map(|(call, _)| *call).collect::<Vec<_>>() {
+            let batches = match self.read_history(Sequence(call.sequence()), 1).await {
+                Err(Setback::History(LedgerError::Pruned { .. })) => continue,
+                batches => batches?,
+            };
+            let mut items = batches.iter().flat_map(|it| &it.items);
+            let Some(item) = items.find(|it| position(it) == call) else {
+                continue;
+            };
+            let Some(number) = ordinal(item).filter(|it| *it <= applied) else {
+                break;
+            };
+            if is_write(item) && !self.has_left_out(number) {
+                executed = Some(number);
+                break;
+            }
+            lacking.push(number);
+        }
+        self.skipped.add_void(lacking);
+        Ok(executed)
+    }
+
+    /// Whether the state that was certified after this batch and call had a write that
+    /// administrators gave up later.
+    pub(in crate::executor) async fn had_approved_void(
+        &mut self,
+        (batch, ordinal): (Sequence, u64),
+        health: &Health,
+    ) -> Result<bool, Setback> {
+        self.read_votes(batch.next(), Some(health)).await?;
+        let next = Position::new(batch.next().0, 0);
+        let had = |it: &Voids| it.log.excuses(next, ordinal);
+        Ok(self.voids.as_ref().is_some_and(had))
+    }
+
+    fn has_left_out(&self, call: u64) -> bool {
+        self.skipped.contains(call)
+            || self.skipped.has_done_without(call)
+            || self.failed_writes.omitted().contains(&call)
+    }
+
+    /// The state that had this void write is given up.
+    pub(in crate::executor) fn note_without(&mut self, call: u64) {
+        self.skipped.add_void([call]);
+    }
+
+    pub(super) fn is_void(&self, item: &ExecutionItem) -> bool {
+        let has = |it: &Voids| it.log.voids().contains_key(&position(item));
+        self.voids.as_ref().is_some_and(has)
+    }
+
+    pub(super) fn is_excused(&self, item: &ExecutionItem, ordinal: u64) -> bool {
+        let excuses = |it: &Voids| it.log.excuses(position(item), ordinal);
+        self.voids.as_ref().is_some_and(excuses)
+    }
+
+    /// The app does not survive this write. Returns whether an administrator may void it: not if a
+    /// snapshot has it, because a replica that loads that snapshot would keep the write.
+    pub(super) fn offer_void(&mut self, item: &ExecutionItem, ordinal: u64) -> bool {
+        let mut snapshots = self.snapshots.newest_first().into_iter();
+        let is_possible = self.checker.is_strict_about(item)
+            && !self.checker.is_new_version()
+            && snapshots.all(|it| it.manifest.ordinal < ordinal);
+        let Some(voids) = self.voids.as_mut().filter(|_| is_possible) else {
+            return false;
+        };
+        voids.blocker = Some(Blocker {
+            call: position(item),
+            summary: summary(item),
+        });
+        true
+    }
+
+    /// Whether the write at which the last replay stopped has become void. It is reported once.
+    pub(in crate::executor) fn is_unblocked(&mut self) -> bool {
+        self.voids.as_mut().is_some_and(|voids| {
+            let is_void = |it: &mut Blocker| voids.log.voids().contains_key(&it.call);
+            voids.blocker.take_if(is_void).is_some()
+        })
+    }
+
+    /// Publishes for which calls this replica votes.
+    pub(in crate::executor) async fn publish_stance(&mut self, is_up_to_date: bool, stopped: bool) {
+        let mut dispensable = BTreeSet::new();
+        if is_up_to_date {
+            dispensable = self.dispensable().await;
+        }
+        if let Some(voids) = &self.voids {
+            let blocker = voids.blocker.clone().filter(|_| stopped);
+            let publish = |it: &mut VoidView| (it.dispensable, it.blocker) = (dispensable, blocker);
+            voids.view.send_modify(publish);
+        }
+    }
+
+    /// Rule 60: the reads and failed writes without which the app gave only certified responses.
+    /// Those in a snapshot need no vote.
+    async fn dispensable(&mut self) -> BTreeSet<Position> {
+        let Some(voids) = &mut self.voids else {
+            return BTreeSet::new();
+        };
+        let omitted = self.failed_writes.omitted().iter().copied();
+        let calls = self.skipped.witnessed().chain(omitted);
+        let is_open = |it: &u64| *it > self.last_difference && !self.skipped.has_done_without(*it);
+        let calls: BTreeSet<u64> = calls.filter(is_open).collect();
+        voids.judged.retain(|call, _| calls.contains(call));
+        let unjudged = calls.iter().filter(|it| !voids.judged.contains_key(it));
+        let mut judged = Vec::new();
+        for call in unjudged.take(MAX_LOOKUPS).copied().collect::<Vec<_>>() {
+            match self.judge(call).await {
+                Ok(Judged::Dispensable(position)) => judged.push((call, Some(position))),
+                Ok(Judged::Needed) | Err(Setback::History(LedgerError::Pruned { .. })) => {
+                    judged.push((call, None));
+                }
+                Ok(Judged::Uncertified) | Err(_) => {}
+            }
+        }
+        let Some(voids) = &mut self.voids else {
+            return BTreeSet::new();
+        };
+        voids.judged.extend(judged);
+        let positions = voids.judged.values().flatten().copied();
+        let is_open = |it: &Position| {
+            Some(Sequence(it.sequence())) > self.snapshots.newest()
+                && !voids.log.voids().contains_key(it)
+        };
+        positions.filter(is_open).collect()
+    }
+
+    async fn judge(&self, call: u64) -> Result<Judged, Setback> {
+        let batches = self.read_history(self.batch_of(call).await?, 1).await?;
+        let Some(batch) = batches.first().filter(|it| it.recorded.is_some()) else {
+            return Ok(Judged::Uncertified);
+        };
+        let index = batch.items.iter().position(|it| ordinal(it) == Some(call));
+        let index = index.filter(|it| !is_write(&batch.items[*it]) || has_failed(batch, *it));
+        Ok(index.map_or(Judged::Needed, |it| {
+            Judged::Dispensable(position(&batch.items[it]))
+        }))
+    }
+}
+
+/// What the log says about a call that was left out.
+enum Judged {
+    Uncertified,
+    Dispensable(Position),
+    Needed,
+}

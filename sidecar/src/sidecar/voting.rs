@@ -1,0 +1,108 @@
+//! Rule 60: submits this member's votes for voiding calls.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use byzantine_proof::{ReplicaId, SecretKey};
+use byzantine_recovery::{Position, Voter};
+use tokio::sync::watch;
+
+use crate::message::void_vote::{Ground, VOTE_LIFETIME_MS, VoidVote};
+use crate::peers::Releases;
+use crate::storage::void_approval::VoidApproval;
+use crate::submission::voids::VoidView;
+use crate::submission::{AppHealth, Driver};
+
+/// Between two looks for a reason to vote.
+const PERIOD: Duration = Duration::from_millis(250);
+
+/// After a vote, so that the executor has counted it before the next one is considered.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// One member in one configuration.
+pub(super) struct Voting {
+    pub(super) member: ReplicaId,
+    pub(super) key: SecretKey,
+    pub(super) driver: Driver,
+    pub(super) releases: Releases,
+    pub(super) approval: VoidApproval,
+    pub(super) view: watch::Receiver<VoidView>,
+    pub(super) health: watch::Receiver<AppHealth>,
+}
+
+impl Voting {
+    /// Rule 60: votes until it is dropped.
+    pub(super) async fn run(self) {
+        let grounds = [Ground::Approved, Ground::Dispensable];
+        let mut voters = grounds.map(|ground| (ground, Voter::new(self.member.0)));
+        let mut may_be_approved = true;
+        loop {
+            tokio::time::sleep(PERIOD).await;
+            // An approval must not outlast the trouble for which it was given.
+            if !self.health.borrow().healthy {
+                may_be_approved = true;
+            } else if may_be_approved {
+                may_be_approved = self.approval.withdraw().is_err();
+            }
+            for (ground, voter) in &mut voters {
+                if self.is_supported(*ground) {
+                    self.vote_if_due(*ground, voter).await;
+                }
+            }
+        }
+    }
+
+    /// A member of unknown release does not keep the administrators from ending an outage.
+    fn is_supported(&self, ground: Ground) -> bool {
+        match ground {
+            Ground::Approved => self.releases.outdated().next().is_none(),
+            Ground::Dispensable => self.releases.all_have_voiding(),
+        }
+    }
+
+    async fn vote_if_due(&self, ground: Ground, voter: &mut Voter) {
+        let Some(cast) = self.next(ground, voter) else {
+            return;
+        };
+        let mut nonce = [0; 16];
+        // Without randomness the key is only easier to take, which delays the vote.
+        let _ = getrandom::fill(&mut nonce);
+        let request = cast.to_request(self.driver.membership(), &self.key, nonce);
+        let calls = cast.vote.calls().iter().map(ToString::to_string);
+        let requests = calls.collect::<Vec<_>>().join(" ");
+        match self
+            .driver
+            .submit(request, Ipv4Addr::LOCALHOST.into())
+            .await
+        {
+            Ok(_) => {
+                tracing::info!(requests, "voted for voiding requests");
+                voter.ordered(&cast.vote);
+            }
+            Err(error) => tracing::debug!(requests, %error, "cannot vote for voiding requests"),
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+
+    fn next(&self, ground: Ground, voter: &mut Voter) -> Option<VoidVote> {
+        let approved = self.approved().filter(|_| ground == Ground::Approved);
+        let (now, none) = (self.driver.now().0, BTreeSet::new());
+        let view = self.view.borrow();
+        let dispensable = match ground {
+            Ground::Dispensable => &view.dispensable,
+            Ground::Approved => &none,
+        };
+        let times = (now, now + VOTE_LIFETIME_MS);
+        Some(VoidVote {
+            member: self.member,
+            ground,
+            vote: voter.next(view.log.tally(ground), (dispensable, approved), times)?,
+        })
+    }
+
+    fn approved(&self) -> Option<Position> {
+        let blocker = self.view.borrow().blocker.as_ref()?.call;
+        self.approval.call().filter(|call| *call == blocker)
+    }
+}

@@ -1,0 +1,44 @@
+//! The call that this replica's administrator has agreed to give up.
+//!
+//! It is a file in the data directory, because the admin port is open to everyone.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use byzantine_recovery::Position;
+
+use crate::runtime::atomic_file;
+
+const FILE: &str = "void-approved";
+
+/// The approval of one replica.
+#[derive(Debug, Clone)]
+pub struct VoidApproval {
+    file: PathBuf,
+}
+
+impl VoidApproval {
+    /// That of the sidecar with this data directory.
+    pub fn of(data: &Path) -> Self {
+        Self {
+            file: data.join(FILE),
+        }
+    }
+
+    /// Approves a call in place of any other. It counts only while a replay has stopped there.
+    pub fn give(&self, call: Position) -> io::Result<()> {
+        atomic_file::write(&self.file, format!("{call}\n").as_bytes())
+    }
+
+    /// A file that cannot be read approves nothing.
+    pub(crate) fn call(&self) -> Option<Position> {
+        std::fs::read_to_string(&self.file).ok()?.parse().ok()
+    }
+
+    pub(crate) fn withdraw(&self) -> io::Result<()> {
+        match std::fs::remove_file(&self.file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+}
