@@ -38,6 +38,7 @@ pub(super) enum Cause {
     SnapshotSwitch,
     NoSecret,
     AfterLostResponse,
+    VoidRequest,
     ReplaysDisagree,
     AppFailed,
     Error,

@@ -103,6 +103,10 @@ impl Report {
             );
             lines.push(format!("{lost} call {first}"));
         }
+        if counts.void > 0 {
+            let (one, many) = ("request is void and was", "requests are void and were");
+            lines.push(format!("{} left out", counted(counts.void, one, many)));
+        }
         lines
     }
 
@@ -115,6 +119,9 @@ impl Report {
             "leaves": size, "root": root.map(Digest::to_base64),
             "equalResponses": self.counts.equal, "uncomparedResponses": self.counts.lost,
         });
+        if self.counts.void > 0 {
+            document["voidRequests"] = json!(self.counts.void);
+        }
         match stop {
             None | Some(Stop::Usage(_)) => {}
             Some(Stop::Wrong(finding)) => {

@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Sequence};
 use byzantine_proof::{Handover, INITIAL_VERSION, ResponseLeaf};
+use byzantine_recovery::Position;
 use byzantine_sidecar::config::StateKind;
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::message::diff::differences;
+use byzantine_sidecar::message::void_vote::is_vote;
 use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
 
@@ -30,6 +32,10 @@ pub(super) struct Counts {
     /// Calls with a certified 502 that the app did not give, and the first of them.
     pub(super) lost: u64,
     pub(super) first_lost: Option<u64>,
+    /// Void calls that were left out, other than those with a 502.
+    pub(super) void: u64,
+    /// The first of them that was acknowledged.
+    withdrawn: Option<Position>,
 }
 
 /// The replays of one ledger.
@@ -40,6 +46,7 @@ pub(super) struct Replays<'a> {
     settings: &'a ReplaySettings,
     /// Calls with a certified 502 that replicas leave out of their replays too.
     skipped: BTreeSet<u64>,
+    void: BTreeSet<Position>,
 }
 
 /// The version that is running.
@@ -77,14 +84,18 @@ impl<'a> Replays<'a> {
             apps,
             settings,
             skipped: BTreeSet::new(),
+            void: BTreeSet::new(),
         }
     }
 
     /// A response is wrong only if a second new app gives the same other response.
     pub(super) async fn compare(mut self, counts: &mut Counts) -> Result<(), Stop> {
+        if self.settings.state.kind != StateKind::None {
+            self.void = self.copy.void_requests().map_err(CliError::from)?;
+        }
         let first = self.replay("replaying", self.copy.checked().calls, counts);
         let Some((finding, leaf)) = first.await? else {
-            return Ok(());
+            return counts.withdrawn.map_or(Ok(()), |it| Err(withdrawn(it)));
         };
         if let Some(doubt) = self.doubt(&finding, counts) {
             return Err(doubt.about(finding));
@@ -103,7 +114,8 @@ impl<'a> Replays<'a> {
     fn doubt(&self, finding: &Finding, counts: &Counts) -> Option<Stop> {
         let lost = counts.first_lost;
         let lost = lost.filter(|_| self.settings.state.kind != StateKind::None);
-        self.apps.doubt(finding).or_else(|| {
+        let doubt = self.apps.doubt(finding);
+        doubt.or(counts.withdrawn.map(withdrawn)).or_else(|| {
             let why = format!(
                 "call {} has a certified 502, so the log does not say what it did to the state",
                 lost?
@@ -149,7 +161,15 @@ impl<'a> Replays<'a> {
             for (item, certified, call) in calls(&batch).take_while(|it| it.2 <= last) {
                 let answer = self.call(running, (&batch, item), certified).await?;
                 match answer {
-                    Some(answer) if answer.leaf == certified.leaf => counts.equal += 1,
+                    Some(answer) if answer.leaf == certified.leaf => {
+                        counts.equal += u64::from(!is_vote(&item.request));
+                    }
+                    None if !is_lost(certified) => {
+                        counts.void += 1;
+                        if status(certified) < Some(500) {
+                            counts.withdrawn.get_or_insert(position(item));
+                        }
+                    }
                     Some(answer) if !is_lost(certified) => {
                         return Err(self.differs(running, item, certified, answer).await);
                     }
@@ -240,7 +260,9 @@ impl<'a> Replays<'a> {
             running.start().await?;
         }
         let call = ordinal(item);
-        if self.skipped.contains(&call) {
+        // A void read changes nothing, so its response can still be compared.
+        let is_void = Rerun::is_write(item) && self.void.contains(&position(item));
+        if self.skipped.contains(&call) || is_void {
             return Ok(None);
         }
         let discarded = running.rerun.discard_responses();
@@ -337,6 +359,19 @@ const fn ordinal(item: &ExecutionItem) -> u64 {
     }
 }
 
+const fn position(item: &ExecutionItem) -> Position {
+    Position::new(item.place.sequence.0, item.place.index)
+}
+
+fn withdrawn(request: Position) -> Stop {
+    let why = format!(
+        "the administrators have voided request {request} after it was acknowledged, so the \
+         service has lost its effect"
+    );
+    let next = "ask them why, and compare any difference with what that request had changed";
+    Stop::undecided(Cause::VoidRequest, why, next)
+}
+
 fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
     answer.as_ref().is_ok_and(|it| it.leaf == certified.leaf)
 }
@@ -344,6 +379,10 @@ fn is_equal(answer: &Result<Answer, String>, certified: &Answer) -> bool {
 /// Whether the replicas certified a 502 in place of the app's response. Its cause may have been a
 /// crash, a timeout, or a body limit that was raised since.
 fn is_lost(certified: &Answer) -> bool {
+    status(certified) == Some(502)
+}
+
+fn status(certified: &Answer) -> Option<u16> {
     let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&certified.leaf));
-    leaf.is_ok_and(|leaf| leaf.status == 502)
+    leaf.ok().map(|leaf| leaf.status)
 }
