@@ -39,8 +39,11 @@ use crate::unsupported::{
     Ignored as BenchArguments, Ignored as DoctorArguments, Ignored as GuardArguments,
     Ignored as KeygenArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
     Ignored as RunArguments, Ignored as SidecarArguments, Ignored as StatusArguments,
+    Ignored as VoidArguments,
 };
 use crate::verify::VerifyArguments;
+#[cfg(target_os = "linux")]
+use crate::void::VoidArguments;
 
 /// Run, call and inspect HTTP services that tolerate crashed and malicious replicas.
 ///
@@ -126,6 +129,8 @@ pub(crate) enum Command {
     Status(StatusArguments),
     /// Change the members, keys or settings of a running service
     Reconfigure(Box<ReconfigureArguments>),
+    /// Give up a write that crashes or hangs the app in every replay
+    Void(VoidArguments),
     /// Copy the volumes, keys and manifest of a service on Kubernetes
     Backup(BackupArguments),
     /// Create a service on Kubernetes from a backup

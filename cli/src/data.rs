@@ -220,6 +220,16 @@ impl ReplicaDirectory {
     }
 }
 
+/// Where a sidecar on this machine has its admin port.
+#[cfg(target_os = "linux")]
+pub(crate) fn admin_of(config: &byzantine_sidecar::Config) -> String {
+    let mut address = config.listen.admin;
+    if address.ip().is_unspecified() {
+        address.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
+    }
+    format!("http://{address}")
+}
+
 /// The gateway's port of a replica of a run that starts at `first`.
 pub(crate) fn gateway_port(first: u16, replica: usize) -> u16 {
     // `byz run` checks that n replicas fit below 65536.

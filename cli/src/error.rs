@@ -207,6 +207,13 @@ pub(crate) enum CliError {
     },
     #[error("cannot reconfigure: {why}\n  next: {next}")]
     Reconfiguration { why: String, next: String },
+    #[error("cannot void the request: {why}\n  next: {next}")]
+    Void { why: String, next: String },
+    #[error(
+        "no replica reports its void requests:\n{attempts}\n  next: check that the service runs, \
+         and that its sidecars are of release 0.2.0 or later"
+    )]
+    NoVoidStatus { attempts: String },
     #[error("cannot reconfigure: {0}")]
     Succession(SuccessionError),
     #[error(
@@ -378,6 +385,7 @@ impl CliError {
             | Self::NoData { .. }
             | Self::SeveralServices { .. }
             | Self::NoStatus { .. }
+            | Self::NoVoidStatus { .. }
             | Self::Kubectl { .. }
             | Self::NoConfiguration { .. }
             | Self::Copied { .. }

@@ -60,6 +60,8 @@ mod status;
 #[cfg(not(target_os = "linux"))]
 mod unsupported;
 mod verify;
+#[cfg(target_os = "linux")]
+mod void;
 
 use std::process::ExitCode;
 
@@ -107,6 +109,8 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Migrate(arguments) => migrate::execute(&arguments),
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
+        #[cfg(target_os = "linux")]
+        Command::Void(arguments) => block_on(void::execute(arguments)),
         #[cfg(target_os = "linux")]
         Command::Backup(arguments) => block_on(backup::backup(arguments)),
         #[cfg(target_os = "linux")]

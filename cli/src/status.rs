@@ -2,7 +2,7 @@
 
 mod configuration;
 mod convictions;
-mod kubernetes;
+pub(crate) mod kubernetes;
 mod table;
 mod verdict;
 

@@ -175,13 +175,7 @@ impl Target {
     fn admins(&self) -> Result<Vec<String>, CliError> {
         match self {
             Self::Run(local) => Ok(ServiceRecord::read(local.path())?.admins()),
-            Self::Sidecar(config) => {
-                let mut address = config.listen.admin;
-                if address.ip().is_unspecified() {
-                    address.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
-                }
-                Ok(vec![format!("http://{address}")])
-            }
+            Self::Sidecar(config) => Ok(vec![data::admin_of(config)]),
         }
     }
 }

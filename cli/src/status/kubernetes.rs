@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use byzantine_sidecar::status::Status;
 use clap::Args;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
@@ -18,6 +19,9 @@ use crate::http_client::{HttpClient, document, parse_url};
 
 const ADMIN_PORT: u16 = 15082;
 
+/// The first process of a sidecar's container, whatever its image calls it.
+const SIDECAR_PROGRAM: &str = "/proc/1/exe";
+
 /// For reading the resource, which may include a login.
 const RESOURCE_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -27,7 +31,7 @@ const FORWARD_TIMEOUT: Duration = Duration::from_secs(15);
 /// Selects a service on Kubernetes.
 #[derive(Debug, Clone, Args)]
 #[allow(clippy::doc_markdown, reason = "these are help texts")]
-pub(super) struct Target {
+pub(crate) struct Target {
     /// A ByzantineService on Kubernetes, to query through kubectl
     #[arg(value_parser = resource_name, conflicts_with_all = ["data", "admin"])]
     pub(super) name: Option<String>,
@@ -92,6 +96,33 @@ impl Condition {
 }
 
 impl Target {
+    /// The services in this namespace and context, or else in the current ones.
+    pub(crate) const fn within(namespace: Option<String>, context: Option<String>) -> Self {
+        Self {
+            name: None,
+            namespace,
+            context,
+        }
+    }
+
+    /// The pod of each member, if it has one in this cluster.
+    pub(crate) async fn pods(&self, name: &str) -> Result<Vec<Option<String>>, CliError> {
+        let members = self.resource(name).await?.status.members;
+        Ok(members.into_iter().map(|it| it.pod).collect())
+    }
+
+    /// Runs the sidecar's program in its container, with these arguments.
+    pub(crate) async fn run_sidecar(&self, pod: &str, arguments: &[&str]) -> Result<(), String> {
+        let mut exec = self.kubectl(&["exec", pod, "--container=sidecar"]);
+        exec.args(["--", SIDECAR_PROGRAM]).args(arguments);
+        let output = timeout(RESOURCE_TIMEOUT, exec.output()).await;
+        let output = output.map_err(|_| "kubectl exec timed out")?;
+        match output.map_err(|error| error.to_string())? {
+            output if output.status.success() => Ok(()),
+            output => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+        }
+    }
+
     /// Reads the resource, and asks all its pods at the same time.
     pub(super) async fn survey(&self, name: &str) -> Result<Survey, CliError> {
         let resource = self.resource(name).await?.status;
@@ -133,13 +164,18 @@ impl Target {
         let Some(pod) = pod else {
             return ("a replica without a pod in this cluster".to_owned(), None);
         };
-        match self.forwarded_status(&pod).await {
+        match self.forwarded(&pod, "/status").await {
             Ok(status) => (format!("pod/{pod}"), Some(status)),
             Err(why) => (format!("pod/{pod}: {why}"), None),
         }
     }
 
-    async fn forwarded_status(&self, pod: &str) -> Result<Status, String> {
+    /// A page of a pod's admin port.
+    pub(crate) async fn forwarded<T: DeserializeOwned>(
+        &self,
+        pod: &str,
+        page: &str,
+    ) -> Result<T, String> {
         let (pod, port) = (format!("pod/{pod}"), format!(":{ADMIN_PORT}"));
         let mut command = self.kubectl(&["port-forward", "--address=127.0.0.1", &pod, &port]);
         let mut forward = command.spawn().map_err(|error| error.to_string())?;
@@ -151,7 +187,7 @@ impl Target {
             return Err(ended.map_or_else(|it| it.to_string(), |it| last_line(&it.stderr)));
         };
         let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:"));
-        let url = address.and_then(|it| parse_url(&format!("http://{it}/status")).ok());
+        let url = address.and_then(|it| parse_url(&format!("http://{it}{page}")).ok());
         let url = url.ok_or_else(|| format!("kubectl printed no address: {line}"))?;
         let answer = HttpClient::new().get(&url, ANSWER_TIMEOUT * 3).await;
         let status = answer.ok().and_then(|it| document(&it));
@@ -174,7 +210,7 @@ fn last_line(output: &[u8]) -> String {
     text.trim().lines().last().unwrap_or("it failed").to_owned()
 }
 
-fn resource_name(text: &str) -> Result<String, &'static str> {
+pub(crate) fn resource_name(text: &str) -> Result<String, &'static str> {
     let is_allowed = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-';
     let is_name =
         text.starts_with(|it: char| it.is_ascii_lowercase()) && text.chars().all(is_allowed);

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use byzantine_acceptance::Call;
 use byzantine_acceptance::eventually::within;
-use byzantine_e2e::Namespace;
+use byzantine_acceptance::programs::program;
 use byzantine_e2e::node::Node;
 use byzantine_e2e::replicas::{Admin, number};
 use byzantine_e2e::service::LIMIT;
+use byzantine_e2e::{Namespace, command};
 use serde_json::{Value, json};
 
 use counter::{Counter, REPLICAS, all, set_fault};
@@ -60,6 +61,29 @@ async fn hangs(namespace: &str, state: &Value) {
     // The kubelet checks no app in its first five minutes.
     within(3 * LIMIT, "the apps are restarted", restarted).await;
     counter.is_whole("a hang").await;
+    counter.replace_pods();
+    counter.is_whole("new pods").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn s23_long_one_command_voids_a_fatal_write() {
+    let namespace = Namespace::new("e2e-void");
+    let mut counter = Counter::start(&namespace, &directory());
+    counter.add(13).await;
+    let fatal = Call::post("/explode", &json!(1), "fatal");
+    let leaf = counter.client.call(&fatal).await.leaf;
+    assert_eq!(leaf.status, 200);
+    let request = format!("{}.{}", leaf.sequence, leaf.index);
+    let advice = format!("`byz void {request}`");
+    let advises = |it: &Value| it["app"].to_string().contains(&advice);
+    all(&counter.service, "it names the command", advises).await;
+
+    let (byz, name) = (program("byz").display().to_string(), counter.service.name());
+    let words = ["void", &request, name, "-n", namespace.name(), "--yes"];
+    let printed = command::run(&byz, &words, "").expected();
+    assert!(printed.contains("(POST /explode) is void"), "{printed}");
+    counter.is_whole("voiding").await;
     counter.replace_pods();
     counter.is_whole("new pods").await;
 }

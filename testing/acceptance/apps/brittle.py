@@ -4,8 +4,9 @@
 /stall    Blocks all requests while the file FAULTS/locked exists.
 /explode  Responds, and then exits.
 /store    Gets a 500 without any effect while the file FAULTS/full exists.
-/heavy    Exits without any effect while the file FAULTS/scarce exists.
+/heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
 /quiet    Responds without the count.
+/regret   Takes effect, and gets a 500.
 """
 
 import json
@@ -18,6 +19,7 @@ from pathlib import Path
 HAS_FILE = sys.argv[1] in ("Durable", "Directory")
 FILE = Path(sys.argv[2], "count.json")
 FAULTS = Path(sys.argv[3])
+SPARED = FAULTS / f"spared-{os.environ['BYZANTINE_REPLICA']}"
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
 if HAS_FILE and FILE.exists():
@@ -40,7 +42,7 @@ class Counter(BaseHTTPRequestHandler):
             threading.Event().wait()
         while self.path == "/stall" and (FAULTS / "locked").exists():
             threading.Event().wait(0.1)
-        if self.path == "/heavy" and (FAULTS / "scarce").exists():
+        if self.path == "/heavy" and (FAULTS / "scarce").exists() and not SPARED.exists():
             os._exit(1)
         if self.path == "/store" and (FAULTS / "full").exists():
             self.respond("full", 500)
@@ -51,7 +53,8 @@ class Counter(BaseHTTPRequestHandler):
         if HAS_FILE:
             FILE.with_suffix(".draft").write_text(json.dumps(state))
             FILE.with_suffix(".draft").replace(FILE)
-        self.respond("done" if self.path == "/quiet" else state["count"])
+        status = 500 if self.path == "/regret" else 200
+        self.respond("done" if self.path == "/quiet" else state["count"], status)
         if self.path == "/explode":
             os._exit(1)
 

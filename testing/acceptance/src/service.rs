@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::{Membership, Policy};
-use byzantine_sidecar::status::{ObservationKind, Status};
+use byzantine_sidecar::status::{ObservationKind, Status, VoidStatus};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use tempfile::TempDir;
@@ -436,6 +436,13 @@ impl Service {
         let url = format!("{}/status", self.administration(replica));
         let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
         Some(serde_json::from_slice(&page.body).expect("/status is what the type says"))
+    }
+
+    /// What a replica knows of void requests; none while it does not answer.
+    pub async fn voids(&self, replica: u8) -> Option<VoidStatus> {
+        let url = format!("{}/voids", self.administration(replica));
+        let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
+        serde_json::from_slice(&page.body).ok()
     }
 
     /// A replica's metrics; none while it does not answer.

@@ -49,7 +49,7 @@ const server = http.createServer((request, response) => {
   request.on('end', () => {
     const [status, body] = respond(request, Buffer.concat(chunks).toString());
     response.statusCode = status;
-    response.end(body);
+    response.end(body, () => request.url === '/explode' && process.exit(1));
   });
 });
 server.listen(process.env.PORT, '127.0.0.1');

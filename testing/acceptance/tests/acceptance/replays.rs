@@ -2,6 +2,8 @@
 //! no replay goes on without an acknowledged write.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod voiding;
+
 use std::fs;
 use std::time::Duration;
 
@@ -21,7 +23,8 @@ async fn a_read_that_ends_the_app_after_its_response_is_found_and_skipped() {
         for replica in counter.service.replicas() {
             let file = counter.service.replica_directory(replica);
             let skipped = async || fs::read_to_string(file.join("ledger/left-out")).ok();
-            until("it is skipped", skipped, |it| it.as_deref() == Some("2\n")).await;
+            let is_void = |it: &Option<String>| it.as_deref() == Some("2\nvoid 2\n");
+            until("it is skipped", skipped, is_void).await;
         }
         counter.has(1).await;
     };
@@ -181,7 +184,8 @@ impl Counter {
     }
 
     async fn send(&self, call: &Call) -> (u16, String) {
-        let response = self.service.client().call(call, 1).await.verified;
+        let client = self.service.following(None);
+        let response = client.call(call, 1).await.verified;
         let body = String::from_utf8_lossy(&response.body).into_owned();
         (response.leaf.status, body)
     }

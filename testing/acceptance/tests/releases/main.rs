@@ -7,6 +7,7 @@ mod pod;
 mod reconfiguring;
 mod request;
 mod rolling;
+mod voiding;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

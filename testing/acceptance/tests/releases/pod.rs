@@ -16,6 +16,8 @@ use crate::released_byz;
 pub(crate) struct Pod {
     sidecar: Child,
     app: Child,
+    guard: Command,
+    directory: PathBuf,
     pub(crate) app_address: String,
 }
 
@@ -45,7 +47,16 @@ impl Pod {
         Self {
             sidecar,
             app: spawn(&mut guard, &directory.join("app.log")),
+            guard,
+            directory,
             app_address,
+        }
+    }
+
+    pub(crate) fn restart_app_if_ended(&mut self) {
+        if self.app.try_wait().unwrap().is_some() {
+            mark_instance(&self.directory);
+            self.app = spawn(&mut self.guard, &self.directory.join("app.log"));
         }
     }
 
@@ -72,12 +83,13 @@ fn prepare(directory: &Path) -> Value {
         determinism["page"] = json!(volume.join("page"));
     }
     fs::write(file, config.to_string()).unwrap();
-    fs::write(
-        directory.join("instance"),
-        format!("{:?}", SystemTime::now()),
-    )
-    .unwrap();
+    mark_instance(directory);
     config
+}
+
+fn mark_instance(directory: &Path) {
+    let now = format!("{:?}", SystemTime::now());
+    fs::write(directory.join("instance"), now).unwrap();
 }
 
 fn provided(determinism: &Value) -> Vec<(&'static str, String)> {

@@ -1,7 +1,7 @@
 //! A service of the release gets today's sidecar, one replica at a time, under verified load, and
 //! is then reconfigured.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::exchange::Received;
@@ -207,15 +207,15 @@ fn version_2_requests() -> Vec<Request> {
     ]
 }
 
-struct Upgrade {
-    service: Service,
+pub(crate) struct Upgrade {
+    pub(crate) service: Service,
     app: Vec<String>,
     pods: Vec<Pod>,
 }
 
 impl Upgrade {
     /// The release's `byz run` creates the service; from then on pods run it.
-    async fn start(launch: Launch, app: Vec<String>) -> Self {
+    pub(crate) async fn start(launch: Launch, app: Vec<String>) -> Self {
         // `byz run` copies its working directory for every replica.
         let project = tempfile::tempdir().unwrap();
         let launch = launch.in_project(project.path());
@@ -267,12 +267,31 @@ impl Upgrade {
     }
 
     /// Replaces a pod with one that has today's sidecar.
-    async fn restart(&mut self, replica: u8) {
+    pub(crate) async fn restart(&mut self, replica: u8) {
         let index = usize::from(replica);
         self.pods.remove(index).stop().await;
         let pod = Pod::start(&self.service, replica, &program("byz"), &self.app).await;
         self.pods.insert(index, pod);
         self.service.ready(replica).await;
+    }
+
+    /// Restarts each app that exits, as a kubelet does, until all replicas have left out a call.
+    pub(crate) async fn restart_apps_until_skipped(&mut self) {
+        let began = Instant::now();
+        loop {
+            let mut all = true;
+            for (replica, pod) in (0..).zip(&mut self.pods) {
+                pod.restart_app_if_ended();
+                let file = self.service.replica_directory(replica);
+                let status = self.service.status(replica).await;
+                all &= file.join("ledger/left-out").exists() && status.is_some_and(|it| it.ready);
+            }
+            if all {
+                return;
+            }
+            assert!(began.elapsed() < Duration::from_mins(2), "none is left out");
+            tokio::time::sleep(PAUSE).await;
+        }
     }
 
     /// Moves the journal app to behavior version 2 and a higher body limit.
@@ -425,7 +444,7 @@ impl Upgrade {
     }
 
     /// Asks every app directly for its state, which must be the same, and stops the pods.
-    async fn finish(self, target: &str) -> Value {
+    pub(crate) async fn finish(self, target: &str) -> Value {
         let positions = async || {
             let mut positions = Vec::new();
             for replica in self.service.replicas() {

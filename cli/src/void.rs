@@ -1,0 +1,188 @@
+//! `byz void`: gives up an acknowledged write that no replay can get past.
+
+mod replicas;
+
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use byzantine_recovery::Position;
+use byzantine_sidecar::status::{BlockingRequest, VoidStatus};
+use clap::Args;
+
+use crate::error::CliError;
+use crate::{output, prompt};
+use replicas::{Replica, ReplicaArguments};
+
+const PERIOD: Duration = Duration::from_millis(500);
+
+/// Arguments of `byz void`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Use it when `byz status` says that a write crashes or hangs the app in every replay, and the app
+cannot be corrected. The write stays in the log, but the app is rebuilt without it: its effect is
+lost, although its client holds a proof. Later writes that relied on it may have other effects.
+
+A quorum of replicas must have stopped at the request, and their administrators must all run this.
+
+Examples:
+  byz void 1042.0
+  byz void 1042.0 wallet -n shop
+  byz void 1042.0 --config sidecar.yaml")]
+pub(crate) struct VoidArguments {
+    /// The request, as `byz status` names it
+    #[arg(value_name = "SEQUENCE.INDEX")]
+    request: Position,
+    #[command(flatten)]
+    replicas: ReplicaArguments,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// How long to wait for a quorum of votes
+    #[arg(long, value_name = "DURATION", default_value = "5m")]
+    timeout: humantime::Duration,
+}
+
+pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliError> {
+    let (request, replicas) = (arguments.request, arguments.replicas.find().await?);
+    let statuses = replicas::ask(&replicas).await?;
+    if is_void(&statuses, request) {
+        output::print(format_args!("request {request} is already void"));
+        return Ok(ExitCode::SUCCESS);
+    }
+    let summary = check(&statuses, request)?;
+    if !arguments.yes {
+        confirm(request, summary)?;
+    }
+    approve(replicas.iter().zip(&statuses), request).await?;
+    wait(&replicas, request, arguments.timeout).await?;
+    output::print(format_args!(
+        "request {request} ({summary}) is void\n  next: the apps are rebuilt without it; follow \
+         that with `byz status`, and tell the client that sent it"
+    ));
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the request's method and path, if a quorum may vote for voiding it.
+fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, CliError> {
+    let reports = || statuses.iter().flatten();
+    let stopped = || reports().filter_map(|it| Some((it, blocking(Some(it), request)?)));
+    // A faulty replica must not choose what the administrator confirms.
+    let support = |(status, blocker): &(&VoidStatus, &BlockingRequest)| {
+        let claim = (status.members, status.quorum, &blocker.summary);
+        let agreeing = stopped().filter(|it| (it.0.members, it.0.quorum, &it.1.summary) == claim);
+        agreeing.count()
+    };
+    let Some((status, blocker)) = stopped().max_by_key(support) else {
+        let next = match reports().find_map(|it| it.blocked_by.as_ref()) {
+            Some(other) => format!(
+                "check the number: a replay has stopped at {}",
+                other.request
+            ),
+            None => {
+                "see `byz status`; only a write that crashes or hangs every replay can be voided"
+                    .to_owned()
+            }
+        };
+        let why = format!("no replay has stopped at request {request}");
+        return Err(refusal(why, next));
+    };
+    let mut outdated = reports().flat_map(|it| &it.outdated_members);
+    let is_outdated = |member: &&u8| most(statuses, |it| it.outdated_members.contains(member));
+    if let Some(member) = outdated.find(is_outdated) {
+        let why = format!("replica {member} runs a release without voiding");
+        return Err(refusal(why, "upgrade its sidecar first"));
+    }
+    let (count, quorum) = (stopped().count(), status.quorum);
+    let of_others = status.members.saturating_sub(statuses.len());
+    if count + of_others < quorum {
+        let why = format!("{quorum} replicas must have stopped at request {request}, not {count}");
+        let next = "wait for the other replays; if those succeed, the write can stay, and the \
+                    stopped replicas need the others' app or a snapshot";
+        return Err(refusal(why, next));
+    }
+    Ok(&blocker.summary)
+}
+
+/// Records the approval on every replica that has stopped. It fails only if none takes it.
+async fn approve(
+    replicas: impl Iterator<Item = (&Replica, &Option<VoidStatus>)>,
+    request: Position,
+) -> Result<(), CliError> {
+    let (mut errors, mut is_approved) = (Vec::new(), false);
+    for (replica, status) in replicas {
+        if blocking(status.as_ref(), request).is_some() {
+            match replica.approve(request).await {
+                Ok(()) => is_approved = true,
+                Err(error) => errors.push(error),
+            }
+        }
+    }
+    let failure = if is_approved { None } else { errors.pop() };
+    for error in errors {
+        output::warn(&error);
+    }
+    failure.map_or(Ok(()), Err)
+}
+
+fn confirm(request: Position, summary: &str) -> Result<(), CliError> {
+    let question = format!("Give up {summary} (request {request})? This cannot be undone.");
+    match prompt::confirm(&question, None) {
+        Some(true) => Ok(()),
+        Some(false) => Err(refusal("it was not confirmed", "nothing was changed")),
+        None => Err(CliError::Usage {
+            problem: format!("voiding {summary} (request {request}) cannot be undone"),
+            next: "add --yes to confirm it",
+        }),
+    }
+}
+
+async fn wait(
+    replicas: &[Replica],
+    request: Position,
+    timeout: humantime::Duration,
+) -> Result<(), CliError> {
+    let (began, mut shown) = (Instant::now(), None);
+    loop {
+        // A sidecar may be restarting.
+        let statuses = replicas::ask(replicas).await.unwrap_or_default();
+        if is_void(&statuses, request) {
+            return Ok(());
+        }
+        let reports = statuses.iter().flatten();
+        let votes = reports.filter_map(|it| Some((blocking(Some(it), request)?, it.quorum)));
+        let votes = votes.map(|(it, quorum)| (it.votes.len(), quorum)).max();
+        if let Some((count, quorum)) = votes.filter(|_| votes != shown) {
+            output::print(format_args!("{count} of {quorum} votes"));
+            shown = votes;
+        }
+        if began.elapsed() >= *timeout {
+            let why = format!("request {request} has no quorum of votes after {timeout}");
+            let next = "ask the other administrators to run `byz void` too; your approval stands \
+                        until your app is healthy again";
+            return Err(refusal(why, next));
+        }
+        tokio::time::sleep(PERIOD).await;
+    }
+}
+
+fn is_void(statuses: &[Option<VoidStatus>], request: Position) -> bool {
+    most(statuses, |it| it.void.contains(&request.to_string()))
+}
+
+/// Whether most of the replicas that respond say so, which one faulty replica cannot pretend.
+fn most(statuses: &[Option<VoidStatus>], says: impl Fn(&VoidStatus) -> bool) -> bool {
+    let reports = statuses.iter().flatten();
+    reports.clone().filter(|it| says(it)).count() * 2 > reports.count()
+}
+
+fn blocking(status: Option<&VoidStatus>, request: Position) -> Option<&BlockingRequest> {
+    let blocker = status?.blocked_by.as_ref();
+    blocker.filter(|it| it.request == request.to_string())
+}
+
+fn refusal(why: impl Into<String>, next: impl Into<String>) -> CliError {
+    CliError::Void {
+        why: why.into(),
+        next: next.into(),
+    }
+}

@@ -1,0 +1,145 @@
+//! The replicas for which `byz void` speaks: one sidecar, those of `byz run`, or a service's pods.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use byzantine_recovery::Position;
+use byzantine_sidecar::status::VoidStatus;
+use byzantine_sidecar::storage::void_approval::VoidApproval;
+use byzantine_sidecar::{Config, SidecarError};
+use clap::Args;
+
+use super::refusal;
+use crate::data::{self, ReplicaDirectory, ServiceRecord};
+use crate::error::CliError;
+use crate::http_client::{HttpClient, document, parse_url};
+use crate::status::kubernetes::{Target, resource_name};
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+const PAGE: &str = "/voids";
+
+/// Where the operator mounts a sidecar's configuration.
+const POD_CONFIG: &str = "--config=/etc/byzantine/sidecar.yaml";
+
+/// Which replicas the command is for.
+#[derive(Debug, Args)]
+#[allow(clippy::doc_markdown, reason = "these are help texts")]
+pub(super) struct ReplicaArguments {
+    /// A ByzantineService on Kubernetes, to reach through kubectl
+    #[arg(value_parser = resource_name, conflicts_with_all = ["data", "config"])]
+    name: Option<String>,
+    /// The namespace of NAME [default: that of the kubectl context]
+    #[arg(short, long, requires = "name", conflicts_with_all = ["data", "config"])]
+    namespace: Option<String>,
+    /// The kubectl context to use [default: the current one]
+    #[arg(long, requires = "name", conflicts_with_all = ["data", "config"])]
+    context: Option<String>,
+    /// The configuration file of your own sidecar, on its machine
+    #[arg(long, value_name = "FILE", conflicts_with = "data")]
+    config: Option<PathBuf>,
+    /// The replica's number, if that file does not set it
+    #[arg(long, value_name = "I", requires = "config")]
+    replica: Option<u8>,
+    /// The data directory of `byz run` [default: the only one in .byzantine]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+}
+
+/// One replica of this administrator.
+#[derive(Clone)]
+pub(super) enum Replica {
+    Local {
+        admin: String,
+        data: PathBuf,
+    },
+    Pod {
+        cluster: Target,
+        number: usize,
+        pod: String,
+    },
+}
+
+impl ReplicaArguments {
+    pub(super) async fn find(&self) -> Result<Vec<Replica>, CliError> {
+        if let Some(name) = &self.name {
+            let cluster = Target::within(self.namespace.clone(), self.context.clone());
+            let pods = cluster.pods(name).await?.into_iter().enumerate();
+            let replica = |(number, pod): (usize, Option<String>)| {
+                let (cluster, pod) = (cluster.clone(), pod?);
+                Some(Replica::Pod {
+                    cluster,
+                    number,
+                    pod,
+                })
+            };
+            return Ok(pods.filter_map(replica).collect());
+        }
+        if let Some(file) = &self.config {
+            let config = Config::load_for(file, self.replica).map_err(SidecarError::from)?;
+            let (admin, data) = (data::admin_of(&config), config.data);
+            return Ok(vec![Replica::Local { admin, data }]);
+        }
+        let directory = data::find(self.data.as_deref())?;
+        let admins = ServiceRecord::read(&directory)?.admins().into_iter();
+        let replica = |(number, admin)| Replica::Local {
+            admin,
+            data: ReplicaDirectory::of(&directory, number).ledger(),
+        };
+        Ok(admins.enumerate().map(replica).collect())
+    }
+}
+
+impl Replica {
+    pub(super) async fn approve(&self, request: Position) -> Result<(), CliError> {
+        let failed = |why, next| refusal(format!("cannot record the approval in {why}"), next);
+        match self {
+            Self::Local { data, .. } => VoidApproval::of(data).give(request).map_err(|error| {
+                let next = "run this as the sidecar's user, and check its disk";
+                failed(format!("{}: {error}", data.display()), next)
+            }),
+            Self::Pod {
+                cluster,
+                number,
+                pod,
+            } => {
+                let (request, replica) = (request.to_string(), format!("--replica={number}"));
+                let words = ["void", &request, POD_CONFIG, &replica];
+                cluster.run_sidecar(pod, &words).await.map_err(|why| {
+                    let next = "check that you may create pods/exec, and run this again";
+                    failed(format!("pod/{pod}: {why}"), next)
+                })
+            }
+        }
+    }
+
+    async fn status(self) -> Result<VoidStatus, String> {
+        match self {
+            Self::Local { admin, .. } => {
+                let url = parse_url(&format!("{admin}{PAGE}")).map_err(|it| it.to_string())?;
+                let answer = HttpClient::new().get(&url, ANSWER_TIMEOUT).await;
+                let status = answer.ok().and_then(|it| document(&it));
+                status.ok_or_else(|| url.to_string())
+            }
+            Self::Pod { cluster, pod, .. } => {
+                let status = cluster.forwarded(&pod, PAGE).await;
+                status.map_err(|why| format!("pod/{pod}: {why}"))
+            }
+        }
+    }
+}
+
+/// Asks all at the same time. It fails if none responds.
+pub(super) async fn ask(replicas: &[Replica]) -> Result<Vec<Option<VoidStatus>>, CliError> {
+    let ask = |replica: &Replica| tokio::spawn(replica.clone().status());
+    let (mut statuses, mut attempts) = (Vec::new(), Vec::new());
+    for task in replicas.iter().map(ask).collect::<Vec<_>>() {
+        let status = task.await.unwrap_or_else(|it| Err(it.to_string()));
+        statuses.push(status.map_err(|it| attempts.push(format!("  {it}"))).ok());
+    }
+    if statuses.iter().all(Option::is_none) {
+        let attempts = attempts.join("\n");
+        return Err(CliError::NoVoidStatus { attempts });
+    }
+    Ok(statuses)
+}

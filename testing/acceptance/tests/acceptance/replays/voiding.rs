@@ -1,0 +1,210 @@
+//! Requests that the replicas agree to leave out.
+
+use std::fs;
+use std::time::Duration;
+
+use byzantine_acceptance::Call;
+use byzantine_acceptance::eventually::{eventually, until};
+use byzantine_acceptance::programs::{Ran, byz, repository};
+use byzantine_acceptance::reconfigure::{all_in, apply};
+use serde_json::Value;
+
+use super::Counter;
+
+/// Several periods of a voter.
+const TIME_TO_VOTE: Duration = Duration::from_secs(5);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_command_gives_up_a_write_that_ends_every_replay() {
+    let check = async |kind| {
+        let mut counter = Counter::start(kind).await;
+        let request = counter.explode().await;
+        let status = counter.service.status(0).await.unwrap();
+        assert!(status.app.detail.contains(&format!("`byz void {request}`")));
+
+        let wrong = counter.void(&["1.0", "--yes"]).await;
+        assert_eq!(wrong.code, Some(1), "{wrong:#?}");
+        assert!(wrong.errors.contains(&format!("stopped at {request}")));
+        assert_eq!(counter.void(&[&request]).await.code, Some(2));
+        // One replica cannot record the approval, and the others suffice.
+        let approval = counter.service.replica_directory(0);
+        let approval = approval.join("ledger/void-approved");
+        fs::create_dir_all(approval.join("obstacle")).unwrap();
+        let ran = counter.void(&[&request, "--yes"]).await;
+        assert!(ran.output.contains("(POST /explode) is void"), "{ran:#?}");
+        assert!(ran.errors.contains("cannot record the approval"));
+        fs::remove_dir_all(approval).unwrap();
+        counter.all_ready().await;
+        assert_eq!(counter.write("/add").await, 200);
+        let again = counter.void(&[&request]).await;
+        assert!(again.output.contains("already void"), "{again:#?}");
+
+        // The log is all that a replica needs to know it.
+        counter.service.stop().await;
+        for name in ["ledger", "app"] {
+            fs::remove_dir_all(counter.service.replica_directory(3).join(name)).unwrap();
+        }
+        counter.service.start().await;
+        counter.has(2).await;
+    };
+    tokio::join!(check("Memory"), check("Directory"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_takes_the_administrators_of_a_quorum() {
+    let mut counter = Counter::start("Memory").await;
+    apply(&counter.service, &["--rotate", "all"]).await;
+    all_in(&mut counter.service, 1, 1).await;
+    let request = counter.explode().await;
+    for replica in [0, 1] {
+        let ran = counter.void_as(replica, &request, "1s").await;
+        assert!(ran.errors.contains("no quorum of votes"), "{ran:#?}");
+    }
+    let votes = async || Some(counter.service.voids(3).await?.blocked_by?.votes);
+    until("two have voted", votes, |it| *it == Some(vec![0, 1])).await;
+    assert!(counter.service.voids(3).await.unwrap().void.is_empty());
+
+    let ran = counter.void_as(2, &request, "2m").await;
+    assert_eq!(ran.code, Some(0), "{ran:#?}");
+    counter.has(1).await;
+    let approval = counter.service.replica_directory(0);
+    let remains = async || approval.join("ledger/void-approved").exists();
+    until("the approval ends", remains, |it| !it).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn responses_that_saw_the_write_do_not_stop_the_replay_without_it() {
+    let mut counter = Counter::start("Memory").await;
+    assert_eq!(counter.write("/heavy").await, 200);
+    assert_eq!(counter.write("/add").await, 200);
+    counter.service.stop().await;
+    fs::write(counter.faults.path().join("scarce"), "").unwrap();
+    counter.service.spawn();
+    let request = counter.blocker().await;
+    let ran = counter.void(&[&request, "--yes"]).await;
+    assert_eq!(ran.code, Some(0), "{ran:#?}");
+    counter.has(1).await;
+    let status = counter.service.status(0).await.unwrap();
+    assert_eq!(status.app.replay_differences.unwrap().count, 1);
+
+    // An auditor blames nobody for that response, and does not pass the service either.
+    counter.service.stop().await;
+    let app = repository().join("testing/acceptance/apps/brittle.py");
+    let (data, faults) = (counter.service.data(), counter.faults.path());
+    let [app, data, faults] = [&*app, &*data, faults].map(|it| it.to_str().unwrap());
+    let audit = ["audit", "--replay", "--no-project", "--output", "json"];
+    let command = ["--data", data, "--", "python3", app, "Memory", ".", faults];
+    let ran = byz(audit.into_iter().chain(command));
+    assert_eq!(ran.code, Some(3), "{ran:#?}");
+    let report: Value = serde_json::from_str(&ran.output).unwrap();
+    assert_eq!(report["undecided"]["cause"], "void-request");
+    assert_eq!(report["voidRequests"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_write_is_voided_without_an_administrator() {
+    let check = async |kind| {
+        let mut counter = Counter::start(kind).await;
+        let scarce = counter.faults.path().join("scarce");
+        fs::write(&scarce, "").unwrap();
+        assert_eq!(counter.write("/heavy").await, 502);
+        for replica in counter.service.replicas() {
+            let void = async || counter.service.voids(replica).await.map(|it| it.void.len());
+            until("it is void", void, |it| *it == Some(1)).await;
+        }
+        // The write would now succeed, and no later response would tell a rebuilt replica.
+        fs::remove_file(scarce).unwrap();
+        counter.service.stop().await;
+        let directory = counter.service.replica_directory(3);
+        fs::remove_file(directory.join("ledger/left-out")).unwrap();
+        fs::remove_dir_all(directory.join("app")).unwrap();
+        counter.service.start().await;
+        counter.has(0).await;
+        let status = counter.service.status(0).await.unwrap();
+        assert!(status.divergences.is_empty(), "{status:#?}");
+    };
+    tokio::join!(check("Memory"), check("Durable"));
+}
+
+/// An earlier release lists a write that a `Durable` app has stored without responding.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_listed_write_that_the_apps_have_stored_is_not_voided() {
+    let mut counter = Counter::start("Durable").await;
+    assert_eq!(counter.write("/regret").await, 500);
+    assert_eq!(counter.write("/add").await, 200);
+    counter.service.stop().await;
+    for replica in counter.service.replicas() {
+        let directory = counter.service.replica_directory(replica);
+        fs::write(directory.join("ledger/left-out"), "1\n").unwrap();
+    }
+    counter.service.start().await;
+    tokio::time::sleep(TIME_TO_VOTE).await;
+    assert_eq!(counter.service.voids(0).await.unwrap().void, [""; 0]);
+    counter.has(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_app_that_executed_a_void_write_is_rebuilt_before_it_responds() {
+    let check = async |kind| {
+        let mut counter = Counter::start(kind).await;
+        for name in ["scarce", "spared-3"] {
+            fs::write(counter.faults.path().join(name), "").unwrap();
+        }
+        assert_eq!(counter.write("/heavy").await, 502);
+        let file = counter.service.replica_directory(3).join("ledger/left-out");
+        let marks = async || fs::read_to_string(&file).unwrap_or_default();
+        until("it is given up", marks, |it| it.contains("void 1\n")).await;
+        counter.all_ready().await;
+        // A response of replica 3 with the write would be outvoted.
+        let known = counter.service.status(0).await.unwrap().divergences.len();
+        let response = counter.send(&Call::get("/", "first")).await;
+        assert_eq!(response, (200, "0".to_owned()));
+        counter.has(0).await;
+        let divergences = counter.service.status(0).await.unwrap().divergences;
+        assert_eq!(divergences.len(), known, "{divergences:#?}");
+    };
+    tokio::join!(check("Memory"), check("Durable"));
+}
+
+impl Counter {
+    /// Acknowledges one harmless write and one that ends the app. Returns the latter.
+    async fn explode(&self) -> String {
+        assert_eq!(self.write("/add").await, 200);
+        assert_eq!(self.write("/explode").await, 200);
+        self.blocker().await
+    }
+
+    /// The request at which all replicas stop.
+    async fn blocker(&self) -> String {
+        let mut request = String::new();
+        for replica in self.service.replicas() {
+            let blocker = async || self.service.voids(replica).await?.blocked_by;
+            request = eventually("the replay stops", blocker).await.request;
+        }
+        request
+    }
+
+    async fn all_ready(&mut self) {
+        for replica in self.service.replicas() {
+            self.service.ready(replica).await;
+        }
+    }
+
+    async fn void(&self, arguments: &[&str]) -> Ran {
+        let data = self.service.data().display().to_string();
+        void(&[arguments, &["--data", &data]].concat()).await
+    }
+
+    async fn void_as(&self, replica: u8, request: &str, timeout: &str) -> Ran {
+        let file = self.service.replica_directory(replica).join("sidecar.json");
+        let file = file.display().to_string();
+        void(&[request, "--yes", "--config", &file, "--timeout", timeout]).await
+    }
+}
+
+async fn void(arguments: &[&str]) -> Ran {
+    let words = ["void"].iter().chain(arguments);
+    let words: Vec<String> = words.map(ToString::to_string).collect();
+    let run = move || byz(words.iter().map(String::as_str));
+    tokio::task::spawn_blocking(run).await.unwrap()
+}
