@@ -121,6 +121,10 @@ impl Clients {
         self.liar.set(replica);
     }
 
+    pub(crate) fn void(&self, id: Id) {
+        self.history.borrow_mut().void(id);
+    }
+
     pub(crate) fn has_certified_502(&self, id: Id) -> bool {
         self.unanswered.borrow().contains(&id)
     }

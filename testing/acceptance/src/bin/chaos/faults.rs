@@ -73,7 +73,7 @@ pub(crate) const KINDS: &[Kind] = &[
     kind!("hang", app::hang, needs: Needs::ShortTimeout),
     kind!("fatal-read", app::fatal_read, reach: ALL, needs: Needs::ShortTimeout,
         variants: &["crash-before", "crash-after", "hang"]),
-    kind!("fatal-write", app::fatal_write, reach: ALL, survives: |_, _| false),
+    kind!("fatal-write", app::fatal_write, reach: ALL),
     kind!("transient-500", app::transient_500, survives: |_, hit| hit == 4),
     kind!("differ-once", app::differ_once,
         survives: |setup, _| !setup.has(Feature::UnequalSnapshots)),

@@ -30,6 +30,8 @@ struct Operation {
 #[derive(Debug, Default)]
 pub(crate) struct History {
     operations: BTreeMap<Id, Operation>,
+    /// Writes that an administrator has taken back.
+    voided: BTreeSet<Id>,
     /// Counts events, which is all that their order needs.
     clock: u64,
 }
@@ -52,6 +54,10 @@ impl History {
         if outcome != Outcome::Unknown {
             (operation.ended, operation.outcome) = (self.clock, outcome);
         }
+    }
+
+    pub(crate) fn void(&mut self, id: Id) {
+        self.voided.insert(id);
     }
 
     /// The numbers of all requests, and of those whose outcome is unknown.
@@ -101,9 +107,10 @@ impl History {
     }
 
     fn lists(&self) -> Vec<(Id, Vec<Id>)> {
-        let operations = self.operations.iter();
+        let counts = |id: &Id| !self.voided.contains(id);
+        let operations = self.operations.iter().filter(|(id, _)| counts(id));
         let lists = operations.filter_map(|(id, operation)| match &operation.outcome {
-            Outcome::Listed(list) => Some((*id, list.clone())),
+            Outcome::Listed(list) => Some((*id, list.iter().copied().filter(counts).collect())),
             _ => None,
         });
         lists.collect()
@@ -199,6 +206,15 @@ mod tests {
         ] {
             let error = history(events).check_linearizable().unwrap_err();
             assert!(error.contains(expected), "{events}: {error}");
+        }
+    }
+
+    #[test]
+    fn only_the_voided_write_may_disappear() {
+        for (voided, passes) in [(2, true), (1, false)] {
+            let mut history = history("w1 1=1 w2 2=1,2 w3 3=1,3");
+            history.void(voided);
+            assert_eq!(history.check_linearizable().is_ok(), passes);
         }
     }
 

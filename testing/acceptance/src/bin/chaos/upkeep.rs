@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_acceptance::programs::program;
 use byzantine_acceptance::reconfigure::for_all;
 use serde_json::Value;
 
@@ -10,7 +11,9 @@ use crate::clients::BRIEFLY;
 use crate::history::Outcome;
 use crate::schedule::REPLICAS;
 use crate::setup::State;
-use crate::world::{World, within};
+use crate::world::{World, harness, within};
+
+const QUORUM: usize = 3;
 
 /// Two snapshots and a checkpoint interval, with some to spare.
 pub(crate) const MAX_AGING_REQUESTS: u32 = 300;
@@ -53,12 +56,38 @@ impl World {
                 }
                 _ => tokio::time::sleep(PAUSE / 2).await,
             }
+            self.void_if_asked().await?;
             if restarts < MAX_RESTARTS && self.has_given_up() {
                 restarts += 1;
                 self.restart(&[]).await?;
             }
         }
         self.clients.check().map(|()| false)
+    }
+
+    /// Runs the command that a quorum's statuses name. If it voids another write, the history shows it.
+    async fn void_if_asked(&self) -> Checked {
+        let Some(id) = self.voidable.get() else {
+            return Ok(());
+        };
+        let statuses = self.statuses(&REPLICAS).await;
+        let named = statuses.iter().map(|it| call_to_void(&it.to_string()));
+        let named: Vec<String> = named.flatten().collect();
+        let has_quorum = |call: &&String| named.iter().filter(|it| it == call).count() >= QUORUM;
+        let Some(call) = named.iter().find(has_quorum) else {
+            return Ok(());
+        };
+        self.voidable.set(None);
+        self.clients.void(id);
+        let mut command = tokio::process::Command::new(program("byz"));
+        command
+            .args(["void", call, "--yes", "--data"])
+            .arg(self.service.data());
+        let output = tokio::time::timeout(self.patience, command.kill_on_drop(true).output()).await;
+        let output = harness(output.map_err(|_| format!("byz void {call} does not end"))?)?;
+        let errors = String::from_utf8_lossy(&output.stderr);
+        let failed = || format!("byz void {call} failed: {errors}");
+        output.status.success().then_some(()).ok_or_else(failed)
     }
 
     /// Whether a replica gives a reason for being out of order.
@@ -164,5 +193,29 @@ impl World {
             ));
         }
         self.recover().await
+    }
+}
+
+/// The `SEQUENCE.INDEX` of the first `byz void` command in a text.
+fn call_to_void(text: &str) -> Option<String> {
+    let (_, rest) = text.split_once("byz void ")?;
+    let call = rest
+        .split(|it: char| !it.is_ascii_digit() && it != '.')
+        .next()?;
+    Some(call.trim_end_matches('.').to_owned()).filter(|it| it.contains('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::call_to_void;
+
+    #[test]
+    fn the_call_to_void_is_read_from_a_sentence() {
+        assert_eq!(
+            call_to_void("run `byz void 12.0` at").as_deref(),
+            Some("12.0")
+        );
+        assert_eq!(call_to_void("run byz void 7.31.").as_deref(), Some("7.31"));
+        assert_eq!(call_to_void("see byz void --help"), None);
     }
 }

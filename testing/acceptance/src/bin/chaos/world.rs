@@ -1,5 +1,6 @@
 //! The service of a run, and what can be done to its processes.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
@@ -16,7 +17,7 @@ use crate::Checked;
 use crate::clients::Clients;
 use crate::machine::Machine;
 use crate::schedule::{REPLICAS, Schedule};
-use crate::script::Script;
+use crate::script::{Id, Script};
 use crate::setup::Setup;
 use crate::volumes::Volume;
 
@@ -34,6 +35,8 @@ pub(crate) struct World {
     pub(crate) setup: Setup,
     /// How long the service may take to recover.
     pub(crate) patience: Duration,
+    /// An acknowledged write that kills replays, which an administrator may void.
+    pub(crate) voidable: Cell<Option<Id>>,
     /// After `service`, whose processes must end first.
     volumes: Vec<Volume>,
     launch: Launch,
@@ -85,6 +88,7 @@ impl World {
             machine: Machine::new(directory),
             setup,
             patience,
+            voidable: Cell::default(),
             volumes: Vec::new(),
             launch,
             app_timeout,

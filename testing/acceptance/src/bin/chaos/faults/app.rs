@@ -61,12 +61,13 @@ pub(super) async fn fatal_read(world: &mut World, fault: &Fault) -> Checked {
     strikes(world, fault, defect, read.id).await
 }
 
-/// The same with an acknowledged write, which no replay may skip.
+/// The same with an acknowledged write, which only an administrator may take back.
 pub(super) async fn fatal_write(world: &mut World, fault: &Fault) -> Checked {
     let write = world.clients.write();
     world
         .script
         .turn_on(&fault.targets, Defect::CrashAfter, write.id);
+    world.voidable.set(Some(write.id));
     world.clients.send(write, BRIEFLY).await;
     strikes(world, fault, Defect::CrashAfter, write.id).await
 }
