@@ -119,6 +119,12 @@ async fn a_rebuilt_replica_omits_a_write_that_the_others_have_skipped() {
     let scarce = counter.faults.path().join("scarce");
     fs::write(&scarce, "").unwrap();
     assert_eq!(counter.write("/heavy").await, 502);
+    // The response comes before the last attempt.
+    for replica in counter.service.replicas() {
+        let file = counter.service.replica_directory(replica);
+        let skipped = async || file.join("ledger/left-out").exists();
+        until("it is skipped", skipped, |it| *it).await;
+    }
     fs::remove_file(scarce).unwrap();
     assert_eq!(counter.write("/add").await, 200);
     counter.service.stop().await;
