@@ -176,6 +176,16 @@ impl World {
             .unwrap_or_default()
     }
 
+    /// Whether a sidecar has a status, or says that it waits for disk space.
+    pub(crate) async fn is_up(&self, replica: u8) -> bool {
+        let url = format!("{}/status", self.service.administration(replica));
+        let page = self.http.get(&url, PAGE_TIMEOUT).await;
+        page.is_ok_and(|it| {
+            let is_paused = String::from_utf8_lossy(&it.body).contains("the disk is full");
+            it.status == 200 || is_paused
+        })
+    }
+
     pub(crate) async fn statuses(&self, replicas: &[u8]) -> Vec<Value> {
         join_all(replicas.iter().map(|it| self.status(*it))).await
     }

@@ -1,7 +1,9 @@
 //! Faults of the app.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use byzantine_acceptance::service::Part;
+use byzantine_sidecar::executor::LATE_TIMEOUT;
 use futures_util::future::join_all;
 
 use super::Fault;
@@ -10,7 +12,7 @@ use crate::clients::BRIEFLY;
 use crate::history::Outcome;
 use crate::schedule::REPLICAS;
 use crate::script::{ANY, Defect, Id};
-use crate::setup::RESTART_EVERY;
+use crate::setup::{RESTART_EVERY, State};
 use crate::world::{World, within};
 
 /// For a passing reason, such as low memory, a write crashes the app whenever it is tried.
@@ -32,8 +34,19 @@ pub(super) async fn crash_after(world: &mut World, fault: &Fault) -> Checked {
     once_in_traffic(world, fault, Defect::CrashAfter).await
 }
 
+/// A write blocks the app, which is restarted only after [`LATE_TIMEOUT`].
 pub(super) async fn hang(world: &mut World, fault: &Fault) -> Checked {
-    once_in_traffic(world, fault, Defect::Hang).await
+    let app = |replica: &u8| world.service.pid(*replica, Part::App);
+    once_in_traffic(world, fault, Defect::Hang).await?;
+    if world.setup.state != State::None {
+        let hung: Vec<_> = fault.targets.iter().map(app).collect();
+        let is_replaced = || fault.targets.iter().zip(&hung).all(|it| app(it.0) != *it.1);
+        let began = Instant::now();
+        while began.elapsed() < LATE_TIMEOUT && !is_replaced() {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    }
+    Ok(())
 }
 
 /// A write fails without effect, and would succeed in a replay.

@@ -65,11 +65,8 @@ pub(super) async fn full_disk(world: &mut World, fault: &Fault) -> Checked {
 
 async fn stay_up(world: &World) -> Checked {
     let respond = async || {
-        world
-            .statuses(&REPLICAS)
-            .await
-            .iter()
-            .all(|it| !it.is_null())
+        let are_up = join_all(REPLICAS.map(|it| world.is_up(it))).await;
+        are_up.into_iter().all(|it| it)
     };
     let sidecars = || REPLICAS.map(|it| world.service.pid(it, Part::Sidecar));
     if within(world.patience, respond).await {
