@@ -74,6 +74,11 @@ impl World {
             stage.chain.current().app().to_owned(),
         );
         if let Some(pause) = &pause {
+            if self.switches.version != pause.switch.version {
+                // A proposal was ordered although it had been withdrawn and replaced.
+                self.switches.version.clone_from(&pause.switch.version);
+                self.switches.trial = None;
+            }
             self.switches.is_handed_over |= self.is_handed_over(pause);
         } else if self.proposed_switch().is_none() {
             (self.switches.trial, self.switches.is_handed_over) = (None, false);
@@ -127,6 +132,7 @@ impl World {
             return Ok(());
         }
         if let Some(pause) = Pause::current(&self.newest().chain) {
+            let is_new = is_new && self.switches.version == pause.switch.version;
             if is_new && self.places[slot].attempt.is_none() {
                 self.places[slot].attempt = self.take_over(slot, &pause)?;
             } else if is_current
