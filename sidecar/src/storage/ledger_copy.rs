@@ -148,10 +148,23 @@ impl LedgerCopy {
         Ok(self.ledger.calls_from(sequence, 1)?.pop())
     }
 
-    /// Rule 59: the requests that a quorum has made void.
+    /// Rule 59: the requests that a quorum has made void, as far as the copy is checked.
     pub fn void_requests(&self) -> Result<BTreeSet<Position>, LedgerError> {
         let mut log = VoidLog::default();
-        while !log.read(&self.ledger, &self.chain, Sequence(1))? {}
+        let (mut sequence, mut calls) = self.checked.pruned;
+        while calls < self.checked.calls
+            && let Some(batch) = self.calls_from(sequence.next())?
+        {
+            if !log.passes(&batch) {
+                log.count(&batch, &self.chain);
+            }
+            for item in &batch.items {
+                if let Judgement::Call(ordinal) = item.judgement {
+                    calls = ordinal;
+                }
+            }
+            sequence = batch.sequence;
+        }
         Ok(log.voids().keys().copied().collect())
     }
 
