@@ -115,7 +115,9 @@ impl Apply<'_> {
                     }
                     continue;
                 };
-                if is_log && matches!(node, Node::File { .. }) {
+                let is_its_link =
+                    |it: &Node| matches!(it, Node::HardLink { target } if target == path);
+                if is_log && matches!(node, Node::File { .. }) && !tree.values().any(is_its_link) {
                     kept.insert(path.as_slice());
                 } else if !self.is_reusable(&place, &about, file_of(node, tree))? {
                     self.evict(path, &about, excluded)?;

@@ -51,10 +51,15 @@ pub(super) fn has_database_name(path: &[u8]) -> bool {
 }
 
 fn is_database_name(name: &str) -> bool {
-    // LevelDB, RocksDB and Kafka pad the number with zeros, unlike a date.
+    // LevelDB and RocksDB count from 000001, and Kafka pads further. A date begins with its century.
     let is_numbered_log = name.strip_suffix(".log").is_some_and(|number| {
-        number.bytes().all(|it| it.is_ascii_digit())
-            && (number.len() == 6 || (number.len() > 6 && number.starts_with('0')))
+        let is_counter = match number.len() {
+            ..6 => false,
+            6 | 7 => true,
+            8 | 9 => !number.starts_with("20"),
+            _ => number.starts_with('0'),
+        };
+        is_counter && number.bytes().all(|it| it.is_ascii_digit())
     });
     let is_postgres_log = name.len() == 24
         && name.starts_with("0000")
@@ -165,6 +170,8 @@ mod tests {
     fn databases_are_told_from_logs() {
         for name in [
             "000003.log",
+            "1000000.log",
+            "12345678.log",
             "a.db-wal",
             "a-journal",
             "000000010000000000000001",

@@ -259,6 +259,18 @@ fn excluded_database_files_have_a_byte_limit_and_no_deletion_is_silent() {
 }
 
 #[test]
+fn a_log_that_was_state_under_a_second_name_is_restored() {
+    let replica = Replica::new();
+    replica.write("app.out", "first");
+    fs::hard_link(replica.path("app.out"), replica.path("state")).unwrap();
+    replica.capture(1);
+    fs::remove_file(replica.path("state")).unwrap();
+    replica.write("app.out", "later");
+    replica.store.restore().unwrap();
+    assert_eq!(fs::read_to_string(replica.path("state")).unwrap(), "first");
+}
+
+#[test]
 fn logs_stay_in_place_and_change_no_snapshot_and_hide_no_state() {
     let seed = |base: &Path| write(&base.join("app.out"), "seeded");
     let (replica, other) = (Replica::with_base(seed), Replica::with_base(seed));
