@@ -97,6 +97,10 @@ impl SnapshotSchedule {
         let Some(applied) = recovery.applied().filter(|applied| applied + 1 == next) else {
             return;
         };
+        // Bringing the app here may have fetched it.
+        if self.snapshots.is_verified_at(sequence) {
+            return;
+        }
         match download(&self.snapshots, (app, &instance), (sequence, applied)).await {
             Ok(writer) => self.store(writer),
             Err(failure) => {
