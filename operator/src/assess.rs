@@ -10,6 +10,7 @@ mod convictions;
 mod deadlines;
 mod degraded;
 mod directories;
+mod execution;
 mod independence;
 mod interruption;
 mod keys;

@@ -146,6 +146,21 @@ impl<'a> Facts<'a> {
             .collect()
     }
 
+    /// The claim that most replicas make about themselves, with those replicas, if f+1 make it.
+    pub(crate) fn claimed<C: Ord>(
+        &self,
+        claim: impl Fn(&'a Report) -> Option<C>,
+    ) -> Option<(C, Vec<u32>)> {
+        let mut claims: BTreeMap<C, Vec<u32>> = BTreeMap::new();
+        for report in self.members() {
+            if let Some(claim) = claim(report) {
+                claims.entry(claim).or_default().push(report.replica);
+            }
+        }
+        let most = claims.into_iter().max_by_key(|(_, by)| by.len());
+        most.filter(|(_, by)| count(by.iter()) > self.faults)
+    }
+
     /// What the replica says of itself; its own word only.
     pub fn own(&self, ordinal: u32) -> Option<&'a Report> {
         self.reports.get(&ordinal)

@@ -14,6 +14,9 @@ use crate::report::quoted;
 
 pub use timeline::Timeline;
 
+/// Ends the detail of a [`Trouble::ReplayMismatch`] at a write that the app does not survive.
+const ACKNOWLEDGED: &str = "; that write was acknowledged";
+
 /// A replica's pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -196,6 +199,9 @@ impl Trouble {
             }
             Self::Replaying { .. } => {
                 "wait; snapshots shorten replays (Directory state, or spec.app.state.snapshotPath)"
+            }
+            Self::ReplayMismatch { detail } if detail.ends_with(ACKNOWLEDGED) => {
+                "correct the app; if the other replays stop there too, see the Ready condition"
             }
             Self::ReplayMismatch { .. } => {
                 "restore the app version that gave the response, then delete the pod and, for a \

@@ -4,6 +4,7 @@
 
 use std::process::ExitCode;
 
+use byzantine_resource::app_detail;
 use byzantine_sidecar::status::Status;
 use serde::Serialize;
 
@@ -11,8 +12,6 @@ const ABSTAINS: &str = "this replica lost its votes and abstains";
 const VOTES_AGAIN: &str = "it votes again once sequence ";
 const DISK_FULL: &str = "the disk is nearly full";
 const CUT_OFF: &str = "replicas are connected, and";
-const ONLY_HTTP2: &str = "speaks only HTTP/2";
-const BLOCKED: &str = "blocked by a call";
 
 /// The state of a service. The names are part of the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -122,8 +121,8 @@ fn app_fails(status: &Status) -> bool {
     let app = &status.app;
     app.diverged
         || app.replay_mismatch
-        || app.detail.contains(ONLY_HTTP2)
-        || app.detail.contains(BLOCKED)
+        || app_detail::speaks_only_http2(&app.detail)
+        || app_detail::is_blocked(&app.detail)
         || says(status, "the app does not answer")
 }
 

@@ -5,6 +5,7 @@
 //! [`ByzantineService::problems`]. Errors name the field, what was given, why it is refused and
 //! what to do next.
 
+pub mod app_detail;
 mod application;
 mod consensus;
 mod encoding;

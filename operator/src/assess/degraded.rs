@@ -1,6 +1,6 @@
 //! Conditions Degraded and `RepliesAgree`.
 
-use super::{Picture, Reason, Verdict, readiness, replay};
+use super::{Picture, Reason, Verdict, execution, readiness, replay};
 use crate::crd::status::{Member, MemberState};
 
 /// Whether a replica is not as it should be.
@@ -32,6 +32,9 @@ pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
             let reason = replay::reason(picture, &of).unwrap_or(reason);
             return Verdict::yes(reason, listed(&of));
         }
+    }
+    if let Some(outage) = execution::outage(picture) {
+        return Verdict::yes(Reason::AppUnhealthy, outage);
     }
     if let Some(reason) = replay::reason(picture, &starting) {
         return Verdict::yes(reason, listed(&starting));
@@ -89,7 +92,7 @@ pub(super) fn replies_agree(picture: &Picture<'_>) -> Verdict {
         return Verdict::no(Reason::NoQuorumAnswer, message);
     }
     if let Some(mismatch) = replay::mismatch(picture) {
-        return mismatch;
+        return execution::naming_stopped_write(picture, mismatch);
     }
     let diverged = facts.diverged();
     if diverged.is_empty() {

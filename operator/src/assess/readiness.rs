@@ -1,7 +1,7 @@
 //! Conditions Ready and `QuorumAvailable`.
 
 use super::reconfiguration::is_reconnecting;
-use super::{Picture, Reason, Verdict, members, stalls};
+use super::{Picture, Reason, Verdict, execution, members, stalls};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
 use crate::pod::Trouble;
@@ -14,6 +14,9 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
             return Verdict::no(Reason::Starting, message);
         }
         return conflict(picture.conflicts);
+    }
+    if let Some(outage) = execution::outage(picture) {
+        return Verdict::no(Reason::QuorumLost, outage);
     }
     let ready = picture.situation.ready();
     let (quorum, n) = (picture.quorum(), picture.situation.sizes.replicas);
@@ -80,7 +83,8 @@ fn obstacle(picture: &Picture<'_>) -> Option<Verdict> {
         let trouble = pod.and_then(|pod| pod.trouble.as_ref());
         !picture.is_starting(member) || matches!(trouble, Some(Trouble::Replaying { .. }))
     };
-    members::common_cause(&troubles(picture, is_obstacle))
+    let cause = members::common_cause(&troubles(picture, is_obstacle))?;
+    Some(execution::naming_stopped_write(picture, cause))
 }
 
 fn troubles(picture: &Picture<'_>, of: impl Fn(&Member) -> bool) -> Vec<(u32, Trouble)> {
@@ -142,6 +146,9 @@ pub(super) fn quorum(picture: &Picture<'_>) -> Verdict {
     let f = picture.situation.sizes.faults;
     if let Some(unknown) = no_reports(picture) {
         return unknown;
+    }
+    if let Some(outage) = execution::outage(picture) {
+        return Verdict::no(Reason::TooFewReplicas, outage);
     }
     // A sidecar without a working app has links, but cannot certify a response.
     let pods = picture.situation.pods.range(..n);

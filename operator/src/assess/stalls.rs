@@ -3,7 +3,7 @@
 use kube::ResourceExt as _;
 
 use super::deadlines::TURNOVER;
-use super::{Picture, Reason, Verdict, keys, members, readiness};
+use super::{Picture, Reason, Verdict, execution, keys, members, readiness};
 use crate::pod::Trouble;
 use crate::situation::Step;
 
@@ -75,7 +75,8 @@ fn stuck_pods(picture: &Picture<'_>) -> Option<Verdict> {
         let trouble = pod.trouble.clone();
         (*ordinal, trouble.unwrap_or(Trouble::PodNotStarted))
     });
-    members::common_cause(&troubles.collect::<Vec<_>>())
+    let cause = members::common_cause(&troubles.collect::<Vec<_>>())?;
+    Some(execution::naming_stopped_write(picture, cause))
 }
 
 /// A quota or an admission policy keeps the `StatefulSet`s from creating a quorum of pods.

@@ -2,7 +2,9 @@
 
 use std::net::SocketAddr;
 
-use super::{PodView, Trouble};
+use byzantine_resource::app_detail::stopped_write;
+
+use super::{ACKNOWLEDGED, PodView, Trouble};
 use crate::names;
 use crate::report::{Report, quoted};
 
@@ -22,6 +24,11 @@ impl PodView {
 
     fn app_trouble(&self, report: &Report) -> Option<Trouble> {
         if report.app.replay_mismatch {
+            // One sidecar's word is no reason to advise voiding.
+            if let Some((cause, _)) = stopped_write(&report.app.detail) {
+                let detail = quoted(cause) + ACKNOWLEDGED;
+                return Some(Trouble::ReplayMismatch { detail });
+            }
             // The sidecar's next step is written for `byz run`.
             let cause = report.app.detail.split(" Next: ").next();
             let detail = quoted(cause.unwrap_or_default());

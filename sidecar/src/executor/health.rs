@@ -6,7 +6,7 @@ use super::protocol::Protocol;
 use crate::submission::AppHealth;
 use crate::telemetry::status::ReplayDifferences;
 
-/// `byz status` matches the words "blocked by a call".
+/// `byz status` and the operator match the words "blocked by a call".
 const BLOCKED: &str = "The app is blocked by a call that has exceeded app.timeout, so later \
                        requests wait. It is restarted if that lasts; see its log for the cause.";
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// `byz status` matches "speaks only HTTP/2".
+/// `byz status` and the operator match "speaks only HTTP/2".
 const ONLY_HTTP2: &str = "The app speaks only HTTP/2, as gRPC servers do, but replicas call it with \
     HTTP/1.1, so every request fails. Enable HTTP/1.1 in the app, or put a translating proxy in \
     front of it.";

@@ -159,6 +159,7 @@ impl ReplayChecker {
     }
 
     /// The message for a write that the app does not survive, and that an administrator may void.
+    /// `byz status` and the operator match its second sentence.
     pub(super) fn blocked(item: &ExecutionItem, how: &str) -> String {
         let (found, request) = (finding(item, how), position(item));
         format!(

@@ -2,7 +2,7 @@
 
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
-use byzantine_operator::crd::status::MemberState;
+use byzantine_operator::crd::status::{MemberState, Phase};
 use byzantine_operator::names;
 use byzantine_operator::object::Kind;
 use byzantine_operator::observed::Observed;
@@ -45,6 +45,75 @@ fn a_mismatch_names_the_request_and_no_pod_is_deleted() {
     }
     let actions = plan(&observed).actions;
     assert!(actions.iter().all(|action| action.kind() != Kind::Pod));
+}
+
+/// What a sidecar reports after its replay has stopped at a write.
+fn stopped_at(request: &str) -> Value {
+    let detail = format!(
+        "The replay of POST /explode (request {request}) got no response. If the app cannot be \
+         corrected, `byz void {request}` gives up this write. Next: correct the app."
+    );
+    json!({"replayMismatch": true, "detail": detail})
+}
+
+#[test]
+fn a_write_that_stops_the_replays_is_named_with_the_command_that_voids_it() {
+    let mut observed = unready(&[0, 1, 2, 3], &stopped_at("12.0"));
+    observed.reports.get_mut(&0).unwrap().app = serde_json::from_value(stopped_at("3.0")).unwrap();
+    let namespace = observed.service.metadata.namespace.clone().unwrap();
+    let status = status(&observed);
+    for kind in ["Ready", "Stalled", "RepliesAgree"] {
+        let (reason, message) = condition(&status, kind);
+        assert_eq!(reason, "ReplayMismatch", "{kind}");
+        assert!(message.contains("replicas 1, 2, 3 "), "{message}");
+        let command = format!("or give up the write with byz void 12.0 {NAME} -n {namespace}");
+        assert!(message.ends_with(&command), "{message}");
+    }
+    let all = json!(status).to_string();
+    assert!(!all.contains("void 3.0") && !all.contains("replay: Report"));
+}
+
+#[test]
+fn voiding_is_advised_only_as_far_as_it_can_work() {
+    let one = status(&unready(&[2], &stopped_at("12.0")));
+    assert_eq!(condition(&one, "Ready").0, "Serving");
+    assert!(condition(&one, "Degraded").1.contains("request 12.0"));
+    assert!(!json!(one).to_string().contains("byz void"), "{one:#?}");
+
+    let two = status(&unready(&[1, 2], &stopped_at("12.0")));
+    let (_, message) = condition(&two, "Ready");
+    assert!(message.contains("once 3 replicas have"), "{message}");
+}
+
+#[test]
+fn ready_pods_whose_apps_execute_nothing_do_not_serve() {
+    for (detail, cause) in [
+        ("The app is blocked by a call that has", "spec.app.timeout"),
+        ("The app speaks only HTTP/2, as gRPC", "enable HTTP/1.1"),
+    ] {
+        let reported_by = |mut observed: Observed, ordinals: &[u32]| {
+            for ordinal in ordinals {
+                observed.reports.get_mut(ordinal).unwrap().app.detail = detail.to_owned();
+            }
+            status(&observed)
+        };
+        let two = reported_by(serving(), &[1, 3]);
+        assert_eq!(two.phase, Some(Phase::Unavailable));
+        for (kind, expected) in [
+            ("Ready", "QuorumLost"),
+            ("QuorumAvailable", "TooFewReplicas"),
+            ("Degraded", "AppUnhealthy"),
+        ] {
+            let (reason, message) = condition(&two, kind);
+            assert_eq!(reason, expected);
+            assert!(message.contains("replicas 1, 3 "), "{message}");
+            assert!(message.contains(cause), "{message}");
+        }
+        // One report may be false, even if it would leave no quorum.
+        for observed in [serving(), unready(&[0], &json!({}))] {
+            assert_eq!(reported_by(observed.clone(), &[1]), status(&observed));
+        }
+    }
 }
 
 #[test]

@@ -1,0 +1,70 @@
+//! Apps that execute no requests: what f+1 sidecars say about their own.
+
+use byzantine_resource::app_detail::{is_blocked, speaks_only_http2, stopped_write};
+
+use super::{Picture, Reason, Verdict};
+use crate::facts::count;
+use crate::report::Report;
+
+const BLOCKED: &str = "are blocked by a call that has exceeded spec.app.timeout. Next: read the \
+    app's log for the cause; the apps are restarted if this lasts";
+
+const ONLY_HTTP2: &str = "speak only HTTP/2. Next: enable HTTP/1.1 in the app, or put a \
+    translating proxy in front of it";
+
+/// Cause and next step, if the apps in ready pods leave no quorum that executes requests.
+pub(super) fn outage(picture: &Picture<'_>) -> Option<String> {
+    let facts = picture.situation.observed.facts();
+    let (cause, failing) = facts.claimed(|report| {
+        let detail = &report.app.detail;
+        let protocol = speaks_only_http2(detail).then_some(ONLY_HTTP2);
+        protocol.or(is_blocked(detail).then_some(BLOCKED))
+    })?;
+    let (n, pods) = (picture.situation.sizes.replicas, &picture.situation.pods);
+    let is_up =
+        |it: &u32| picture.situation.is_remote(*it) || pods.get(it).is_some_and(|it| it.ready);
+    let working = count((0..n).filter(|it| is_up(it) && !failing.contains(it)));
+    let (quorum, failing) = (picture.quorum(), listed(&failing));
+    (working < quorum).then(|| {
+        format!(
+            "fewer than {quorum} apps can execute requests: those of replicas {failing} {cause}"
+        )
+    })
+}
+
+/// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped.
+pub(super) fn naming_stopped_write(picture: &Picture<'_>, verdict: Verdict) -> Verdict {
+    let observed = picture.situation.observed;
+    let claim = observed.facts().claimed(stopped_at);
+    let Some((request, stopped)) = claim.filter(|_| verdict.reason == Reason::ReplayMismatch)
+    else {
+        return verdict;
+    };
+    let quorum = picture.quorum();
+    let condition = if count(stopped.iter()) >= quorum {
+        String::new()
+    } else if observed.service.spec.is_distributed() {
+        format!(", together with the administrators of {quorum} replicas that have stopped there,")
+    } else {
+        format!(", once {quorum} replicas have stopped there,")
+    };
+    let message = format!(
+        "the replays of replicas {} have stopped at request {request}, an acknowledged write that \
+         crashes or hangs the app. Next: correct the app, which loses nothing; or{condition} give \
+         up the write with byz void {request} {} -n {}",
+        listed(&stopped),
+        observed.subject().name(),
+        observed.service.namespace_name(),
+    );
+    Verdict { message, ..verdict }
+}
+
+fn stopped_at(report: &Report) -> Option<&str> {
+    let (_, request) = stopped_write(&report.app.detail)?;
+    report.app.replay_mismatch.then_some(request)
+}
+
+fn listed(ordinals: &[u32]) -> String {
+    let each: Vec<String> = ordinals.iter().map(ToString::to_string).collect();
+    each.join(", ")
+}
