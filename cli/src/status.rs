@@ -195,8 +195,29 @@ fn print_table(
     if arguments.watch {
         output::print_bytes(b"\x1b[H\x1b[2J");
     }
-    output::print(table::text(addresses, statuses));
+    output::print(table::text(addresses, statuses, &void_target(arguments)));
     convictions::print(convictions);
+}
+
+/// The arguments with which `byz void` finds the same service, each after a space.
+fn void_target(arguments: &StatusArguments) -> String {
+    let mut words = arguments.target.words();
+    if let Some(directory) = &arguments.data {
+        words.extend(["--data".to_owned(), directory.display().to_string()]);
+    } else if !arguments.admin.is_empty() {
+        // An admin address does not tell where the sidecar's files are.
+        words.extend(["--config", "FILE"].map(String::from));
+    }
+    let spaced = words.iter().map(|word| [" ", &shell_word(word)].concat());
+    spaced.collect()
+}
+
+fn shell_word(word: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./:@".contains(it);
+    if word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 fn as_json(
@@ -218,4 +239,30 @@ fn as_json(
         "state": Verdict::of(statuses), "faultsLeft": faults_left(statuses, tolerated),
         "replicas": replicas, "convictions": convictions,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches as _};
+
+    use super::*;
+
+    #[test]
+    fn the_advised_command_is_for_the_same_service() {
+        for (given, expected) in [
+            ("", ""),
+            ("--data,it's here", r" --data 'it'\''s here'"),
+            (
+                "-n,shop,wallet,--context,eu",
+                " wallet -n shop --context eu",
+            ),
+            ("--admin,http://127.0.0.1:15082", " --config FILE"),
+        ] {
+            let command = StatusArguments::augment_args(Command::new("status"));
+            let command = command.no_binary_name(true);
+            let matches = command.try_get_matches_from(given.split_terminator(','));
+            let arguments = StatusArguments::from_arg_matches(&matches.unwrap()).unwrap();
+            assert_eq!(void_target(&arguments), expected);
+        }
+    }
 }

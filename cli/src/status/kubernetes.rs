@@ -105,6 +105,15 @@ impl Target {
         }
     }
 
+    /// The arguments that were given.
+    pub(super) fn words(&self) -> Vec<String> {
+        let mut words = Vec::from_iter(self.name.clone());
+        for (flag, value) in [("-n", &self.namespace), ("--context", &self.context)] {
+            words.extend(value.iter().flat_map(|it| [flag.to_owned(), it.clone()]));
+        }
+        words
+    }
+
     /// The pod of each member, if it has one in this cluster.
     pub(crate) async fn pods(&self, name: &str) -> Result<Vec<Option<String>>, CliError> {
         let members = self.resource(name).await?.status.members;

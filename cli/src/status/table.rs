@@ -12,13 +12,18 @@ use super::{configuration, faults_left};
 use crate::instant::rfc3339;
 use crate::output;
 
-/// Everything on one page.
-pub(super) fn text(addresses: &[impl Display], statuses: &[Option<Status>]) -> String {
+/// Everything on one page. `target` has the arguments with which `byz void` finds the same service.
+pub(super) fn text(
+    addresses: &[impl Display],
+    statuses: &[Option<Status>],
+    target: &str,
+) -> String {
     let verdict = Verdict::of(statuses);
     let mut text = headline(statuses, verdict);
     text.push_str(&configuration::headline(statuses));
     // Writing to a String cannot fail.
-    if let Some(advice) = verdict.advice() {
+    let voiding = voiding(statuses, target).filter(|_| verdict == Verdict::AppsFail);
+    if let Some(advice) = voiding.as_deref().or(verdict.advice()) {
         let _ = writeln!(text, "next: {advice}");
     }
     let _ = writeln!(text, "{}", replicas(statuses));
@@ -39,6 +44,21 @@ pub(super) fn text(addresses: &[impl Display], statuses: &[Option<Status>]) -> S
         "Each row is the replica's own report. Faults that no replica observed are not shown.",
     );
     text
+}
+
+/// The next step if replays have stopped at a write.
+fn voiding(statuses: &[Option<Status>], target: &str) -> Option<String> {
+    let (request, stopped) = verdict::stopped_write(statuses)?;
+    let quorum = verdict::newest(statuses)?.quorum;
+    let condition = if stopped < quorum {
+        format!(", once {quorum} replicas have stopped there")
+    } else {
+        String::new()
+    };
+    Some(format!(
+        "repair the apps, or run `byz void {request}{target}`\n  to give up the write at which \
+         their replays have stopped{condition}"
+    ))
 }
 
 fn headline(statuses: &[Option<Status>], verdict: Verdict) -> String {
@@ -358,7 +378,11 @@ mod tests {
             Some(status)
         };
         let addresses = ["http://127.0.0.1:15082/status"; 4];
-        text(&addresses, &[status(0), status(1), status(2), None])
+        text(
+            &addresses,
+            &[status(0), status(1), status(2), None],
+            " wallet",
+        )
     }
 
     #[test]
@@ -381,6 +405,29 @@ mod tests {
             text.contains("replica 3: no response from http://"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn the_next_step_names_the_write_that_more_than_f_replays_have_stopped_at() {
+        let advice = |requests: [&str; 3]| {
+            let text = render(|status| {
+                (status.members, status.quorum, status.fault_tolerance) = (4, 3, 1);
+                (status.ready, status.app.replay_mismatch) = (false, true);
+                let request = requests[usize::from(status.replica)];
+                status.app.detail =
+                    format!("It hung. If the app cannot be corrected, `byz void {request}` gives");
+            });
+            let lines = text.lines().skip_while(|it| !it.starts_with("next: "));
+            lines.take(2).collect::<String>()
+        };
+        let (all, two) = (advice(["12.0"; 3]), advice(["3.0", "12.0", "12.0"]));
+        for advice in [&all, &two] {
+            assert!(advice.contains("`byz void 12.0 wallet`"), "{advice}");
+        }
+        assert!(all.ends_with("have stopped"), "{all}");
+        assert!(two.contains("once 3 replicas have stopped"), "{two}");
+        let none = advice(["3.0", "4.0", "12.0"]);
+        assert!(none.starts_with("next: repair the apps: see"), "{none}");
     }
 
     /// What a replica reports after replica 0 has served a forged file.

@@ -106,6 +106,19 @@ impl Verdict {
     }
 }
 
+/// The write at which most replays have stopped, and how many, if those are more than f.
+pub(super) fn stopped_write(statuses: &[Option<Status>]) -> Option<(&str, usize)> {
+    let stopped = statuses
+        .iter()
+        .flatten()
+        .filter(|it| it.app.replay_mismatch);
+    let named = stopped.filter_map(|it| Some(app_detail::stopped_write(&it.app.detail)?.1));
+    let support = |request| (request, named.clone().filter(|it| *it == request).count());
+    let (request, count) = named.clone().map(support).max_by_key(|(_, count)| *count)?;
+    let tolerated = statuses.iter().flatten().map(|it| it.fault_tolerance);
+    (count > tolerated.max()?).then_some((request, count))
+}
+
 /// The first report of the newest configuration; that of a member, if any has enrolled.
 pub(super) fn newest(statuses: &[Option<Status>]) -> Option<&Status> {
     let number = |it: &&Status| (it.configuration.as_ref().map(|it| it.number), it.quorum > 0);

@@ -21,6 +21,13 @@ async fn one_command_gives_up_a_write_that_ends_every_replay() {
         let request = counter.explode().await;
         let status = counter.service.status(0).await.unwrap();
         assert!(status.app.detail.contains(&format!("`byz void {request}`")));
+        let data = counter.service.data().display().to_string();
+        let status = async || byz(["status", "--data", &data]);
+        let fails = |it: &Ran| it.output.contains("NO QUORUM of apps");
+        let told = until("the apps fail", status, fails).await;
+        let next = told.output.lines().find(|it| it.starts_with("next: "));
+        let command = format!("`byz void {request} --data {data}`");
+        assert!(next.unwrap().contains(&command), "{told:#?}");
 
         let wrong = counter.void(&["1.0", "--yes"]).await;
         assert_eq!(wrong.code, Some(1), "{wrong:#?}");
