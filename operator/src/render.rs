@@ -3,6 +3,7 @@
 //! Everything here is pure. What a replica runs is one [`Revision`]; the other objects follow from
 //! the spec alone.
 
+mod app_volume;
 mod claim;
 mod config;
 mod epoch;

@@ -31,6 +31,10 @@ const UNNUMBERED: u8 = u8::MAX;
 /// The largest body limit, in bytes.
 pub const MAX_BODY_LIMIT: usize = byzantine_consensus::limits::BODY_BYTES;
 
+/// The environment variable that names a directory on a `Durable` app's volume, whose free space is
+/// then watched. It is not a field, because earlier sidecars refuse those that they do not know.
+pub const APP_VOLUME_VARIABLE: &str = "BYZANTINE_APP_VOLUME";
+
 /// Everything one replica needs to know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -457,9 +457,8 @@ impl Stores {
         let in_ledger = |digest: &Digest| ledger.names_blob(digest).unwrap_or(true);
         let versions = Arc::new(Versions::new(config));
         let blobs = BlobStore::open(path.clone(), in_ledger);
-        let roots = config.directory.iter().flat_map(|it| &it.roots);
         Ok(Self {
-            app_volume: Arc::new(AppVolume::new(roots.map(|it| it.path.clone()).collect())),
+            app_volume: Arc::new(AppVolume::of(config)),
             blobs: Arc::new(blobs.map_err(|source| SidecarError::DataDirectory { path, source })?),
             snapshots: versions.snapshots(config.app.label())?,
             versions,

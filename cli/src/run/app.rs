@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_resource::Determinism;
+use byzantine_sidecar::config::APP_VOLUME_VARIABLE;
 
 use super::child::Launch;
 use super::command::{Template, Values};
@@ -153,7 +154,10 @@ pub(super) fn sidecar(plan: &Plan, run: &RunDirectory, replica: usize) -> Launch
         label: Label::new(replica, "sidecar"),
         program: this_program(),
         arguments,
-        environment: Vec::new(),
+        environment: vec![(
+            APP_VOLUME_VARIABLE.to_owned(),
+            directory.app().display().to_string(),
+        )],
         log: directory.0.join("sidecar.log"),
         directory: directory.0,
     }

@@ -94,7 +94,11 @@ impl Desired {
                 version,
                 start: record.map_or_else(|| render::created(subject), |it| it.start),
             };
-            let revision = Revision::of(subject, ordinal, kept.unwrap_or(app), origins);
+            let mut revision = Revision::of(subject, ordinal, kept.unwrap_or(app), origins);
+            // No pod of an earlier release is replaced only for this.
+            if revisions.named(ordinal, &revision.digest()).is_none() {
+                revision = revision.watching_volume_of(&spec.app);
+            }
             (ordinal, (revision.digest(), revision))
         });
         let revisions = wanted.collect();

@@ -377,6 +377,9 @@ data:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '0'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: sidecar
         livenessProbe:
           failureThreshold: 6
@@ -435,6 +438,9 @@ data:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -497,14 +503,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: ed8731329b
+    byzantine.dev/applied: 5e456a82d1
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-c7d8946390
+  name: wallet-0-3c2d0319ad
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -699,6 +705,9 @@ data:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '3'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: sidecar
         livenessProbe:
           failureThreshold: 6
@@ -757,6 +766,9 @@ data:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -819,14 +831,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: d56a8c9351
+    byzantine.dev/applied: bcad5ce90d
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-d1466c9fa8
+  name: wallet-3-0fe0607932
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -1158,7 +1170,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: ecd3343c9c
+    byzantine.dev/applied: c6d1d60851
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1184,7 +1196,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: c7d8946390
+        byzantine.dev/revision: 3c2d0319ad
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1264,6 +1276,9 @@ spec:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '0'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: sidecar
         livenessProbe:
           failureThreshold: 6
@@ -1322,6 +1337,9 @@ spec:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -1388,7 +1406,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: ae4d2b2a32
+    byzantine.dev/applied: 457d7f6d86
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1414,7 +1432,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: d1466c9fa8
+        byzantine.dev/revision: 0fe0607932
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1496,6 +1514,9 @@ spec:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '3'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: sidecar
         livenessProbe:
           failureThreshold: 6
@@ -1554,6 +1575,9 @@ spec:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch

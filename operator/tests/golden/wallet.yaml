@@ -250,6 +250,9 @@ data:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '0'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: byzantine/sidecar:dev
         livenessProbe:
           failureThreshold: 6
@@ -308,6 +311,9 @@ data:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -364,14 +370,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 49cefc7ac8
+    byzantine.dev/applied: 12f7b26f50
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-643372a5cd
+  name: wallet-0-5c38d5b4be
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -499,6 +505,9 @@ data:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '3'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: byzantine/sidecar:dev
         livenessProbe:
           failureThreshold: 6
@@ -557,6 +566,9 @@ data:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -613,14 +625,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 9b0c3da04f
+    byzantine.dev/applied: e50a555a29
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-072096d6ce
+  name: wallet-3-8b11d3d2df
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -809,7 +821,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 8418aae2e1
+    byzantine.dev/applied: 9295d42953
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -835,7 +847,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 643372a5cd
+        byzantine.dev/revision: 5c38d5b4be
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -895,6 +907,9 @@ spec:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '0'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: byzantine/sidecar:dev
         livenessProbe:
           failureThreshold: 6
@@ -953,6 +968,9 @@ spec:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -1013,7 +1031,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: ed43b94408
+    byzantine.dev/applied: ddb715ed90
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1039,7 +1057,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 072096d6ce
+        byzantine.dev/revision: 8b11d3d2df
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1099,6 +1117,9 @@ spec:
         - /etc/byzantine/sidecar.yaml
         - --replica
         - '3'
+        env:
+        - name: BYZANTINE_APP_VOLUME
+          value: /var/lib/byzantine-app
         image: byzantine/sidecar:dev
         livenessProbe:
           failureThreshold: 6
@@ -1157,6 +1178,9 @@ spec:
           readOnly: true
         - mountPath: /byzantine
           name: inputs
+        - mountPath: /var/lib/byzantine-app
+          name: app
+          readOnly: true
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch

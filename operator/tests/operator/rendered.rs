@@ -10,7 +10,7 @@ use byzantine_operator::action::Action;
 use byzantine_operator::crd::{ByzantineService, ByzantineServiceSpec, Status};
 use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::observed::Observed;
-use byzantine_operator::plan::{HeldBack, Situation, plan};
+use byzantine_operator::plan::{Desired, HeldBack, Situation, plan};
 use byzantine_operator::settings::Settings;
 
 /// A service that the API server has just been given.
@@ -130,6 +130,17 @@ fn the_sidecar_of_a_directory_app_has_its_user_and_shares_no_private_volume() {
 }
 
 #[test]
+fn the_sidecar_of_a_durable_app_watches_its_volume_and_cannot_write_to_it() {
+    let pod = first_pod(&observed("examples/wallet/byzantineservice.yaml"));
+    let sidecar = &pod["initContainers"][0];
+    let mut mounts = sidecar["volumeMounts"].as_array().unwrap().iter();
+    let mount = mounts.find(|it| it["name"] == "app").expect("a mount");
+    assert_eq!(mount["readOnly"], true);
+    let variable = serde_json::json!({"name": "BYZANTINE_APP_VOLUME", "value": mount["mountPath"]});
+    assert_eq!(sidecar["env"], serde_json::json!([variable]));
+}
+
+#[test]
 fn the_operators_pull_secrets_follow_those_of_the_service() {
     let mut observed = observed(DIRECTORY_APP);
     assert_eq!(first_pod(&observed).get("imagePullSecrets"), None);
@@ -221,4 +232,15 @@ fn a_revision_of_release_c1146d4_is_neither_held_back_nor_replaced() {
 
     observed.service.spec.0.http.hosts = vec!["wallet.example".to_owned()];
     assert!(Situation::new(&observed).desired.held_back.http);
+
+    // A pod that is replaced anyway begins to watch the app's volume.
+    let watches = |it: &Observed| {
+        // Unlike a situation's, this does not wait for the service's turn to be upgraded.
+        let desired = Desired::new(it, &Situation::new(it).revisions);
+        let template = desired.revision(0).unwrap().1.template.to_string();
+        template.contains("BYZANTINE_APP_VOLUME")
+    };
+    assert!(!watches(&observed));
+    observed.settings.sidecar_image = "byzantine/sidecar:next".to_owned();
+    assert!(watches(&observed));
 }

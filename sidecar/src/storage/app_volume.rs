@@ -1,4 +1,4 @@
-//! Free space on the volumes of a `Directory` app, and which requests it allows.
+//! Free space on the volumes of a `Directory` or `Durable` app, and which requests it allows.
 //!
 //! A write that fails for lack of space succeeds in a later replay, which then differs. So writes are
 //! refused before the volume is full. Only the app can free the space, and the sidecar cannot tell
@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::disk_space::Space;
+use crate::config::{APP_VOLUME_VARIABLE, Config, StateKind};
 use crate::runtime::tasks::lock;
 
 /// The reserve is this part of a volume, up to a limit.
@@ -26,7 +27,12 @@ pub(crate) struct AppVolume {
 }
 
 impl AppVolume {
-    pub(crate) fn new(roots: Vec<PathBuf>) -> Self {
+    pub(crate) fn of(config: &Config) -> Self {
+        let roots = config.directory.iter().flat_map(|it| &it.roots);
+        let mut roots: Vec<_> = roots.map(|it| it.path.clone()).collect();
+        if config.app.state.kind == StateKind::Durable {
+            roots.extend(durable_root());
+        }
         let admitted = Mutex::default();
         Self { roots, admitted }
     }
@@ -58,4 +64,14 @@ impl AppVolume {
         *admitted = Some(Instant::now());
         true
     }
+}
+
+/// A directory that is missing is still watched, since it may be mounted later.
+fn durable_root() -> Option<PathBuf> {
+    let root = PathBuf::from(std::env::var_os(APP_VOLUME_VARIABLE)?);
+    if let Err(error) = root.metadata() {
+        let path = root.display();
+        tracing::warn!(%error, %path, "cannot watch the app's volume; check {APP_VOLUME_VARIABLE}");
+    }
+    Some(root)
 }

@@ -182,7 +182,7 @@ impl Metrics {
                 "queue",
             )?,
             volumes: [
-                make.gauges("volume_size_bytes", "Size of the ledger's volume and of a Directory app's, by volume.", "volume")?,
+                make.gauges("volume_size_bytes", "Size of the ledger's volume and of the app's, by volume.", "volume")?,
                 make.gauges("volume_free_bytes", "Free space, including reusable space in the ledger's file, by volume.", "volume")?,
                 make.gauges("volume_reserve_bytes", "The free space below which requests are rejected, by volume.", "volume")?,
             ],

@@ -272,7 +272,7 @@ fn others() -> String {
          other replicas drop them too. With less than a third the app gets no calls, and with less than a quarter the replica pauses. Large bodies\n\
          and `snapshotPath` snapshots leave an eighth of it free. If a write fails because another program has filled the disk, the sidecar restarts\n\
          itself and waits for space. Responses to writes wait for space. A streamed response that does not fit is lost, and its client may get a 502. A batch whose written or streamed responses exceed the disk needs a larger volume.\n\n\
-         With less than a sixteenth of a `Directory` app's volume free (at most 256 MB), a gateway refuses writes with 503. So that space can be freed,\n\
+         With less than a sixteenth of a `Directory` or `Durable` app's volume free (at most 256 MB), a gateway refuses writes with 503. So that space can be freed,\n\
          it still accepts DELETE, and every ten seconds one other write whose body has at most {INLINE_BYTES} bytes.\n\n\
          Streamed uploads leave a further eighth of the disk free, 2 GiB at most, as a reserve for small requests. Above the reserve, an\n\
          address may use as much as remains free for all others; a further upload gets 503. Its use at a gateway is its uploads in progress,\n\

@@ -226,19 +226,7 @@ async fn a_nearly_full_app_volume_refuses_writes_but_not_all_of_them() {
         .with_options(&["--state", "directory"])
         .prepare()
         .await;
-    service.start().await;
-    service.stop().await;
-    let volume = SmallDisk::mount(16);
-    let app = service.replica_directory(0).join("app");
-    let moved = Command::new("cp")
-        .arg("-a")
-        .arg(app.join("."))
-        .arg(volume.path())
-        .status();
-    assert!(moved.expect("`cp` can be started").success());
-    std::fs::remove_dir_all(&app).expect("it can be removed");
-    std::os::unix::fs::symlink(volume.path(), &app).expect("it can be linked");
-    service.start().await;
+    let volume = start_on_small_app_volume(&mut service).await;
     let client = service.client();
     let send = async |method, key: &str, length| {
         let body = vec![1; length].into();
@@ -275,6 +263,51 @@ async fn a_nearly_full_app_volume_refuses_writes_but_not_all_of_them() {
     std::fs::remove_file(&filler).expect("it can be removed");
     assert_eq!(send("POST", "large", 20_000).await, Ok(200));
     service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_volume_of_a_durable_app_is_watched() {
+    let mut service = Launch::wallet().prepare().await;
+    let volume = start_on_small_app_volume(&mut service).await;
+    let client = service.client();
+    client.call(&Call::get("/total", "ready"), 0).await;
+    let write = Call {
+        method: "POST",
+        body: vec![1; 20_000].into(),
+        ..Call::get("/total", "large")
+    };
+    let filler = volume.path().join("filler");
+    volume.fill(&filler, 500_000);
+    let refusal = client.once(&write, 0).await.err();
+    assert_eq!(refusal, Some(Refusal::Problem(503)));
+    eventually("its free space is exported", async || {
+        let metrics = service.metrics(0).await?;
+        let free = metrics.value(r#"byzantine_volume_free_bytes{volume="app"}"#)?;
+        (free < 1e6).then_some(())
+    })
+    .await;
+    client.call(&Call::get("/total", "read"), 0).await;
+    std::fs::remove_file(&filler).expect("it can be removed");
+    assert!(client.once(&write, 0).await.is_ok());
+    service.stop().await;
+}
+
+/// Starts a service in which the app of replica 0 has 16 MB to itself.
+async fn start_on_small_app_volume(service: &mut Service) -> SmallDisk {
+    service.start().await;
+    service.stop().await;
+    let volume = SmallDisk::mount(16);
+    let app = service.replica_directory(0).join("app");
+    let moved = Command::new("cp")
+        .arg("-a")
+        .arg(app.join("."))
+        .arg(volume.path())
+        .status();
+    assert!(moved.expect("`cp` can be started").success());
+    std::fs::remove_dir_all(&app).expect("it can be removed");
+    std::os::unix::fs::symlink(volume.path(), &app).expect("it can be linked");
+    service.start().await;
+    volume
 }
 
 /// Sends until every gateway has refused for want of room.
