@@ -57,6 +57,8 @@ mod run;
 mod spool;
 #[cfg(target_os = "linux")]
 mod status;
+#[cfg(target_os = "linux")]
+mod target;
 #[cfg(not(target_os = "linux"))]
 mod unsupported;
 mod verify;

@@ -13,9 +13,10 @@ use byzantine_proof::Configuration;
 use clap::{Args, Subcommand};
 
 use crate::error::CliError;
+use crate::target::TargetArguments;
 use crate::{files, output, prompt};
 use change::ChangeArguments;
-use target::{Target, TargetArguments};
+use target::Target;
 
 pub(crate) use change::resized;
 pub(crate) use difference::describe;
@@ -120,7 +121,7 @@ pub(crate) async fn execute(arguments: ReconfigureArguments) -> Result<ExitCode,
     match arguments.action {
         Action::Propose(arguments) => propose(&arguments).await?,
         Action::Approve(arguments) => approve(&arguments).await?,
-        Action::Withdraw(arguments) => withdraw(&arguments.find()?)?,
+        Action::Withdraw(arguments) => withdraw(&Target::find(&arguments)?)?,
         Action::Apply(arguments) => apply(&arguments).await?,
     }
     Ok(ExitCode::SUCCESS)
@@ -134,7 +135,7 @@ async fn propose(arguments: &ProposeArguments) -> Result<(), CliError> {
             None,
         )
     } else {
-        let target = arguments.target.find()?;
+        let target = Target::find(&arguments.target)?;
         (target.current().await?, Some(target))
     };
     let local = target.as_ref().and_then(Target::local);
@@ -152,7 +153,7 @@ async fn approve(arguments: &ApproveArguments) -> Result<(), CliError> {
         command: "byz reconfigure propose",
         source,
     })?;
-    let target = arguments.target.find()?;
+    let target = Target::find(&arguments.target)?;
     let current = target.current().await?;
     if target.has_reached(&next)? == Some(true) {
         output::print(format_args!("{} has already taken effect", name(&next)));

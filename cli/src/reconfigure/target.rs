@@ -1,13 +1,12 @@
 //! The replicas that an administrator speaks for: one sidecar, or all those of `byz run`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
+use byzantine_sidecar::Config;
 use byzantine_sidecar::status::Status;
 use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::{Config, SidecarError};
-use clap::Args;
 use http::StatusCode;
 
 use super::change::check_http;
@@ -16,36 +15,24 @@ use super::{Local, refusal};
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, parse_url};
+use crate::target::TargetArguments;
 use crate::{activity, files, status};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Which replicas a command is for.
-#[derive(Debug, Args)]
-pub(super) struct TargetArguments {
-    /// The configuration file of your own sidecar, on its machine
-    #[arg(long, value_name = "FILE", conflicts_with = "data")]
-    config: Option<PathBuf>,
-    /// The replica's number, if that file does not set it
-    #[arg(long, value_name = "I", requires = "config")]
-    replica: Option<u8>,
-    /// The data directory of `byz run` [default: the only one in .byzantine]
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-}
-
 pub(super) enum Target {
     Sidecar(Box<Config>),
     Run(Local),
 }
 
-impl TargetArguments {
-    pub(super) fn find(&self) -> Result<Target, CliError> {
-        let Some(file) = &self.config else {
-            return Target::run(self.data.as_deref()).map_err(|error| match error {
-                CliError::NoData { directory, .. } if self.data.is_none() => CliError::NoData {
+impl Target {
+    pub(super) fn find(arguments: &TargetArguments) -> Result<Self, CliError> {
+        let Some(config) = arguments.sidecar()? else {
+            let data = arguments.data();
+            return Self::run(data).map_err(|error| match error {
+                CliError::NoData { directory, .. } if data.is_none() => CliError::NoData {
                     directory,
                     next: "name your sidecar's file with --config FILE, or the data directory of \
                            `byz run` with --data DIR",
@@ -53,16 +40,13 @@ impl TargetArguments {
                 other => other,
             });
         };
-        let config = Config::load_for(file, self.replica).map_err(SidecarError::from)?;
         if config.enrolment.is_some() {
             let why = "the operator administers this replica";
             return Err(refusal(why, "edit the ByzantineService instead"));
         }
-        Ok(Target::Sidecar(Box::new(config)))
+        Ok(Self::Sidecar(Box::new(config)))
     }
-}
 
-impl Target {
     pub(super) fn run(directory: Option<&Path>) -> Result<Self, CliError> {
         Ok(Self::Run(Local::new(&data::find(directory)?)))
     }

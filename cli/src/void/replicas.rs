@@ -6,7 +6,6 @@ use std::time::Duration;
 use byzantine_recovery::Position;
 use byzantine_sidecar::status::VoidStatus;
 use byzantine_sidecar::storage::void_approval::VoidApproval;
-use byzantine_sidecar::{Config, SidecarError};
 use clap::Args;
 
 use super::refusal;
@@ -14,6 +13,7 @@ use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
 use crate::status::kubernetes::{Target, resource_name};
+use crate::target::TargetArguments;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -35,15 +35,8 @@ pub(super) struct ReplicaArguments {
     /// The kubectl context to use [default: the current one]
     #[arg(long, requires = "name", conflicts_with_all = ["data", "config"])]
     context: Option<String>,
-    /// The configuration file of your own sidecar, on its machine
-    #[arg(long, value_name = "FILE", conflicts_with = "data")]
-    config: Option<PathBuf>,
-    /// The replica's number, if that file does not set it
-    #[arg(long, value_name = "I", requires = "config")]
-    replica: Option<u8>,
-    /// The data directory of `byz run` [default: the only one in .byzantine]
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
+    #[command(flatten)]
+    local: TargetArguments,
 }
 
 /// One replica of this administrator.
@@ -75,12 +68,11 @@ impl ReplicaArguments {
             };
             return Ok(pods.filter_map(replica).collect());
         }
-        if let Some(file) = &self.config {
-            let config = Config::load_for(file, self.replica).map_err(SidecarError::from)?;
+        if let Some(config) = self.local.sidecar()? {
             let (admin, data) = (data::admin_of(&config), config.data);
             return Ok(vec![Replica::Local { admin, data }]);
         }
-        let directory = data::find(self.data.as_deref())?;
+        let directory = data::find(self.local.data())?;
         let admins = ServiceRecord::read(&directory)?.admins().into_iter();
         let replica = |(number, admin)| Replica::Local {
             admin,

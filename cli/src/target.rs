@@ -1,0 +1,35 @@
+//! The flags with which an administrator names one sidecar, or all those of `byz run`.
+
+use std::path::{Path, PathBuf};
+
+use byzantine_sidecar::{Config, SidecarError};
+use clap::Args;
+
+use crate::error::CliError;
+
+/// Which replicas a command is for.
+#[derive(Debug, Args)]
+pub(crate) struct TargetArguments {
+    /// The configuration file of your own sidecar, on its machine
+    #[arg(long, value_name = "FILE", conflicts_with = "data")]
+    config: Option<PathBuf>,
+    /// The replica's number, if that file does not set it
+    #[arg(long, value_name = "I", requires = "config")]
+    replica: Option<u8>,
+    /// The data directory of `byz run` [default: the only one in .byzantine]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+}
+
+impl TargetArguments {
+    /// The configuration of the sidecar, if one is named.
+    pub(crate) fn sidecar(&self) -> Result<Option<Config>, CliError> {
+        let load = |file| Config::load_for(file, self.replica).map_err(SidecarError::from);
+        Ok(self.config.as_deref().map(load).transpose()?)
+    }
+
+    /// The data directory, if one is named.
+    pub(crate) fn data(&self) -> Option<&Path> {
+        self.data.as_deref()
+    }
+}
