@@ -2,13 +2,11 @@
 
 use byzantine_proof::Membership;
 
+use crate::config::limits::LISTED_VOIDS;
 use crate::message::void_vote::Ground;
 use crate::peers::Releases;
 use crate::submission::voids::{Blocker, VoidView};
 use crate::telemetry::status::{BlockingRequest, VoidStatus};
-
-/// The most void requests on the page, of each ground.
-const LISTED: usize = 256;
 
 pub(super) fn status(
     view: &VoidView,
@@ -18,7 +16,7 @@ pub(super) fn status(
     let last = |ground| {
         let voids = view.log.voids().iter().rev();
         let alike = voids.filter(move |(_, void)| void.ground == ground);
-        alike.take(LISTED).map(|(call, _)| *call)
+        alike.take(LISTED_VOIDS).map(|(call, _)| *call)
     };
     let mut void: Vec<_> = last(Ground::Approved).collect();
     void.extend(last(Ground::Dispensable));

@@ -119,6 +119,12 @@ pub(crate) const EVIDENCE_FILES: usize = 64;
 /// What their contents may take in `/status`, of which the operator reads 1 MiB.
 pub(crate) const REPORTED_EVIDENCE_BYTES: usize = 256 << 10;
 
+/// The most agreed time for which a vote to void a call counts.
+pub(crate) const VOTE_LIFETIME_MS: u64 = 60_000;
+
+/// The most void requests of each ground on the page `/voids`.
+pub(crate) const LISTED_VOIDS: usize = 256;
+
 /// The most entries in one directory of a `Directory` app, and in the listing of a snapshot.
 pub(crate) const DIRECTORY_ENTRIES: usize = 500_000;
 

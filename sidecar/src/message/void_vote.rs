@@ -7,8 +7,7 @@ use byzantine_consensus::{Body, Request};
 use byzantine_proof::{Membership, ReplicaId, SecretKey, Signature};
 use byzantine_recovery::{Position, Vote};
 
-/// How long a vote counts at most, in milliseconds of agreed time.
-pub(crate) const VOTE_LIFETIME_MS: u64 = 60_000;
+use crate::config::limits::VOTE_LIFETIME_MS;
 
 const METHOD: &str = "TRACE";
 const TARGET: &str = "/.well-known/byzantine/void/1";

@@ -8,7 +8,8 @@ use byzantine_proof::{ReplicaId, SecretKey};
 use byzantine_recovery::{Position, Voter};
 use tokio::sync::watch;
 
-use crate::message::void_vote::{Ground, VOTE_LIFETIME_MS, VoidVote};
+use crate::config::limits::VOTE_LIFETIME_MS;
+use crate::message::void_vote::{Ground, VoidVote};
 use crate::peers::Releases;
 use crate::storage::void_approval::VoidApproval;
 use crate::submission::voids::VoidView;

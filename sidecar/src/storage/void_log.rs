@@ -11,7 +11,8 @@ use byzantine_proof::Chain;
 use byzantine_recovery::{Position, Tally};
 
 use super::ledger::{History, LedgerError};
-use crate::message::void_vote::{Ground, VOTE_LIFETIME_MS, VoidVote, is_vote};
+use crate::config::limits::VOTE_LIFETIME_MS;
+use crate::message::void_vote::{Ground, VoidVote, is_vote};
 
 /// Batches in memory at a time, as in a replay.
 const READ_BATCHES: usize = 8;

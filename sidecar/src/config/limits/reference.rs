@@ -10,6 +10,7 @@ use byzantine_consensus::limits::{
     UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
 use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
+use byzantine_recovery::MAX_VOTED_CALLS;
 
 use super::*;
 
@@ -161,6 +162,7 @@ fn page() -> String {
         + &others()
         + &reads()
         + &reconfiguration()
+        + &voiding()
         + &evidence()
         + &directories()
 }
@@ -175,6 +177,19 @@ fn reads() -> String {
         READ_BYTES >> 10,
         READ_RESPONSE_BYTES >> 10,
         megabytes(REPLICAS * GATEWAY_READS * (READ_BYTES + READ_RESPONSE_BYTES)),
+    )
+}
+
+fn voiding() -> String {
+    format!(
+        "\n## Voiding\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | requests in one [vote](../protocol.md#voiding) | {MAX_VOTED_CALLS} | further ones go into the next vote |\n\
+         | votes of one member that count, for each ground | 32 | a new one replaces the oldest |\n\
+         | the time for which a vote counts | {} seconds of agreed time, within its epoch | the member votes again if its administrator's approval stands, or if another member invites it |\n\
+         | approvals of [`byz void`](../guides/state-and-snapshots.md#void-a-write) that a replica holds | 1 | a new one replaces it |\n\
+         | void requests on `/voids`, for each ground | {LISTED_VOIDS} | earlier ones are not listed, and stay void |\n\n\
+         The number of void requests is not limited. Each takes the votes of a quorum.\n",
+        VOTE_LIFETIME_MS / 1000,
     )
 }
 
