@@ -23,6 +23,7 @@ use crate::fault::Fault;
 use crate::ledger::Ledger;
 use crate::plan::{AppKind, Plan, SnapshotPlan};
 use crate::random::QuickMap;
+use crate::split::Side;
 use rebuild::Rebuild;
 use tentative::Tentative;
 
@@ -73,6 +74,8 @@ pub enum Oddness {
     Alone(u64),
     /// It answers in one of three ways, so that some others may answer alike.
     OfThree(u64),
+    /// It answers as half of the others do.
+    Split(Side),
 }
 
 impl Oddness {
@@ -80,6 +83,7 @@ impl Oddness {
     fn mark(self, ordinal: u64) -> Option<u64> {
         match self {
             Self::Alone(own) => Some(own + ordinal),
+            Self::Split(side) => Some(side.mark(ordinal)),
             Self::OfThree(own) => {
                 let mixed = (ordinal * 31 + own + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
                 Some((mixed >> 40) % 3).filter(|way| *way > 0)
@@ -236,6 +240,9 @@ impl Executor {
         self.rebuild.is_waiting = true;
         if !self.before(&execution, ledger)? {
             return Ok(None);
+        }
+        if let Some(Oddness::Split(side)) = &mut self.oddness {
+            side.learn(ledger);
         }
         if self.noted.0 < sequence {
             self.noted = (sequence, BTreeMap::new());

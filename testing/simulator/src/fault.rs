@@ -109,6 +109,8 @@ pub enum Fault {
     Voids,
     /// Liars vote for writes and future calls, flood, and repeat old votes. It needs `voids`.
     FalseVotes,
+    /// The apps split into two groups again and again. Drawn only with `context` and `odd-app`.
+    Split,
 }
 
 static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -143,7 +145,7 @@ impl Faults {
     /// No fault at all.
     pub const NONE: Self = Self(0);
     /// Every fault.
-    pub const ALL: Self = Self((2 << Fault::FalseVotes as u8) - 1);
+    pub const ALL: Self = Self((2 << Fault::Split as u8) - 1);
 
     /// Whether a kind is in it.
     pub const fn has(self, fault: Fault) -> bool {

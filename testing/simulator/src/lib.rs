@@ -34,6 +34,7 @@ pub mod seeds;
 pub mod selection;
 pub mod signers;
 pub mod snapshots;
+mod split;
 pub mod tally;
 pub mod trace;
 pub mod transfer;

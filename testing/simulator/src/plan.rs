@@ -373,6 +373,10 @@ fn with_recovery(options: &Options, mut chosen: Faults) -> Faults {
             chosen = chosen.with(fault);
         }
     }
+    let can_split = chosen.has(Fault::Context) && chosen.has(Fault::OddApp);
+    if random.chance(500) && can_split && options.allowed.has(Fault::Split) {
+        chosen = chosen.with(Fault::Split);
+    }
     chosen
 }
 

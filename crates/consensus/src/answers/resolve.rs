@@ -4,7 +4,7 @@
 //! So all of them do, and the window moves past it.
 
 use super::{Answers, Slot};
-use crate::{Batch, Context, Resolution, Result, Sequence};
+use crate::{Batch, Context, ReplicaId, Resolution, Result, Sequence};
 
 impl Answers {
     /// The sequences that have started and have answers, and that no RESOLVE has passed.
@@ -21,14 +21,33 @@ impl Answers {
 
     /// Rule 21: if a RESOLVE is wanted, whether it is due: all has run, and has evidence.
     pub(crate) fn resolve_is_due(&self, cx: &Context) -> Option<bool> {
-        let ready = |(_, slot): (_, &Slot)| slot.ran.is_some() && slot.tally.has_evidence(cx);
-        self.wants_resolve(cx).then(|| self.open().all(ready))
+        let is_due = || self.open().all(|(_, it)| it.ran.is_some()) && self.panel(cx).is_some();
+        self.wants_resolve(cx).then(is_due)
+    }
+
+    /// Rule 21: n−f members that have promised in every dispute. With other members for each, two
+    /// groups of apps could each win one.
+    fn panel(&self, cx: &Context) -> Option<Vec<ReplicaId>> {
+        let tallies = || self.open().map(|(_, slot)| &slot.tally);
+        let disputes = || tallies().filter(|it| it.agreed().is_none());
+        let Some(first) = disputes().next() else {
+            return Some(Vec::new());
+        };
+        let is_in_all = |member: &_| disputes().all(|it| it.promise_of(*member).is_some());
+        let members: Vec<_> = first.promisers().filter(is_in_all).collect();
+        members.get(..cx.members.correct).map(<[_]>::to_vec)
+    }
+
+    /// Rule 18: whether a RESOLVE is still uncertified. An app that it outvotes is rebuilt only then.
+    pub(crate) fn is_resolving(&self, cx: &Context) -> bool {
+        self.last_resolve > cx.certified
     }
 
     /// Rule 19: the evidence for all that is open.
     pub(crate) fn resolutions(&self, cx: &Context) -> Option<Vec<Resolution>> {
+        let panel = self.panel(cx)?;
         let resolution = |(sequence, slot): (_, &Slot)| {
-            let evidence = slot.tally.evidence(cx)?;
+            let evidence = slot.tally.evidence(&panel)?;
             Some(Resolution { sequence, evidence })
         };
         self.open().map(resolution).collect()

@@ -151,14 +151,15 @@ impl Tally {
             || (!self.promises.is_empty() && self.agreed.as_ref().is_some_and(overdue))
     }
 
-    pub(super) fn has_evidence(&self, cx: &Context) -> bool {
-        self.agreed.is_some() || self.promises.len() >= cx.members.correct
+    pub(super) fn promisers(&self) -> impl Iterator<Item = ReplicaId> {
+        self.promises.iter().map(|it| it.sender)
     }
 
-    pub(super) fn evidence(&self, cx: &Context) -> Option<Evidence> {
-        let promises = || Some(self.promises.get(..cx.members.correct)?.to_vec());
+    /// The RESULTs that agree, or else the PROMISEs of these members.
+    pub(super) fn evidence(&self, panel: &[ReplicaId]) -> Option<Evidence> {
+        let promises = panel.iter().map(|it| self.promise_of(*it).cloned());
         let results = self.agreeing().map(Evidence::Results);
-        results.or_else(|| promises().map(Evidence::Promises))
+        results.or_else(|| promises.collect::<Option<_>>().map(Evidence::Promises))
     }
 
     pub(super) fn agreeing(&self) -> Option<Results> {

@@ -7,7 +7,8 @@ impl Replica {
     /// Rule 57: gives the app the next batch once it is prepared, if none of its requests has an
     /// effect. This comes before the COMMIT, so that it does not wait for the sync.
     pub(super) fn start_tentatively(&mut self, world: &mut dyn World) -> Result<(), Stopped> {
-        if !world.executes_tentatively() || self.succession.has_started() {
+        let must_wait = self.succession.has_started() || self.answers.is_resolving(&self.cx);
+        if !world.executes_tentatively() || must_wait {
             return Ok(());
         }
         let next = self.state.started().next();

@@ -22,13 +22,13 @@ fn history() -> Group {
         ("a", "/even"),
         ("a", "/"),
         (&late, "/"),
-        ("b", "/"),
         ("c", "/even"),
+        ("b", "/"),
     ] {
         group.submit(0, &post(key, target));
         group.stabilize();
     }
-    assert_eq!(group.statuses(0), [200, 422, 408, 502, 200]);
+    assert_eq!(group.statuses(0), [200, 422, 408, 200, 502]);
     group
 }
 

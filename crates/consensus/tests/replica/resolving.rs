@@ -158,7 +158,6 @@ fn a_resolve_that_settles_nothing_new_is_not_agreed_to() {
 #[test]
 fn what_the_first_resolve_decided_stands() {
     let mut group = disputed(8, 1);
-    group.network.withhold("ATTEST", ALL);
     group.propose_resolve(BACKUPS, 2, vec![group.promised(BACKUPS, 1)]);
     group.propose_new(0, BACKUPS, 3);
     let promises =
@@ -168,7 +167,6 @@ fn what_the_first_resolve_decided_stands() {
         evidence: Evidence::Promises(promises.to_vec()),
     };
     group.propose_resolve(BACKUPS, 4, vec![again, group.promised(BACKUPS, 3)]);
-    group.network.heal();
     group.advance(3 * TIMEOUT);
     assert_eq!(group.statuses(1), [502, 502]);
 }
@@ -249,4 +247,47 @@ fn evidence_is_results_in_which_a_quorum_names_each_leaf() {
             "{results:?}"
         );
     }
+}
+
+#[test]
+fn one_group_of_apps_wins_all_disputes_of_a_resolve() {
+    let mut group = Group::of_four();
+    group.split(&[2, 3]);
+    // The first three PROMISEs at the primary favor one group in sequence 1, and the other in 2.
+    group.network.lose(|sent| match &sent.frame {
+        Frame::Promise(it) => [(3, 1), (1, 2)].contains(&(sent.from, it.body.sequence.0)),
+        _ => false,
+    });
+    group.pause(ALL, true);
+    for _ in 0..2 {
+        group.serve(0, 1);
+        group.advance(25);
+    }
+    group.pause(ALL, false);
+    group.advance(TIMEOUT / 2);
+    group.network.heal();
+    group.advance(TIMEOUT);
+    let statuses = group.statuses(0);
+    assert!(statuses == [200; 2] || statuses == [500; 2], "{statuses:?}");
+    assert_eq!(group.views(), [0; 4]);
+}
+
+#[test]
+fn no_app_gets_a_request_before_it_can_know_that_a_resolve_has_outvoted_it() {
+    let mut group = Group::of_four();
+    for node in &mut group.nodes {
+        node.host.harmless = Some("/");
+    }
+    group.split(&[2, 3]);
+    group.network.withhold("ATTEST", ALL);
+    group.serve(0, 1);
+    group.advance(TIMEOUT / 2);
+    assert_eq!(group.committed(), [2; 4], "the RESOLVE has executed");
+    group.serve(0, 1);
+    group.advance(25);
+    let offered = |group: &Group| group.nodes[3].host.app.offered.len();
+    assert_eq!((group.calls(), offered(&group)), (vec![1; 4], 1));
+    group.network.heal();
+    group.advance(TIMEOUT);
+    assert_eq!((group.calls(), group.views()), (vec![2; 4], vec![0; 4]));
 }

@@ -71,6 +71,7 @@ fn act(group: &mut Group, words: &[&str]) {
         "wipe" => ids.iter().for_each(|id| group.wipe(*id)),
         "start" => ids.iter().for_each(|id| group.start(*id)),
         "odd" | "even" => group.odd(&ids, words[0] == "odd"),
+        "split" => group.split(&ids),
         "pause" | "resume" => group.pause(&ids, words[0] == "pause"),
         other => panic!("no command {other}"),
     }

@@ -10,6 +10,7 @@ use crate::network::Sieve;
 use crate::node::Fuse;
 use crate::plan::{MILLISECOND, SECOND};
 use crate::random::Random;
+use crate::split::Side;
 
 /// In milliseconds.
 pub(super) const DAY: i64 = 86_400_000;
@@ -73,6 +74,9 @@ impl World {
         if self.plan.faults.has(Fault::OddApp) {
             self.begin_odd_apps();
         }
+        if self.plan.faults.has(Fault::Split) {
+            self.split_apps();
+        }
         for fault in FROM_THE_START {
             if self.plan.faults.has(fault) {
                 self.trace.count(fault.name());
@@ -93,6 +97,14 @@ impl World {
                 _ => Some(Oddness::OfThree(slot)),
             };
             place.node.executor.oddness = oddness;
+        }
+    }
+
+    fn split_apps(&mut self) {
+        self.trace.count(Fault::Split.name());
+        self.checks.odd_apps = true;
+        for (slot, place) in (0..).zip(&mut self.places) {
+            place.node.executor.oddness = Some(Oddness::Split(Side::new(slot % 2)));
         }
     }
 

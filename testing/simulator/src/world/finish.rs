@@ -10,6 +10,7 @@ use crate::check::{
 use crate::fault::Fault;
 use crate::node::{Node, wall_clock};
 use crate::plan::{MILLISECOND, SECOND};
+use crate::split::one_side_wins;
 
 impl World {
     /// Of the replicas that were healed and are correct: everything is up to them.
@@ -224,7 +225,18 @@ impl World {
                 None => self.trace.count("history too tangled"),
             }
         }
+        if self.plan.faults.has(Fault::Split) && self.has_one_winner() {
+            self.trace.count("split judged");
+            one_side_wins(&log)?;
+        }
         self.apps_agree(&bank)
+    }
+
+    /// Whether n−f PROMISEs can contain f+1 of only one group of apps. A liar can join both.
+    fn has_one_winner(&self) -> bool {
+        self.plan.liars.is_empty()
+            && self.plan.changes == 0
+            && self.plan.options.members == 3 * self.plan.faulty + 1
     }
 
     /// Lets time pass until then.

@@ -15,6 +15,8 @@ pub struct App {
     pub calls: Vec<RequestId>,
     /// Whether it answers like no other app, except under `/even`.
     pub odd: bool,
+    /// Whether it belongs to a second group of apps, which agree only with each other.
+    pub split: bool,
     pub paused: bool,
     /// How many spaces follow each answer.
     pub padding: usize,
@@ -109,6 +111,7 @@ impl App {
             Judgement::Call(ordinal) if odd => {
                 (LeafKind::App, 200, format!("app {id} says {ordinal}"))
             }
+            Judgement::Call(ordinal) if self.split => (LeafKind::App, 500, ordinal.to_string()),
             Judgement::Call(ordinal) => (LeafKind::App, 200, ordinal.to_string()),
         };
         let content = content + &" ".repeat(self.padding);

@@ -73,6 +73,13 @@ impl Group {
         }
     }
 
+    /// Makes the apps of some members respond with 500, all alike.
+    pub fn split(&mut self, ids: &[usize]) {
+        for id in ids {
+            self.nodes[*id].host.app.split = true;
+        }
+    }
+
     /// Makes the apps of some members stand still.
     pub fn pause(&mut self, ids: &[usize], paused: bool) {
         for id in ids {
