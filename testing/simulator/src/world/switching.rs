@@ -93,6 +93,10 @@ impl World {
                 self.trace
                     .line(self.now, || format!("-- m{slot} is restarted with {label}"));
                 self.crash(slot, false);
+                // Rule 48: the quorum's floor replaces what a laggard has of an earlier version.
+                if self.stage(slot).chain.current().app() != service {
+                    self.checks.gave_up_history(slot);
+                }
                 self.places[slot]
                     .node
                     .executor
