@@ -1,10 +1,16 @@
 //! How far bodies may be pruned, and which snapshots of a `Memory` or `Durable` app may be deleted.
 
+use byzantine_consensus::Sequence;
+
 /// How many usable snapshots are kept: while a peer fetches one, the next one must not replace it.
 const KEPT: usize = 2;
 
+/// How many unusable snapshots wait for a verified replacement. Bodies may have been pruned on any of
+/// those that a replica had when it lost its last verified one.
+const AWAITING: usize = KEPT + 1;
+
 /// The most snapshots that [`Retention::superseded`] leaves, if the newest one is usable.
-pub const MAX_SNAPSHOTS: usize = 2 * KEPT + 1;
+pub const MAX_SNAPSHOTS: usize = 2 * KEPT + AWAITING + 1;
 
 /// What a replica knows about one of its snapshots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +38,18 @@ pub struct Retention<S> {
     newest_first: Vec<(S, Standing)>,
 }
 
+impl Retention<Sequence> {
+    /// What is [covered](Self::covered), but for one `window` below the newest verified snapshot of
+    /// a `certified` sequence. A replica that follows without bodies stops at a certificate, up to
+    /// a window beyond the pruned ones. It then needs a snapshot from there on that it can verify.
+    pub fn prunable(&self, certified: Sequence, window: u64) -> Option<Sequence> {
+        let mut all = self.newest_first.iter();
+        let (newest, _) = all.find(|(at, it)| *at <= certified && *it == Standing::Verified)?;
+        let reachable = Sequence(newest.0.saturating_sub(window));
+        self.covered().map(|covered| covered.min(reachable))
+    }
+}
+
 impl<S: Copy + Ord> Retention<S> {
     /// The snapshots may be in any order.
     pub fn new(snapshots: impl IntoIterator<Item = (S, Standing)>) -> Self {
@@ -57,14 +75,17 @@ impl<S: Copy + Ord> Retention<S> {
     }
 
     /// Those that may be deleted: all that are older than two usable ones, and unusable ones beyond
-    /// two if a newer one is usable. Only a verified one replaces the last verified one.
+    /// two if a newer one is usable. Only a verified one replaces one that pruning may have relied on.
     pub fn superseded(&self) -> Vec<S> {
         let verified = self.newest_with(Standing::Verified);
-        let spared = verified.or_else(|| self.newest_with(Standing::Defective));
+        let oldest_first = self.newest_first.iter().rev();
+        let awaiting = oldest_first.filter(|(at, it)| !it.is_usable() && Some(*at) > verified);
+        let awaiting = awaiting.map(|(sequence, _)| *sequence).take(AWAITING);
+        let spared: Vec<S> = awaiting.chain(verified).collect();
         let (mut usable, mut others, mut superseded) = (0, 0, Vec::new());
         for &(sequence, standing) in &self.newest_first {
             if usable >= KEPT || (usable > 0 && others >= KEPT && !standing.is_usable()) {
-                superseded.extend((spared != Some(sequence)).then_some(sequence));
+                superseded.extend((!spared.contains(&sequence)).then_some(sequence));
             } else if standing.is_usable() {
                 usable += 1;
             } else {

@@ -82,7 +82,7 @@ impl Driver {
         self.sweep();
         self.prune(
             self.world.parts.ledger.time(),
-            self.retained.snapshots.covered(),
+            self.retained.snapshots.prunable(self.upkeep.durable),
         )
     }
 

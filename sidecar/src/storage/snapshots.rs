@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
+use byzantine_consensus::limits::WINDOW;
 use byzantine_proof::Digest;
 use byzantine_recovery::{Catalog, Trust};
 use tokio::sync::watch;
@@ -194,6 +195,15 @@ impl Snapshots {
             return directories.covered();
         }
         lock(&self.state).catalog.retention().covered()
+    }
+
+    /// How far bodies may be pruned: what is covered, less what a lagging peer may still need.
+    pub(crate) fn prunable(&self, certified: Sequence) -> Option<Sequence> {
+        if self.directories.is_some() {
+            return self.covered();
+        }
+        let retention = lock(&self.state).catalog.retention();
+        retention.prunable(certified, WINDOW)
     }
 
     /// The sequence of the newest one that a rebuild would use. Unless it is a directory's, it may

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_consensus::Sequence;
 use byzantine_recovery::Standing::{Defective, Doubtful, Unverified, Verified};
 use byzantine_recovery::{MAX_SNAPSHOTS, Retention, Standing};
 use fastrand::Rng;
@@ -47,4 +48,37 @@ fn pruning_stops_at_the_last_verified_snapshot() {
     let refused = of([Defective, Unverified, Unverified]);
     assert_eq!(decisions(refused), (None, true, vec![]));
     assert_eq!(decisions(of([Unverified; 3])), (None, true, vec![8]));
+}
+
+#[test]
+fn unverified_snapshots_do_not_replace_one_that_pruning_relied_on() {
+    let superseded = |standings: &[Standing]| {
+        let sequences = (8..).step_by(8);
+        Retention::<u64>::new(sequences.zip(standings.iter().copied())).superseded()
+    };
+    let none = [0; 0];
+    assert_eq!(
+        superseded(&[Verified, Defective, Unverified, Unverified]),
+        none
+    );
+    assert_eq!(
+        superseded(&[Doubtful, Doubtful, Unverified, Unverified]),
+        none
+    );
+    assert_eq!(
+        superseded(&[Doubtful, Defective, Verified, Unverified]),
+        [16, 8]
+    );
+}
+
+#[test]
+fn a_window_of_bodies_stays_below_the_newest_verified_snapshot() {
+    let prunable = |newer, certified| {
+        let held = [(Sequence(128), Verified), (Sequence(256), newer)];
+        Retention::new(held).prunable(Sequence(certified), 32)
+    };
+    assert_eq!(prunable(Unverified, 300), Some(Sequence(96)));
+    assert_eq!(prunable(Verified, 255), Some(Sequence(96)));
+    assert_eq!(prunable(Verified, 256), Some(Sequence(128)));
+    assert_eq!(prunable(Doubtful, 300), None);
 }

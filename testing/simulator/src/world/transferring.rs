@@ -97,9 +97,11 @@ impl World {
             &node.executor.versions,
             self.stages[node.configuration()].chain.current().app(),
         );
-        let covered = versions
-            .store(service)
-            .and_then(|it| it.catalog().retention().covered());
+        let covered = versions.store(service).and_then(|it| {
+            it.catalog()
+                .retention()
+                .prunable(node.ledger.last(), self.plan.window)
+        });
         if let Some((covered, replica)) = covered.zip(node.replica())
             && !versions.is_cut()
         {
