@@ -59,9 +59,11 @@ impl Comparison {
         }
     }
 
+    /// Outcomes from before a restart count too: the app may still have the state that gave them.
     pub(super) fn started(&mut self, execution: &Execution) {
-        if execution.recorded.is_none() {
-            self.update(execution.sequence, |slot| slot.started(&execution.items));
+        self.update(execution.sequence, |slot| slot.started(&execution.items));
+        if let Some(outcomes) = &execution.recorded {
+            self.on_ran(execution.sequence, outcomes);
         }
     }
 

@@ -174,3 +174,21 @@ fn sequences_and_answers_take_limited_memory() {
     let bytes = comparison.slots.values().map(Slot::bytes).sum();
     assert!((COMPARED_BYTES / 2..=COMPARED_BYTES).contains(&bytes));
 }
+
+#[test]
+fn the_own_app_is_outvoted_on_what_it_answered_before_a_restart() {
+    let (ours, theirs) = (answers("a", 1), answers("b", 1));
+    for (certified, expected) in [
+        (&ours, vec![]),
+        (&theirs, vec![Effect::Outvoted(OWN, FIRST, 0)]),
+    ] {
+        let mut comparison = fresh();
+        comparison.started(&Execution {
+            sequence: FIRST,
+            batch: Digest::of(b""),
+            items: vec![item(0)],
+            recorded: Some(ours.iter().cloned().map(Some).collect()),
+        });
+        assert_eq!(comparison.certify(FIRST, certified), expected);
+    }
+}
