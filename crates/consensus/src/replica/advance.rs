@@ -151,6 +151,7 @@ impl Replica {
         !self.views.is_changing()
             && next < self.cx.last()
             && !self.answers.wants_resolve(&self.cx)
+            && !self.answers.is_resolving(&self.cx)
             && self.answer_bytes_before(next) < UNCERTIFIED_BYTES
     }
 

@@ -6,7 +6,7 @@ use byzantine_consensus::{
 };
 
 use crate::group::forge::{digest, vote};
-use crate::group::{ALL, BACKUPS, Group, TIMEOUT, replica_id};
+use crate::group::{ALL, BACKUPS, Group, Sent, TIMEOUT, replica_id};
 
 /// So many sequences on which no two apps agree. The primary is a liar from now on.
 fn disputed(window: u64, sequences: u64) -> Group {
@@ -279,14 +279,29 @@ fn no_app_gets_a_request_before_it_can_know_that_a_resolve_has_outvoted_it() {
         node.host.harmless = Some("/");
     }
     group.split(&[2, 3]);
-    group.network.withhold("ATTEST", ALL);
+    let certifies = |sent: &Sent| sent.is("ATTEST") || sent.is("ENTRIES");
+    group
+        .network
+        .lose(move |sent| sent.to >= 2 && certifies(sent));
     group.serve(0, 1);
     group.advance(TIMEOUT / 2);
-    assert_eq!(group.committed(), [2; 4], "the RESOLVE has executed");
+    assert_eq!(group.certified(), [2, 2, 0, 0]);
     group.serve(0, 1);
     group.advance(25);
-    let offered = |group: &Group| group.nodes[3].host.app.offered.len();
-    assert_eq!((group.calls(), offered(&group)), (vec![1; 4], 1));
+    let offered = group.nodes[3].host.app.offered.len();
+    assert_eq!((group.calls(), offered), (vec![2, 2, 1, 1], 1));
+    group.network.heal();
+    group.advance(TIMEOUT);
+    assert_eq!((group.calls(), group.views()), (vec![2; 4], vec![0; 4]));
+}
+
+#[test]
+fn no_primary_is_suspected_while_requests_wait_for_the_certificate_of_a_resolve() {
+    let mut group = Group::of_four();
+    group.split(&[2, 3]);
+    group.network.withhold("ATTEST", ALL);
+    group.serve(0, 2);
+    group.advance(4 * TIMEOUT);
     group.network.heal();
     group.advance(TIMEOUT);
     assert_eq!((group.calls(), group.views()), (vec![2; 4], vec![0; 4]));
