@@ -115,10 +115,11 @@ impl<M: Snapshot> Catalog<M> {
         self.undoubted().map(|it| &it.manifest)
     }
 
-    /// Those that peers may fetch. There is no need to fetch any of them.
+    /// Those that peers may fetch. There is no need to fetch any of them. An offer may be cut
+    /// short, so those that the app did not load come last.
     pub fn offered(&self) -> Vec<M> {
-        let intact = |it: &&Entry<M>| it.defect != Some(Defect::Unreadable);
-        manifests(self.undoubted().filter(intact))
+        let with = |defect| self.undoubted().filter(move |it| it.defect == defect);
+        manifests(with(None).chain(with(Some(Defect::NotLoaded))))
     }
 
     /// Those that a divergence would make doubtful.

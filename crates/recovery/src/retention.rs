@@ -43,8 +43,7 @@ impl Retention<Sequence> {
     /// a `certified` sequence. A replica that follows without bodies stops at a certificate, up to
     /// a window beyond the pruned ones. It then needs a snapshot from there on that it can verify.
     pub fn prunable(&self, certified: Sequence, window: u64) -> Option<Sequence> {
-        let mut all = self.newest_first.iter();
-        let (newest, _) = all.find(|(at, it)| *at <= certified && *it == Standing::Verified)?;
+        let newest = self.with(Standing::Verified).find(|it| *it <= certified)?;
         let reachable = Sequence(newest.0.saturating_sub(window));
         self.covered().map(|covered| covered.min(reachable))
     }
@@ -78,10 +77,9 @@ impl<S: Copy + Ord> Retention<S> {
     /// two if a newer one is usable. Only a verified one replaces one that pruning may have relied on.
     pub fn superseded(&self) -> Vec<S> {
         let verified = self.newest_with(Standing::Verified);
-        let oldest_first = self.newest_first.iter().rev();
-        let awaiting = oldest_first.filter(|(at, it)| !it.is_usable() && Some(*at) > verified);
-        let awaiting = awaiting.map(|(sequence, _)| *sequence).take(AWAITING);
-        let spared: Vec<S> = awaiting.chain(verified).collect();
+        let newer = |standing| self.with(standing).filter(|it| Some(*it) > verified);
+        let awaiting = newer(Standing::Defective).chain(newer(Standing::Doubtful).rev());
+        let spared: Vec<S> = awaiting.take(AWAITING).chain(verified).collect();
         let (mut usable, mut others, mut superseded) = (0, 0, Vec::new());
         for &(sequence, standing) in &self.newest_first {
             if usable >= KEPT || (usable > 0 && others >= KEPT && !standing.is_usable()) {
@@ -105,7 +103,11 @@ impl<S: Copy + Ord> Retention<S> {
     }
 
     fn newest_with(&self, standing: Standing) -> Option<S> {
-        let found = self.newest_first.iter().find(|(_, it)| *it == standing);
-        found.map(|(sequence, _)| *sequence)
+        self.with(standing).next()
+    }
+
+    fn with(&self, standing: Standing) -> impl DoubleEndedIterator<Item = S> {
+        let all = self.newest_first.iter();
+        all.filter_map(move |(sequence, it)| (*it == standing).then_some(*sequence))
     }
 }

@@ -57,6 +57,10 @@ fn unverified_snapshots_do_not_replace_one_that_pruning_relied_on() {
         Retention::<u64>::new(sequences.zip(standings.iter().copied())).superseded()
     };
     let none = [0; 0];
+    let crowded = [
+        Doubtful, Doubtful, Doubtful, Defective, Unverified, Unverified,
+    ];
+    assert_eq!(superseded(&crowded), [24]);
     assert_eq!(
         superseded(&[Verified, Defective, Unverified, Unverified]),
         none

@@ -207,6 +207,17 @@ mod tests {
     }
 
     #[test]
+    fn those_that_failed_to_load_are_offered_last() {
+        let directory = tempdir().unwrap();
+        let snapshots = open(&directory);
+        let verified = store(&snapshots, 8, b"state");
+        snapshots.verify(&verified).unwrap();
+        let refused = store(&snapshots, 16, b"state");
+        snapshots.set_defect(&refused, Some(Defect::NotLoaded));
+        assert_eq!(snapshots.offered(), [verified, refused]);
+    }
+
+    #[test]
     fn one_that_failed_to_load_allows_no_pruning_and_displaces_none() {
         let directory = tempdir().unwrap();
         let snapshots = open(&directory);

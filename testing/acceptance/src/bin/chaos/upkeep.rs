@@ -15,8 +15,8 @@ use crate::world::{World, harness, within};
 
 const QUORUM: usize = 3;
 
-/// Two snapshots and a checkpoint interval, with some to spare.
-pub(crate) const MAX_AGING_REQUESTS: u32 = 300;
+/// Two snapshots, the newer one's verification and a checkpoint interval, with some to spare.
+pub(crate) const MAX_AGING_REQUESTS: u32 = 330;
 
 /// How often `byz run` is started again in one recovery, after it has given up.
 const MAX_RESTARTS: u8 = 2;
