@@ -89,7 +89,7 @@ pub(crate) const KINDS: &[Kind] = &[
         variants: &["snapshots", "journal", "ledger.redb"]),
     kind!("power-loss", disk::power_loss, needs: Needs::UndoLog),
     kind!("kill", replica::kill, variants: &["sidecar", "app", "both"]),
-    kind!("pause", replica::pause),
+    kind!("pause", replica::pause, variants: &["processes", "links"]),
     kind!("clock", replica::clock, variants: &["ahead", "behind"]),
     kind!("byzantine", replica::byzantine, reach: ONE,
         variants: &["mute", "equivocate", "wrong-answer", "lying-gateway", "corrupt-votes"]),

@@ -1,18 +1,20 @@
 // Preloaded into every process of a chaos run. It shifts the wall clock of sidecars and of
-// `byz call`, and records how to undo each write of a sidecar until the file is synced.
-// machine.rs has the other end of both.
+// `byz call`, records how to undo each write of a sidecar until the file is synced, and cuts links.
+// machine.rs has the other end of each.
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -23,6 +25,8 @@ enum { REPLICAS = 4 };
 
 // Seconds to add: one value for each replica, and one for clients.
 static const volatile int64_t *shift;
+// For each replica, the port at which this sidecar cannot reach it, or zero.
+static const volatile int64_t *cut;
 // Both are empty unless writes are recorded.
 static char ledger[PATH_MAX], undo[PATH_MAX];
 // Held from a record to the end of its write, so that no sync comes between them.
@@ -53,10 +57,12 @@ __attribute__((constructor)) static void start(int count, char **words) {
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/clocks", directory);
     int file = open(path, O_RDONLY | O_CLOEXEC);
-    const int64_t *all = mmap(NULL, (REPLICAS + 1) * sizeof *all, PROT_READ, MAP_SHARED, file, 0);
+    const int64_t *all = mmap(NULL, (REPLICAS + 1 + REPLICAS * REPLICAS) * sizeof *all,
+                              PROT_READ, MAP_SHARED, file, 0);
     require(all != MAP_FAILED, path);
     close(file);
     shift = all + slot;
+    if (slot < REPLICAS) cut = all + REPLICAS + 1 + slot * REPLICAS;
 }
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
@@ -141,6 +147,31 @@ static int forget(int descriptor) {
     static __typeof__(name) *next; \
     if (!next) next = dlsym(RTLD_NEXT, #name)
 
+// Whether a socket leads to a replica that is cut off. The side that has dialed ends a link in both
+// directions, because only that side knows whom it leads to.
+static int is_cut(int descriptor) {
+    for (int peer = 0; cut && peer < REPLICAS; peer++) {
+        struct sockaddr_in address;
+        socklen_t length = sizeof address;
+        if (cut[peer] && !getpeername(descriptor, (struct sockaddr *)&address, &length) &&
+            address.sin_family == AF_INET && ntohs(address.sin_port) == cut[peer]) {
+            errno = EHOSTUNREACH;
+            return 1;
+        }
+    }
+    return 0;
+}
+
+ssize_t send(int descriptor, const void *bytes, size_t length, int flags) {
+    NEXT(send);
+    return is_cut(descriptor) ? -1 : next(descriptor, bytes, length, flags);
+}
+
+ssize_t recv(int descriptor, void *bytes, size_t length, int flags) {
+    NEXT(recv);
+    return is_cut(descriptor) ? -1 : next(descriptor, bytes, length, flags);
+}
+
 ssize_t write(int descriptor, const void *bytes, size_t length) {
     NEXT(write);
     int entered = record(descriptor, -1, length);
@@ -155,6 +186,7 @@ ssize_t pwrite64(int descriptor, const void *bytes, size_t length, off64_t offse
 
 ssize_t writev(int descriptor, const struct iovec *parts, int count) {
     NEXT(writev);
+    if (is_cut(descriptor)) return -1;
     size_t length = 0;
     for (int part = 0; part < count; part++) length += parts[part].iov_len;
     int entered = record(descriptor, -1, length);

@@ -1,4 +1,4 @@
-//! The sidecars' clocks and unsynced writes, through the preloaded library in `machine.c`.
+//! The sidecars' clocks, links and unsynced writes, through the preloaded library in `machine.c`.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,6 +12,9 @@ use crate::schedule::REPLICAS;
 
 /// One for each replica, and one for clients.
 const CLOCKS: usize = REPLICAS.len() + 1;
+
+/// One for each ordered pair of replicas. They follow the clocks in the same file.
+const LINKS: usize = REPLICAS.len() * REPLICAS.len();
 
 pub(crate) struct Machine {
     directory: PathBuf,
@@ -41,7 +44,7 @@ pub(crate) fn install(
     directory: &Path,
     undo: bool,
 ) -> io::Result<()> {
-    fs::write(directory.join("clocks"), [0; CLOCKS * 8])?;
+    fs::write(directory.join("clocks"), [0; (CLOCKS + LINKS) * 8])?;
     command
         .env("LD_PRELOAD", library)
         .env("CHAOS_MACHINE", directory);
@@ -89,12 +92,22 @@ impl Machine {
         self.publish();
     }
 
+    /// Cuts exactly those links, from one replica to another, for which `port` gives the latter's.
+    pub(crate) fn cut(&self, port: impl Fn(u8, u8) -> Option<u16>) {
+        let ports = REPLICAS.map(|from| REPLICAS.map(|to| port(from, to).map_or(0, i64::from)));
+        self.write(CLOCKS, ports.as_flattened());
+    }
+
     fn publish(&self) {
+        self.write(0, &self.shifts);
+    }
+
+    fn write(&self, place: usize, values: &[i64]) {
         let file = File::options()
             .write(true)
             .open(self.directory.join("clocks"));
-        let bytes = self.shifts.map(i64::to_ne_bytes).concat();
-        let written = file.and_then(|it| it.write_all_at(&bytes, 0));
+        let bytes: Vec<_> = values.iter().flat_map(|it| it.to_ne_bytes()).collect();
+        let written = file.and_then(|it| it.write_all_at(&bytes, 8 * place as u64));
         written.expect("the clocks' file is writable");
     }
 

@@ -17,6 +17,8 @@ use crate::world::{World, within};
 /// Longer than a replica waits for equal offers before it takes the snapshot of a single peer.
 const TRANSFER: Duration = Duration::from_secs(25);
 
+const INTERRUPTION: Duration = Duration::from_secs(4);
+
 pub(super) async fn kill(world: &mut World, fault: &Fault) -> Checked {
     let kill = async {
         tokio::time::sleep(Duration::from_millis(fault.random().u64(..150))).await;
@@ -30,16 +32,47 @@ pub(super) async fn kill(world: &mut World, fault: &Fault) -> Checked {
     Ok(())
 }
 
-/// Sidecars stand still for longer than a view lasts. To their peers, that is a partition.
+/// Sidecars stand still, or are cut off, for longer than a view lasts.
 pub(super) async fn pause(world: &mut World, fault: &Fault) -> Checked {
+    if fault.variant == "links" {
+        return partition(world, fault).await;
+    }
     let pause = async {
         tokio::time::sleep(Duration::from_millis(fault.random().u64(..150))).await;
         world.signal(&fault.targets, Part::Sidecar, Signal::SIGSTOP);
-        tokio::time::sleep(Duration::from_secs(4)).await;
+        tokio::time::sleep(INTERRUPTION).await;
         world.signal(&fault.targets, Part::Sidecar, Signal::SIGCONT);
     };
     tokio::join!(world.clients.traffic(24), pause);
     Ok(())
+}
+
+/// The targets reach only each other, and clients reach all. If all are targets, each is alone.
+async fn partition(world: &World, fault: &Fault) -> Checked {
+    let is_target = |replica| fault.targets.contains(&replica);
+    let is_apart = |one, other| fault.others().is_empty() || is_target(one) != is_target(other);
+    let first = fault.targets[0];
+    let is_cut_off = async || {
+        let status = world.status(first).await;
+        let peers = status["peers"].as_array().into_iter().flatten();
+        let lost = peers.filter(|it| it["connected"] == false).count();
+        lost >= REPLICAS
+            .iter()
+            .filter(|it| **it != first && is_apart(first, **it))
+            .count()
+    };
+    let cut = async {
+        tokio::time::sleep(Duration::from_millis(fault.random().u64(..150))).await;
+        let port = |from, to| is_apart(from, to).then(|| world.service.peer_port(to));
+        world.machine.cut(port);
+        let has_struck = within(world.patience, is_cut_off).await;
+        tokio::time::sleep(INTERRUPTION).await;
+        world.machine.cut(|_, _| None);
+        has_struck
+    };
+    let ((), has_struck) = tokio::join!(world.clients.traffic(24), cut);
+    let failure = || "the harness failed: the links are not cut".to_owned();
+    has_struck.then_some(()).ok_or_else(failure)
 }
 
 pub(super) async fn clock(world: &mut World, fault: &Fault) -> Checked {
