@@ -4,9 +4,11 @@ use glob::{MatchOptions, Pattern};
 
 use crate::problem::Problem;
 
-/// Logs that hold committed writes, and that a pattern for disposable files matches by accident.
-const WRITE_AHEAD_LOGS: [(&str, &str); 6] = [
+/// Files that hold committed writes, and that a pattern for disposable files matches by accident.
+const WRITE_AHEAD_LOGS: [(&str, &str); 8] = [
     ("000003.log", "LevelDB and RocksDB"),
+    ("000005.ldb", "LevelDB"),
+    ("000005.sst", "RocksDB"),
     ("any.db-wal", "SQLite"),
     ("any.db-journal", "SQLite"),
     ("any.sqlite3-wal", "SQLite"),
@@ -14,11 +16,15 @@ const WRITE_AHEAD_LOGS: [(&str, &str); 6] = [
     ("any.aof", "Redis"),
 ];
 
+const DISPOSABLE: [&str; 6] = ["log", "logs", "tmp", "temp", "cache", "run"];
+
 pub(crate) fn problem(patterns: &[String]) -> Option<Problem> {
+    let named = patterns.iter().filter_map(|it| directory(it));
+    let directories: Vec<_> = ["", "any/"].into_iter().chain(named).collect();
     WRITE_AHEAD_LOGS.into_iter().find_map(|(name, databases)| {
-        let paths = [name.to_owned(), format!("any/{name}")];
-        let index = paths.iter().find_map(|path| {
-            let last = patterns.iter().rposition(|it| matches(it, path));
+        let index = directories.iter().find_map(|directory| {
+            let path = format!("{directory}{name}");
+            let last = patterns.iter().rposition(|it| matches(it, &path));
             last.filter(|index| !patterns[*index].starts_with('!'))
         })?;
         Some(Problem::new(
@@ -32,6 +38,16 @@ pub(crate) fn problem(patterns: &[String]) -> Option<Problem> {
              databases; name other disposable files exactly, such as `app.pid`",
         ))
     })
+}
+
+/// The directory in which a pattern looks, unless its name says that its files are disposable.
+fn directory(pattern: &str) -> Option<&str> {
+    let relative = pattern.trim_start_matches("./").trim_start_matches('/');
+    let (directory, name) = relative.split_at(relative.rfind('/')? + 1);
+    let is_disposable = |word: &str| DISPOSABLE.iter().any(|it| it.eq_ignore_ascii_case(word));
+    let mut words = directory.split(|it: char| !it.is_ascii_alphabetic());
+    // Whoever excludes all of a directory does not match a database by accident.
+    (name.contains(|it| it != '*') && !words.any(is_disposable)).then_some(directory)
 }
 
 /// Whether a line of `.gitignore` matches a file, as an exception or not.
@@ -58,6 +74,12 @@ mod tests {
         };
         for patterns in ["*.log", "**/*.log", "*/*.log", "*-wal", "a *.db-*"] {
             assert!(found(patterns), "{patterns}");
+        }
+        for patterns in ["db/*.log", "/data/orders/*.log", "**/db/*.log", "*.ldb"] {
+            assert!(found(patterns), "{patterns}");
+        }
+        for patterns in ["db/LOG", "db/*.pid", "var/log/*", "uploads/*", "tmp/"] {
+            assert!(!found(patterns), "{patterns}");
         }
         for patterns in ["app.log", "logs/*.log", "*.pid", "*.log ![0-9]*.log"] {
             assert!(!found(patterns), "{patterns}");
