@@ -250,6 +250,16 @@ async fn a_quorum_of_administrators_approves_a_mailed_rotation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_proposal_with_client_signatures_can_be_approved() {
+    let mut service = Launch::wallet().start().await;
+    let proposed = for_one(&service, 0, &["propose", "--client-signatures", "on"]).await;
+    let file = save(&service, "signatures", &proposed);
+    let approved = for_one(&service, 0, &["approve", "--dry-run", &file]).await;
+    assert_eq!(approved.code, Some(0), "{approved:#?}");
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn changed_options_reconfigure_the_service_with_consent() {
     let status = async |service: &Service, key: &str| {
         let call = Call::post("/payments", &json!(" ".repeat(3000)), key);

@@ -32,6 +32,18 @@ async fn a_read_that_ends_the_app_after_its_response_is_found_and_skipped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_service_outlasts_three_reads_that_crash_every_app() {
+    let mut counter = Counter::start("Memory").await;
+    counter.write("/add").await;
+    fs::write(counter.faults.path().join("scarce"), "").unwrap();
+    for number in 0..3 {
+        let crashing = Call::get("/heavy", format!("heavy-{number}"));
+        assert_eq!(counter.send(&crashing).await.0, 502);
+    }
+    counter.has(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_write_that_ends_the_app_after_its_response_is_named_and_never_skipped() {
     let counter = Counter::start("Memory").await;
     // While the primary stands still, two writes arrive for one batch. The second makes the replay
