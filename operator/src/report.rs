@@ -78,6 +78,12 @@ impl Report {
         let full = |reason: &String| reason.starts_with("the disk is nearly full");
         self.reasons.iter().any(full)
     }
+
+    /// Whether the sidecar says that it rejects most writes for lack of space on the app's volume.
+    pub(crate) fn app_lacks_space(&self) -> bool {
+        let full = |reason: &String| reason.starts_with("the app's volume is nearly full");
+        self.reasons.iter().any(full)
+    }
 }
 
 /// What a sidecar reports about its configuration.

@@ -11,6 +11,7 @@ use serde::Serialize;
 const ABSTAINS: &str = "this replica lost its votes and abstains";
 const VOTES_AGAIN: &str = "it votes again once sequence ";
 const DISK_FULL: &str = "the disk is nearly full";
+const APP_VOLUME_FULL: &str = "the app's volume is nearly full";
 const CUT_OFF: &str = "replicas are connected, and";
 
 /// The state of a service. The names are part of the JSON output.
@@ -28,7 +29,7 @@ pub(super) enum Verdict {
     VotesLost,
     /// Fewer than a quorum of apps can execute requests.
     AppsFail,
-    /// Every gateway rejects new requests.
+    /// Every gateway rejects new requests, or most writes.
     DisksFull,
 }
 
@@ -43,6 +44,7 @@ impl Verdict {
         let spare = newest.members.saturating_sub(newest.quorum);
         let settled = members.iter().map(|it| it.settled_sequence).max();
         let serves = |it: &Status| it.ready && !says(it, CUT_OFF) && !app_fails(it);
+        let has_space = |it: &Status| !says(it, DISK_FULL) && !says(it, APP_VOLUME_FULL);
         let (serving, unheard) = (count(&serves), unheard(&members));
         let configuration = newest.configuration.as_ref();
         if count(&|it| needs_quorum_to_vote(it, settled.unwrap_or(0))) > spare {
@@ -53,7 +55,7 @@ impl Verdict {
             Self::AppsFail
         } else if serving + unheard < newest.quorum {
             Self::NoQuorum
-        } else if unheard == 0 && count(&|it| serves(it) && !says(it, DISK_FULL)) == 0 {
+        } else if unheard == 0 && count(&|it| serves(it) && has_space(it)) == 0 {
             Self::DisksFull
         } else if serving < newest.quorum {
             Self::Unknown
@@ -184,6 +186,7 @@ mod tests {
                 'a' => "the app does not answer".to_owned(),
                 'b' => "the app is being brought up to date".to_owned(),
                 'd' => DISK_FULL.to_owned(),
+                'f' => APP_VOLUME_FULL.to_owned(),
                 'p' => format!("only 1 of 4 {CUT_OFF} 3 are needed"),
                 _ => String::new(),
             };
@@ -198,7 +201,7 @@ mod tests {
                 members: 4,
                 quorum: 3,
                 settled_sequence: 100,
-                ready: "rdp".contains(letter),
+                ready: "rdfp".contains(letter),
                 reasons: vec![reason],
                 peers: peers.collect(),
                 ..Status::default()
@@ -210,12 +213,12 @@ mod tests {
     #[test]
     fn the_verdict_is_what_clients_experience() {
         for (expected, cases) in [
-            (Verdict::Serving, "rrrr rrr- rrrv rrra rrrp rddd"),
+            (Verdict::Serving, "rrrr rrr- rrrv rrra rrrp rddd rfff"),
             (Verdict::Unknown, "r??? rr?- v???"),
             (Verdict::NoQuorum, "---- rr-- rrv- rra- rrbb pppp rrcw r?--"),
             (Verdict::VotesLost, "rrvv rrvw vv-- vvaa"),
             (Verdict::AppsFail, "rraa aaaa aa??"),
-            (Verdict::DisksFull, "dddd ddd-"),
+            (Verdict::DisksFull, "dddd ddd- ffff ddff"),
         ] {
             for case in cases.split(' ') {
                 assert_eq!(verdict(case), expected, "{case}");

@@ -12,6 +12,9 @@ pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
     if let Some(full) = full_ledger(picture) {
         return Verdict::yes(Reason::LedgerFull, full);
     }
+    if let Some(full) = full_app_volume(picture) {
+        return Verdict::yes(Reason::AppUnhealthy, full);
+    }
     if let Some(unknown) = readiness::no_reports(picture) {
         return unknown;
     }
@@ -78,6 +81,15 @@ fn full_ledger(picture: &Picture<'_>) -> Option<String> {
         "replica {ordinal} reports that its ledger volume is nearly full. Next: increase \
          spec.storage.ledger.size, or \
          shorten keepBodies"
+    ))
+}
+
+fn full_app_volume(picture: &Picture<'_>) -> Option<String> {
+    let mut reports = picture.situation.observed.reports.iter();
+    let (ordinal, _) = reports.find(|(_, report)| report.app_lacks_space())?;
+    Some(format!(
+        "replica {ordinal} reports that its app's volume is nearly full, and rejects most writes. \
+         Next: enlarge that volume, or have the app delete data"
     ))
 }
 

@@ -11,6 +11,7 @@ use super::excerpts::Excerpts;
 use crate::config::Behavior;
 use crate::config::StateKind;
 use crate::driver::Snapshot;
+use crate::storage::app_volume::NEARLY_FULL;
 use crate::storage::disk_space::RoomWatch;
 use crate::storage::ledger::Ledger;
 use crate::storage::snapshots::Snapshots;
@@ -85,6 +86,11 @@ impl Reporter {
         reasons.extend((!self.room.is_enough()).then(|| {
             "the disk is nearly full, so new requests are rejected; free disk space".to_owned()
         }));
+        reasons.extend(
+            self.room
+                .is_app_volume_low()
+                .then(|| NEARLY_FULL.to_owned()),
+        );
         reasons.extend(self.time_ahead());
         let differences = self.health.borrow().replay_differences.clone();
         reasons.extend(differences.map(|it| {

@@ -12,6 +12,10 @@ use super::disk_space::Space;
 use crate::config::{APP_VOLUME_VARIABLE, Config, StateKind};
 use crate::runtime::tasks::lock;
 
+/// `byz status` and the operator recognize the start of this text.
+pub(crate) const NEARLY_FULL: &str = "the app's volume is nearly full, so most writes are rejected; \
+                                      delete data or enlarge the volume";
+
 /// The reserve is this part of a volume, up to a limit.
 const PART: u64 = 16;
 const MAX_RESERVE: u64 = 256_000_000;
@@ -48,19 +52,21 @@ impl AppVolume {
         spaces.min_by_key(|it| i128::from(it.free) - i128::from(Self::reserve(*it)))
     }
 
+    /// Whether less than the reserve is free.
+    pub(crate) fn is_low(&self) -> bool {
+        self.space().is_some_and(|it| it.free < Self::reserve(it))
+    }
+
     /// Whether a request with an unsafe method may be ordered.
     pub(crate) fn admits_write(&self, method: &str, has_large_body: bool) -> bool {
-        let is_low = |space: Space| space.free < Self::reserve(space);
-        if method == "DELETE" || !self.space().is_some_and(is_low) {
+        if method == "DELETE" || !self.is_low() {
             return true;
         }
         let mut admitted = lock(&self.admitted);
         if has_large_body || admitted.is_some_and(|it| it.elapsed() < WRITE_INTERVAL) {
             return false;
         }
-        tracing::warn!(
-            "the app's volume is nearly full, so most writes are rejected; delete data or enlarge the volume"
-        );
+        tracing::warn!("{NEARLY_FULL}");
         *admitted = Some(Instant::now());
         true
     }

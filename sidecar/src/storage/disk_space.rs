@@ -14,7 +14,7 @@
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
@@ -98,6 +98,7 @@ pub struct RoomWatch {
     total: AtomicU64,
     free: AtomicU64,
     spare: AtomicU64,
+    app_is_low: AtomicBool,
 }
 
 impl RoomWatch {
@@ -110,7 +111,17 @@ impl RoomWatch {
             total: AtomicU64::new(u64::MAX),
             free: AtomicU64::new(u64::MAX),
             spare: AtomicU64::new(0),
+            app_is_low: AtomicBool::new(false),
         }
+    }
+
+    /// Records whether the app's volume is nearly full.
+    pub(crate) fn note_app_volume(&self, is_low: bool) {
+        self.app_is_low.store(is_low, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_app_volume_low(&self) -> bool {
+        self.app_is_low.load(Ordering::Relaxed)
     }
 
     /// Measures; `spare` bytes of the ledger's file are free to be written again. A disk that does not

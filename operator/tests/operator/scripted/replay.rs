@@ -195,6 +195,17 @@ fn a_nearly_full_disk_is_reported() {
 }
 
 #[test]
+fn a_nearly_full_app_volume_is_reported() {
+    let mut observed = serving();
+    let reason = "the app's volume is nearly full, so most writes are rejected";
+    observed.reports.get_mut(&2).unwrap().reasons = vec![reason.to_owned()];
+    let status = status(&observed);
+    let (reason, message) = condition(&status, "Degraded");
+    assert_eq!(reason, "AppUnhealthy");
+    assert!(message.starts_with("replica 2 reports"), "{message}");
+}
+
+#[test]
 fn one_replica_does_not_decide_the_behavior_version() {
     let mut observed = serving();
     observed.reports.get_mut(&0).unwrap().behavior = 2;

@@ -29,6 +29,10 @@ const LUGGAGE: usize = 12_000;
 /// How long one of them tries.
 const TIME: Duration = Duration::from_mins(4);
 
+/// Reads whose responses together exceed the disk, and how long each may take.
+const BURST: usize = 100;
+const BURST_TIME: Duration = Duration::from_secs(20);
+
 /// A small disk, which goes when the test ends.
 struct SmallDisk(tempfile::TempDir);
 
@@ -179,6 +183,38 @@ async fn replicas_outlast_a_disk_that_another_program_fills() {
     service.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_of_large_responses_ends_no_sidecar_and_prevents_no_start() {
+    let disk = SmallDisk::mount(200);
+    let launch = target().with_options(&["--state", "none"]);
+    let mut service = launch.in_directory(disk.path()).start().await;
+    let sidecars = || [0, 1, 2, 3].map(|it| service.pid(it, Part::Sidecar));
+    let (before, mut reads) = (sidecars(), JoinSet::new());
+    // All are accepted before the first response takes any space.
+    service.pause(0);
+    for number in 0..BURST {
+        let url = format!("{}/big?{number}", service.gateway(1));
+        let request = Request::get(url).body(Full::<Bytes>::default());
+        let request = request.expect("it is a request");
+        reads.spawn(async move { drop(Http::default().send(request, BURST_TIME).await) });
+    }
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    service.resume(0);
+    reads.join_all().await;
+    assert_eq!(sidecars(), before);
+    service.kill_everything();
+    let mut resize = Command::new("mount");
+    resize.args(["-o", "remount,size=2g"]).arg(disk.path());
+    service.spawn();
+    for replica in service.replicas() {
+        eventually("a start", async || service.status(replica).await).await;
+    }
+    assert!(resize.status().expect("`mount` can be started").success());
+    let after = service.client().call(&Call::get("/", "after"), 0).await;
+    assert_eq!(after.status(), 200);
+    service.stop().await;
+}
+
 /// The app has no state, so only the check in the background reads the bodies.
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_bodies_are_fetched_from_the_only_peer_that_has_them() {
@@ -284,6 +320,13 @@ async fn the_volume_of_a_durable_app_is_watched() {
         let metrics = service.metrics(0).await?;
         let free = metrics.value(r#"byzantine_volume_free_bytes{volume="app"}"#)?;
         (free < 1e6).then_some(())
+    })
+    .await;
+    // `byz status` and the operator depend on these words.
+    eventually("the status names the volume", async || {
+        let reasons = service.status(0).await?.reasons;
+        let is_named = |it: &String| it.starts_with("the app's volume is nearly full");
+        reasons.iter().any(is_named).then_some(())
     })
     .await;
     client.call(&Call::get("/total", "read"), 0).await;
