@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let names: Vec<_> = names
         .filter(|name| long || !name.contains("_long_"))
         .collect();
-    if names.is_empty() && !readme {
+    if names.is_empty() && arguments != [README] {
         return Err(format!(
             "no e2e test has that in its name; see `e2e/tests/stories`. The long tests need {REQUESTS}."
         ));

@@ -44,6 +44,8 @@ impl Process {
         shell.args(["-c", TIMED, "bash", line]);
         shell.arg(log.with_extension("time")).env(MARK, mark(&step));
         shell.env("CARGO_INSTALL_ROOT", root().join("target/installed"));
+        // With it, tests would overwrite the files that they must compare.
+        shell.env_remove("BYZANTINE_REWRITE");
         shell.stdin(Stdio::null()).stdout(File::create(&log)?);
         Ok(Self {
             step,
