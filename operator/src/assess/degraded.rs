@@ -12,9 +12,20 @@ pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
     if let Some(full) = full_ledger(picture) {
         return Verdict::yes(Reason::LedgerFull, full);
     }
-    if let Some(full) = full_app_volume(picture) {
+    let verdict = replicas(picture);
+    let Some(full) = full_app_volume(picture) else {
+        return verdict;
+    };
+    if matches!(verdict.reason, Reason::AllHealthy | Reason::ReplicaStarting) {
         return Verdict::yes(Reason::AppUnhealthy, full);
     }
+    // The worse finding gives the reason, but the full volume may be its cause.
+    let message = format!("{}; {full}", verdict.message);
+    Verdict { message, ..verdict }
+}
+
+/// The worst finding about the replicas, apart from their free space.
+fn replicas(picture: &Picture<'_>) -> Verdict {
     if let Some(unknown) = readiness::no_reports(picture) {
         return unknown;
     }

@@ -206,6 +206,35 @@ fn a_nearly_full_app_volume_is_reported() {
 }
 
 #[test]
+fn a_nearly_full_app_volume_hides_nothing_worse() {
+    let mut blocked = serving();
+    for ordinal in [1, 3] {
+        let detail = &mut blocked.reports.get_mut(&ordinal).unwrap().app.detail;
+        "The app is blocked by a call that has".clone_into(detail);
+    }
+    let mismatch = unready(&[1], &stopped_at("12.0"));
+    let mut crashing = unready(&[1], &json!({}));
+    let pod = crashing.objects.get_mut(&(Kind::Pod, names::pod(NAME, 1)));
+    pod.unwrap().body["status"]["containerStatuses"] =
+        json!([{"name": "app", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}]);
+    for (mut observed, worse) in [
+        (mismatch, "ReplayMismatch"),
+        (crashing, "ReplicaDown"),
+        (blocked, "AppUnhealthy"),
+    ] {
+        let without = status(&observed);
+        let (_, cause) = condition(&without, "Degraded");
+        let full = "the app's volume is nearly full, so most writes are rejected";
+        observed.reports.get_mut(&2).unwrap().reasons = vec![full.to_owned()];
+        let with = status(&observed);
+        let (reason, message) = condition(&with, "Degraded");
+        assert_eq!(reason, worse);
+        assert!(message.starts_with(cause), "{message}");
+        assert!(message.contains("volume is nearly full"), "{message}");
+    }
+}
+
+#[test]
 fn one_replica_does_not_decide_the_behavior_version() {
     let mut observed = serving();
     observed.reports.get_mut(&0).unwrap().behavior = 2;
