@@ -16,15 +16,13 @@ const WRITE_AHEAD_LOGS: [(&str, &str); 8] = [
     ("any.aof", "Redis"),
 ];
 
-const DISPOSABLE: [&str; 6] = ["log", "logs", "tmp", "temp", "cache", "run"];
-
 pub(crate) fn problem(patterns: &[String]) -> Option<Problem> {
-    let named = patterns.iter().filter_map(|it| directory(it));
-    let directories: Vec<_> = ["", "any/"].into_iter().chain(named).collect();
     WRITE_AHEAD_LOGS.into_iter().find_map(|(name, databases)| {
-        let index = directories.iter().find_map(|directory| {
-            let path = format!("{directory}{name}");
-            let last = patterns.iter().rposition(|it| matches(it, &path));
+        let named = patterns.iter().filter(|it| !it.starts_with('!'));
+        let named = named.filter_map(|it| directory(it, name));
+        let mut directories = ["", "any/"].into_iter().chain(named);
+        let index = directories.find_map(|directory| {
+            let last = patterns.iter().rposition(|it| matches(it, directory, name));
             last.filter(|index| !patterns[*index].starts_with('!'))
         })?;
         Some(Problem::new(
@@ -34,44 +32,56 @@ pub(crate) fn problem(patterns: &[String]) -> Option<Problem> {
                 "excluded files are deleted at every start, and this pattern matches files such \
                  as {name}, which hold the committed writes of {databases}"
             ),
-            "for logs, use --state-logs or the annotation byzantine.dev/state-logs, which spares \
-             databases; name other disposable files exactly, such as `app.pid`",
+            "to keep logs without comparing them, use --state-logs or the annotation \
+             byzantine.dev/state-logs; name other disposable files exactly, such as `app.pid`",
         ))
     })
 }
 
-/// The directory in which a pattern looks, unless its name says that its files are disposable.
-fn directory(pattern: &str) -> Option<&str> {
-    let relative = pattern.trim_start_matches("./").trim_start_matches('/');
-    let (directory, name) = relative.split_at(relative.rfind('/')? + 1);
-    let is_disposable = |word: &str| DISPOSABLE.iter().any(|it| it.eq_ignore_ascii_case(word));
-    let mut words = directory.split(|it: char| !it.is_ascii_alphabetic());
+/// The directory in which a pattern selects files of this name. What the directory is called says
+/// nothing about them: `raft-log` and `tmp/kafka-logs` hold committed writes.
+fn directory<'a>(pattern: &'a str, name: &str) -> Option<&'a str> {
+    let relative = relative(pattern);
+    let (directory, files) = relative.split_at(relative.rfind('/')? + 1);
     // Whoever excludes all of a directory does not match a database by accident.
-    (name.contains(|it| it != '*') && !words.any(is_disposable)).then_some(directory)
+    (files.contains(|it| it != '*') && glob_matches(files, name)).then_some(directory)
 }
 
 /// Whether a line of `.gitignore` matches a file, as an exception or not.
-fn matches(pattern: &str, path: &str) -> bool {
+fn matches(pattern: &str, directory: &str, name: &str) -> bool {
+    if !pattern.contains('/') {
+        return glob_matches(relative(pattern), name);
+    }
+    // A directory such as `shard[0-9]/` does not match its own text.
+    let files = relative(pattern).strip_prefix(directory);
+    files.is_some_and(|it| glob_matches(it, name))
+        || glob_matches(relative(pattern), &format!("{directory}{name}"))
+}
+
+fn relative(pattern: &str) -> &str {
     let pattern = pattern.strip_prefix('!').unwrap_or(pattern);
-    let name = path.rsplit('/').next().filter(|_| !pattern.contains('/'));
+    pattern.trim_start_matches("./").trim_start_matches('/')
+}
+
+fn glob_matches(pattern: &str, path: &str) -> bool {
     let options = MatchOptions {
         require_literal_separator: true,
         ..MatchOptions::new()
     };
-    let relative = pattern.trim_start_matches("./").trim_start_matches('/');
-    Pattern::new(relative).is_ok_and(|it| it.matches_with(name.unwrap_or(path), options))
+    Pattern::new(pattern).is_ok_and(|it| it.matches_with(path, options))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn found(patterns: &str) -> bool {
+        let patterns: Vec<_> = patterns.split(' ').map(String::from).collect();
+        problem(&patterns).is_some()
+    }
+
     #[test]
     fn patterns_that_match_a_write_ahead_log_are_found() {
-        let found = |patterns: &str| {
-            let patterns: Vec<_> = patterns.split(' ').map(String::from).collect();
-            problem(&patterns).is_some()
-        };
         for patterns in ["*.log", "**/*.log", "*/*.log", "*-wal", "a *.db-*"] {
             assert!(found(patterns), "{patterns}");
         }
@@ -81,8 +91,25 @@ mod tests {
         for patterns in ["db/LOG", "db/*.pid", "var/log/*", "uploads/*", "tmp/"] {
             assert!(!found(patterns), "{patterns}");
         }
-        for patterns in ["app.log", "logs/*.log", "*.pid", "*.log ![0-9]*.log"] {
+        for patterns in ["app.log", "logs/app*.log", "*.pid", "*.log ![0-9]*.log"] {
             assert!(!found(patterns), "{patterns}");
         }
+        for patterns in ["tmp/** tmp/pids/*.pid", "logs/*.log !logs/[0-9]*.log"] {
+            assert!(!found(patterns), "{patterns}");
+        }
+    }
+
+    #[test]
+    fn no_name_of_a_directory_makes_a_pattern_safe() {
+        let mut accepted = vec![
+            "raft-log/*.log",
+            "tmp/kafka-logs/*/*.log",
+            "logs/*.log",
+            "app/*.log",
+            "cache/*-wal",
+            "shard[0-9]/*.log",
+        ];
+        accepted.retain(|it| !found(it));
+        assert_eq!(accepted, [""; 0]);
     }
 }
