@@ -181,15 +181,25 @@ fn revisions_that_a_stateful_set_has_taken_are_taken_back() {
     assert_eq!(world.status().change, "Switched");
 }
 
-#[test]
-fn the_pods_of_another_owner_are_not_deleted_or_called_stopped() {
+fn with_stateful_sets_of_another_owner() -> World {
     let mut world = wallet();
     let other = json!([{"controller": true, "uid": "another"}]);
     set_owners(&mut world, &other, |kind| kind == Kind::StatefulSet);
+    world
+}
+
+#[test]
+fn the_pods_of_another_owner_are_not_deleted() {
+    let mut world = with_stateful_sets_of_another_owner();
     "debug".clone_into(&mut world.spec().sidecar.log_level);
     world.deleted_pods.clear();
     (0..100).for_each(|_| _ = world.step());
     assert_eq!(world.deleted_pods, [""; 0]);
+}
+
+#[test]
+fn the_pods_of_another_owner_are_not_called_stopped() {
+    let mut world = with_stateful_sets_of_another_owner();
     stop(&mut world);
     assert_eq!(condition(&world, "Ready").0, "NameConflict");
 }
