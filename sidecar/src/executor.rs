@@ -67,7 +67,7 @@ use crate::switch::Roles;
 
 use caller::{CallResult, Caller, CallerParts};
 use client::AppClient;
-use data_marks::DataMarks;
+use data_marks::{DataMarks, EarlyMark};
 use determinism::Inputs;
 use failure::CallFailure;
 use health::Health;
@@ -141,6 +141,7 @@ pub struct Executor {
     reads: ReadQueue,
     app: Caller,
     recovery: Recovery,
+    early_mark: EarlyMark,
     snapshots: SnapshotSchedule,
     history: Arc<dyn History>,
     history_notice: HistoryNotice,
@@ -195,6 +196,7 @@ impl Executor {
             port: parts.port,
             reads: ReadQueue::default(),
             app,
+            early_mark: marks.early_mark(),
             recovery: Recovery::new(
                 kind,
                 health,
@@ -280,7 +282,13 @@ impl Executor {
 
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
-        if let Err(error) = self.run_until_stopped().await {
+        let marking = self.early_mark.clone().follow(self.port.diverged.clone());
+        let stopped = tokio::select! {
+            biased;
+            never = marking => match never {},
+            stopped = self.run_until_stopped() => stopped,
+        };
+        if let Err(error) = stopped {
             let path = self.outcome_log.display();
             tracing::error!(%error, %path, "cannot record outcomes, so execution has stopped; free disk space or \
                         repair the disk, then restart this replica");

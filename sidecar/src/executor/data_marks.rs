@@ -1,9 +1,13 @@
 //! What is known against the app's data. A `Durable` app's data outlives the sidecar, so for it
 //! the marks are files.
 
+use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+
+use byzantine_consensus::Sequence;
+use tokio::sync::watch;
 
 use crate::config::StateKind;
 use crate::runtime::atomic_file;
@@ -42,6 +46,11 @@ impl DataMarks {
                 _ => Source::SinglePeer,
             }),
         }
+    }
+
+    /// A handle that marks the same data while the executor waits for the app.
+    pub(super) fn early_mark(&self) -> EarlyMark {
+        EarlyMark(self.directory.as_ref().map(|it| it.join(DIVERGED)))
     }
 
     /// An app that has executed this call has a wrong state.
@@ -114,6 +123,30 @@ impl DataMarks {
         if let Err(error) = removed.and_then(|()| File::open(directory)?.sync_all()) {
             tracing::warn!(%error, name, "cannot remove a mark on the app's data; check the disk");
         }
+    }
+}
+
+/// Records a divergence as soon as the driver reports it. The executor gets to it only between
+/// batches, which can be minutes later, and the next process would not learn of it again.
+#[derive(Clone)]
+pub(super) struct EarlyMark(Option<PathBuf>);
+
+impl EarlyMark {
+    /// The mark is empty, which counts against all data, until the executor names the call.
+    pub(super) async fn follow(
+        self,
+        mut diverged: watch::Receiver<Option<Sequence>>,
+    ) -> Infallible {
+        while let Some(file) = &self.0
+            && diverged.changed().await.is_ok()
+        {
+            if !file.exists()
+                && let Err(error) = atomic_file::write(file, &[])
+            {
+                tracing::warn!(%error, "cannot record yet that the app has diverged; check the disk");
+            }
+        }
+        std::future::pending().await
     }
 }
 

@@ -169,6 +169,30 @@ async fn diverged_durable_data_is_not_used_again_after_the_sidecar_restarted() {
 }
 
 #[tokio::test]
+async fn durable_data_that_is_outvoted_during_a_call_is_not_used_after_a_kill() {
+    let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
+    let app = bench.start_app(&disk).await;
+    bench.run(&["POST /a"]).await;
+    disk.lock().unwrap().stall_at = Some(2);
+    let stalling = bench.batch(&["POST /b"]);
+    bench.send(stalling).await;
+    while !disk.lock().unwrap().stalled {
+        tokio::task::yield_now().await;
+    }
+    bench.diverged.send(Some(Sequence(1))).unwrap();
+    tokio::task::yield_now().await;
+    bench.restart_executor();
+    disk.lock().unwrap().stall_at = None;
+    disk.lock().unwrap().stalled = false;
+    assert_eq!(bench.run(&["POST /c"]).await, ["lost"]);
+    assert_eq!(disk.lock().unwrap().ordinals, [1]);
+    app.kill().await;
+    let _app = bench.start_app(&Shared::default()).await;
+    bench.until(|health| health.healthy).await;
+    assert_eq!(bench.run(&["POST /d"]).await, ["200 4"]);
+}
+
+#[tokio::test]
 async fn a_durable_app_survives_a_restart_of_the_sidecar() {
     let (mut bench, disk) = (Bench::new(StateKind::Durable).await, Shared::default());
     let _app = bench.start_app(&disk).await;
