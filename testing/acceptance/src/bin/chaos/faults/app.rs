@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use byzantine_acceptance::service::Part;
 use byzantine_sidecar::executor::LATE_TIMEOUT;
 use futures_util::future::join_all;
+use nix::unistd::Pid;
 
 use super::Fault;
 use crate::Checked;
@@ -36,17 +37,23 @@ pub(super) async fn crash_after(world: &mut World, fault: &Fault) -> Checked {
 
 /// A write blocks the app, which is restarted only after [`LATE_TIMEOUT`].
 pub(super) async fn hang(world: &mut World, fault: &Fault) -> Checked {
-    let app = |replica: &u8| world.service.pid(*replica, Part::App);
     once_in_traffic(world, fault, Defect::Hang).await?;
-    if world.setup.state != State::None {
-        let hung: Vec<_> = fault.targets.iter().map(app).collect();
-        let is_replaced = || fault.targets.iter().zip(&hung).all(|it| app(it.0) != *it.1);
-        let began = Instant::now();
-        while began.elapsed() < LATE_TIMEOUT && !is_replaced() {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-    }
+    await_replacement(world, fault, &apps(world, fault)).await;
     Ok(())
+}
+
+fn apps(world: &World, fault: &Fault) -> Vec<Option<Pid>> {
+    let app = |replica: &u8| world.service.pid(*replica, Part::App);
+    fault.targets.iter().map(app).collect()
+}
+
+/// Waits for as long as the sidecars allow a write to take, unless they restart these apps sooner.
+async fn await_replacement(world: &World, fault: &Fault, hung: &[Option<Pid>]) {
+    let is_replaced = || apps(world, fault).iter().zip(hung).all(|it| it.0 != it.1);
+    let began = Instant::now();
+    while world.setup.state != State::None && began.elapsed() < LATE_TIMEOUT && !is_replaced() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }
 
 /// A write fails without effect, and would succeed in a replay.
@@ -68,10 +75,16 @@ pub(super) async fn fatal_read(world: &mut World, fault: &Fault) -> Checked {
         "crash-after" => Defect::CrashAfter,
         _ => Defect::Hang,
     };
-    let read = world.clients.read();
+    let (read, before) = (world.clients.read(), apps(world, fault));
     world.script.turn_on(&fault.targets, defect, read.id);
     world.clients.send(read, BRIEFLY).await;
-    strikes(world, fault, defect, read.id).await
+    strikes(world, fault, defect, read.id).await?;
+    if defect == Defect::Hang {
+        // If probes do not need the lock that the read holds, only the next write shows the hang.
+        world.clients.send(world.clients.write(), BRIEFLY).await;
+        await_replacement(world, fault, &before).await;
+    }
+    Ok(())
 }
 
 /// The same with an acknowledged write, which only an administrator may take back.
