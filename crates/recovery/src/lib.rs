@@ -1,12 +1,14 @@
-//! The decisions of a replica's state transfer and retention.
+//! The decisions of a replica's recovery, state transfer and retention.
 //!
 //! A [`Catalog`] decides which snapshots are used, and [`Retention`] what may be pruned and deleted.
-//! [`Offers`] chooses the snapshot to fetch, and a [`Downloader`] the peer for each chunk. The
-//! sidecar and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
+//! [`Offers`] chooses the snapshot to fetch, and a [`Downloader`] the peer for each chunk.
+//! [`Rebuild`] orders restores and replays. The sidecar and the simulator both run them. Nothing here
+//! uses files, sockets, clocks or randomness.
 
 mod catalog;
 mod downloader;
 mod offers;
+mod rebuild;
 mod restore;
 mod retention;
 mod schedule;
@@ -16,6 +18,7 @@ mod voids;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use offers::Offers;
+pub use rebuild::{Progress, Rebuild, RebuildStep};
 pub use restore::RestoreFailure;
 pub use retention::{MAX_SNAPSHOTS, Retention, Standing};
 pub use schedule::{is_pruned_by_peers, snapshot_due};

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use byzantine_consensus::Sequence;
+use byzantine_recovery::{Progress, Rebuild, RebuildStep};
 
 use super::tracker::Tracker;
 use crate::config::StateKind;
@@ -21,16 +22,14 @@ const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state
 
 pub(super) struct Rebuilder {
     marks: DataMarks,
-    /// After a divergence, a snapshot is used only if bodies are pruned: even a certified one lacks
-    /// whatever every replica's app omits from it.
-    prefers_replay: bool,
+    order: Rebuild,
 }
 
 impl Rebuilder {
-    pub(super) const fn new(marks: DataMarks) -> Self {
+    pub(super) fn new(marks: DataMarks) -> Self {
         Self {
             marks,
-            prefers_replay: false,
+            order: Rebuild::default(),
         }
     }
 
@@ -40,7 +39,7 @@ impl Rebuilder {
 
     pub(super) fn distrust_snapshots(&mut self, tracker: &Tracker) {
         tracker.snapshots.distrust();
-        self.prefers_replay = true;
+        self.order.diverged();
     }
 
     /// Restores a snapshot, if one is ahead of the app, and replays what came after.
@@ -51,21 +50,43 @@ impl Rebuilder {
         instance: &Instance,
         end: u64,
     ) {
-        if let Some(floor) = tracker.unmet_floor() {
-            self.await_snapshot(tracker, app, instance, floor.sequence, floor.ordinal)
-                .await;
-        } else if let Some(applied) = tracker.applied().filter(|_| !self.prefers_replay) {
-            self.restore(tracker, app, instance, applied.saturating_add(1))
-                .await;
-        }
-        if self.marks.is_restoring() {
-            self.await_snapshot(tracker, app, instance, Sequence(0), 0)
-                .await;
-        }
+        self.order.begin();
+        let mut progress = Progress::default();
+        progress.unmet_floor = tracker.unmet_floor();
+        self.prepare(tracker, app, instance, progress).await;
         if let Some(applied) = tracker.applied() {
             self.replay(tracker, app, instance, applied + 1..end).await;
         }
-        self.prefers_replay &= tracker.applied().is_none();
+        if tracker.applied().is_some() {
+            self.order.finish();
+        }
+    }
+
+    /// Restores snapshots until the app can take a replay, or its state must be determined again.
+    async fn prepare(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &Caller,
+        instance: &Instance,
+        mut progress: Progress,
+    ) {
+        while let Some(applied) = tracker.applied() {
+            (progress.applied, progress.is_restoring) = (applied, self.marks.is_restoring());
+            match self.order.step(&progress) {
+                RebuildStep::Replay => return,
+                RebuildStep::Try(ordinal) => {
+                    if !self.restore(tracker, app, instance, ordinal).await {
+                        continue;
+                    }
+                }
+                RebuildStep::Require(sequence, ordinal) => {
+                    self.await_snapshot(tracker, app, instance, sequence, ordinal)
+                        .await;
+                }
+            }
+            // Every usable snapshot meets the floor, and a replay finds out what is still pruned.
+            progress = Progress::default();
+        }
     }
 
     /// Replays these calls, and handles a failure.
@@ -98,10 +119,9 @@ impl Rebuilder {
         match result {
             Ok(()) => {}
             Err(Setback::History(LedgerError::Pruned { first, .. })) => {
-                let next = tracker.applied().map_or(0, |applied| applied + 1);
-                let wanted = Sequence(first.saturating_sub(1));
-                self.await_snapshot(tracker, app, instance, wanted, next)
-                    .await;
+                let mut progress = Progress::default();
+                progress.pruned = Some(Sequence(first.saturating_sub(1)));
+                self.prepare(tracker, app, instance, progress).await;
             }
             Err(setback) => tracker.handle_setback(app, instance.clone(), setback).await,
         }

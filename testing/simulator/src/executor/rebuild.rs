@@ -6,7 +6,9 @@ use std::rc::Rc;
 
 use byzantine_consensus::{Digest, Execution, Outcome, Sequence};
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_recovery::{RestoreFailure, Snapshot as _, Trust, snapshot_due};
+use byzantine_recovery::{
+    Progress, RebuildStep, RestoreFailure, Snapshot as _, Trust, snapshot_due,
+};
 
 use super::Executor;
 use super::tentative::ordinal;
@@ -74,9 +76,7 @@ impl Versions {
 /// What one process knows about rebuilding its app.
 #[derive(Debug, Default)]
 pub struct Rebuild {
-    /// Whether the app was brought up to date since it started.
-    is_reconciled: bool,
-    prefers_replay: bool,
+    order: byzantine_recovery::Rebuild,
     /// The floor that this process has loaded the app with.
     loaded: Option<Digest>,
     last_called: Sequence,
@@ -178,14 +178,15 @@ impl Executor {
             return None;
         }
         self.reset_app();
-        self.rebuild.prefers_replay = true;
+        self.rebuild.order.diverged();
         Some(taint)
     }
 
     /// The app starts without any data.
     pub fn reset_app(&mut self) {
         (self.bank, self.versions.is_restoring) = (Bank::default(), false);
-        (self.rebuild.loaded, self.rebuild.is_reconciled) = (None, false);
+        self.rebuild.loaded = None;
+        self.rebuild.order.begin();
     }
 
     pub(super) fn note_outcomes(&mut self, sequence: Sequence, outcomes: &[Outcome]) {
@@ -231,27 +232,32 @@ impl Executor {
         if self.snapshots.is_none() {
             return true;
         }
-        let is_new = !std::mem::replace(&mut self.rebuild.is_reconciled, true);
-        let floor = self.versions.own().catalog().floor();
-        if let Some(floor) = floor.filter(|_| self.lacks_floor()) {
-            if !self.await_snapshot(floor.sequence, floor.ordinal) {
-                return false;
-            }
-        } else if is_new && !std::mem::take(&mut self.rebuild.prefers_replay) {
-            self.restore(self.bank.applied + 1);
-        }
-        if self.versions.is_restoring && !self.await_snapshot(Sequence(0), 0) {
-            return false;
-        }
-        let pruned = ledger.first_bodies().previous();
-        while self.bank.applied < last.min(ledger.calls_up_to(pruned)) {
-            if !self.await_snapshot(pruned, self.bank.applied + 1) {
-                return false;
+        loop {
+            let progress = self.progress(last, ledger);
+            match self.rebuild.order.step(&progress) {
+                RebuildStep::Try(ordinal) => _ = self.restore(ordinal),
+                RebuildStep::Require(sequence, ordinal) => {
+                    if !self.await_snapshot(sequence, ordinal) {
+                        return false;
+                    }
+                }
+                RebuildStep::Replay => break,
             }
         }
+        self.rebuild.order.finish();
         self.versions.own_mut().wanted = None;
-        // An app in memory may have died over a snapshot.
-        self.is_usable()
+        true
+    }
+
+    fn progress(&self, last: u64, ledger: &Ledger) -> Progress {
+        let (mut progress, pruned) = (Progress::default(), ledger.first_bodies().previous());
+        let floor = self.versions.own().catalog().floor();
+        progress.applied = self.bank.applied;
+        progress.unmet_floor = floor.filter(|_| self.lacks_floor());
+        progress.is_restoring = self.versions.is_restoring;
+        progress.pruned =
+            (self.bank.applied < last.min(ledger.calls_up_to(pruned))).then_some(pruned);
+        progress
     }
 
     fn lacks_floor(&self) -> bool {
