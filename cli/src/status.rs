@@ -17,6 +17,7 @@ use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
 
+use crate::activity::has_no_sidecar;
 use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
@@ -73,6 +74,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     loop {
         let mut statuses = ask(&client, &addresses, ANSWER_TIMEOUT).await;
         if let Some(directory) = &directory {
+            drop_foreign(directory, &mut statuses);
             add_excerpts(directory, &mut statuses);
         }
         let convictions = convictions::of(&statuses, directory.as_deref());
@@ -122,6 +124,13 @@ fn addresses(arguments: &StatusArguments, directory: Option<&Path>) -> Result<Ve
     };
     let page = |address: &String| parse_url(&format!("{}/status", address.trim_end_matches('/')));
     named.iter().map(page).collect()
+}
+
+/// Another service may have taken the ports of a stopped one.
+fn drop_foreign(directory: &Path, statuses: &mut [Option<Status>]) {
+    for (replica, status) in statuses.iter_mut().enumerate() {
+        status.take_if(|_| has_no_sidecar(&ReplicaDirectory::of(directory, replica).ledger()));
+    }
 }
 
 /// What differing answers said stands in files that only the replicas' owner reads. A replica has

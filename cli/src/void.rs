@@ -24,6 +24,8 @@ lost, although its client holds a proof. Later writes that relied on it may have
 
 A quorum of replicas must have stopped at the request, and their administrators must all run this.
 
+Exit codes: 0 the request is void; 1 it was refused or got no quorum of votes; 3 no replica responds.
+
 Examples:
   byz void 1042.0
   byz void 1042.0 wallet -n shop
@@ -47,6 +49,11 @@ pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliErr
     let statuses = replicas::ask(&replicas).await?;
     if is_void(&statuses, request) {
         output::print(format_args!("request {request} is already void"));
+        if let Some(other) = other_blocker(&statuses, request) {
+            output::warn(&format!(
+                "a replay has stopped at {other}; check the number"
+            ));
+        }
         return Ok(ExitCode::SUCCESS);
     }
     let summary = check(&statuses, request)?;
@@ -73,11 +80,8 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
         agreeing.count()
     };
     let Some((status, blocker)) = stopped().max_by_key(support) else {
-        let next = match reports().find_map(|it| it.blocked_by.as_ref()) {
-            Some(other) => format!(
-                "check the number: a replay has stopped at {}",
-                other.request
-            ),
+        let next = match other_blocker(statuses, request) {
+            Some(other) => format!("check the number: a replay has stopped at {other}"),
             None => {
                 "see `byz status`; only a write that crashes or hangs every replay can be voided"
                     .to_owned()
@@ -163,6 +167,13 @@ async fn wait(
         }
         tokio::time::sleep(PERIOD).await;
     }
+}
+
+/// Another request at which a replay has stopped.
+fn other_blocker(statuses: &[Option<VoidStatus>], request: Position) -> Option<Position> {
+    let blockers = statuses.iter().flatten().flat_map(|it| &it.blocked_by);
+    let mut stopped = blockers.filter_map(|it| it.request.parse().ok());
+    stopped.find(|it| *it != request)
 }
 
 fn is_void(statuses: &[Option<VoidStatus>], request: Position) -> bool {

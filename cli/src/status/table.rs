@@ -31,7 +31,7 @@ pub(super) fn text(
         ("reconfiguration", reconfiguration(statuses)),
         ("details", details(addresses, statuses)),
         ("replays that differed", replays(statuses)),
-        ("directories that differ", directories(statuses)),
+        ("the apps' directories", directories(statuses)),
         ("observations", observations(statuses, verdict)),
         ("responses that differed", divergences(statuses)),
     ];

@@ -85,8 +85,8 @@ impl Verdict {
                  can be reached"
             }
             Self::NoQuorum => {
-                "start or reconnect the missing replicas, and see the details of those that are \
-                 not ready"
+                "see the details of the replicas that are not ready: wait for those that are \
+                 catching up or\n  replaying, and start or reconnect any that are missing"
             }
             Self::VotesLost => {
                 "too many replicas lost their votes, so the service does not resume; waiting, \
@@ -94,7 +94,10 @@ impl Verdict {
                  restore the whole service from\n  a backup or move to a new service: see \
                  docs/operations/backup-and-recovery.md"
             }
-            Self::AppsFail => "repair the apps: see the details and the apps' logs",
+            Self::AppsFail => {
+                "repair the apps: see the details and the apps' logs. After a crash or a hang,\n  \
+                 first wait for their restart and replay"
+            }
             Self::DisksFull => "free disk space, or enlarge the volumes",
         })
     }

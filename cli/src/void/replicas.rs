@@ -9,6 +9,7 @@ use byzantine_sidecar::storage::void_approval::VoidApproval;
 use clap::Args;
 
 use super::refusal;
+use crate::activity::has_no_sidecar;
 use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
@@ -107,10 +108,14 @@ impl Replica {
 
     async fn status(self) -> Result<VoidStatus, String> {
         match self {
-            Self::Local { admin, .. } => {
+            Self::Local { admin, data } => {
                 let url = parse_url(&format!("{admin}{PAGE}")).map_err(|it| it.to_string())?;
                 let answer = HttpClient::new().get(&url, ANSWER_TIMEOUT).await;
                 let status = answer.ok().and_then(|it| document(&it));
+                if status.is_some() && has_no_sidecar(&data) {
+                    let data = data.display();
+                    return Err(format!("{url} is another service: no sidecar uses {data}"));
+                }
                 status.ok_or_else(|| url.to_string())
             }
             Self::Pod { cluster, pod, .. } => {

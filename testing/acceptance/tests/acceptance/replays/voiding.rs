@@ -33,6 +33,7 @@ async fn one_command_gives_up_a_write_that_ends_every_replay() {
         assert_eq!(wrong.code, Some(1), "{wrong:#?}");
         assert!(wrong.errors.contains(&format!("stopped at {request}")));
         assert_eq!(counter.void(&[&request]).await.code, Some(2));
+        counter.is_not_taken_for_a_stopped_service(&request).await;
         // One replica cannot record the approval, and the others suffice.
         let approval = counter.service.replica_directory(0);
         let approval = approval.join("ledger/void-approved");
@@ -200,6 +201,23 @@ impl Counter {
     async fn void(&self, arguments: &[&str]) -> Ran {
         let data = self.service.data().display().to_string();
         void(&[arguments, &["--data", &data]].concat()).await
+    }
+
+    /// Of two services with the same ports, only one runs.
+    async fn is_not_taken_for_a_stopped_service(&self, request: &str) {
+        let other = tempfile::tempdir().unwrap();
+        let record = self.service.data().join("service.json");
+        fs::copy(record, other.path().join("service.json")).unwrap();
+        let ledger = |replica| other.path().join(format!("replica-{replica}/ledger"));
+        for ledger in self.service.replicas().map(ledger) {
+            fs::create_dir_all(&ledger).unwrap();
+            fs::write(ledger.join("LOCK"), "").unwrap();
+        }
+        let data = other.path().to_str().unwrap();
+        let ran = void(&[request, "--yes", "--timeout", "1s", "--data", data]).await;
+        assert!(ran.errors.contains("is another service"), "{ran:#?}");
+        assert!(!ledger(0).join("void-approved").exists());
+        assert_eq!(byz(["status", "--data", data]).code, Some(3));
     }
 
     async fn void_as(&self, replica: u8, request: &str, timeout: &str) -> Ran {
