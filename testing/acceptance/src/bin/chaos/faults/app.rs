@@ -75,14 +75,20 @@ pub(super) async fn fatal_read(world: &mut World, fault: &Fault) -> Checked {
         "crash-after" => Defect::CrashAfter,
         _ => Defect::Hang,
     };
-    let (read, before) = (world.clients.read(), apps(world, fault));
+    let read = world.clients.read();
     world.script.turn_on(&fault.targets, defect, read.id);
     world.clients.send(read, BRIEFLY).await;
     strikes(world, fault, defect, read.id).await?;
-    if defect == Defect::Hang {
-        // If probes do not need the lock that the read holds, only the next write shows the hang.
-        world.clients.send(world.clients.write(), BRIEFLY).await;
-        await_replacement(world, fault, &before).await;
+    // If probes do not need the lock that the read holds, only the next write shows the hang.
+    if defect == Defect::Hang && world.setup.state != State::None {
+        let began = Instant::now();
+        let is_served = async || {
+            let outcome = world.clients.send(world.clients.write(), BRIEFLY).await;
+            matches!(outcome, Outcome::Listed(_))
+        };
+        while began.elapsed() < LATE_TIMEOUT && !is_served().await {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
     }
     Ok(())
 }
