@@ -302,7 +302,7 @@ impl Recovery {
             }
             _ => {
                 self.tracker.withdraw_restart_request();
-                self.tracker.note_exit(app, u64::MAX);
+                self.tracker.note_exit(app);
                 match app.prober().check_health().await {
                     Ok(()) => self.reconcile(app, u64::MAX).await,
                     Err(detail) => self.probe_failed(app, &detail).await,

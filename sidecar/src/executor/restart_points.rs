@@ -33,6 +33,15 @@ const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
 /// The pause before a failed restore, or a stop whose outcome was not recorded, is tried again.
 const RESTORE_PAUSE: Duration = Duration::from_secs(2);
 
+/// Why the app must be rebuilt after a stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StopFailure {
+    /// It ended by itself, perhaps because of its last call.
+    Crashed,
+    /// It was stopped, but left no usable files, or did not start again.
+    Unusable,
+}
+
 /// The restart points of one replica's app.
 pub(crate) struct RestartPoints {
     supervisor: Supervisor,
@@ -91,19 +100,16 @@ impl RestartPoints {
         .await
     }
 
-    /// Passes a restart point. Returns the new instance, or `None` if it must be rebuilt.
+    /// Passes a restart point. Returns the new instance.
     pub(super) async fn pass(
         &mut self,
         point: RestartPoint,
         app: &mut Caller,
         health: &Health,
-    ) -> Option<Instance> {
+    ) -> Result<Instance, StopFailure> {
         let began = Instant::now();
-        let Some((stopped, mut shutdown)) = self.stop_for(Occasion::RestartPoint, point, app).await
-        else {
-            self.request_snapshot();
-            return None;
-        };
+        let stop = self.stop_for(Occasion::RestartPoint, point, app).await;
+        let (stopped, mut shutdown) = stop.inspect_err(|_| self.request_snapshot())?;
         if shutdown == Shutdown::Clean && self.has_unclean_origin() {
             self.store.warn(Topic::Shutdown, Stops::descent_warning());
             shutdown = Shutdown::Unclean;
@@ -118,7 +124,8 @@ impl RestartPoints {
         let started = (stopped, Some(point));
         let instance = self
             .start(started, app, health, READY_WHILE_STARTING)
-            .await?;
+            .await
+            .ok_or(StopFailure::Unusable)?;
         let pause = began.elapsed();
         let start = pause.saturating_sub(stop + snapshot);
         self.telemetry
@@ -126,13 +133,13 @@ impl RestartPoints {
             .restart_point(stop, snapshot, start);
         let ordinal = point.ordinal;
         tracing::info!(ordinal, ?pause, ?start, "passed a restart point");
-        Some(instance)
+        Ok(instance)
     }
 
     /// Lets the app shut down for a handover. `None` if its files must not be used.
     pub(super) async fn stop(&mut self, point: RestartPoint, app: &mut Caller) -> Option<Stopped> {
         let stop = self.stop_for(Occasion::Handover, point, app).await;
-        stop.map(|(stopped, _)| stopped)
+        stop.ok().map(|(stopped, _)| stopped)
     }
 
     async fn stop_for(
@@ -140,9 +147,10 @@ impl RestartPoints {
         occasion: Occasion,
         point: RestartPoint,
         app: &mut Caller,
-    ) -> Option<(Stopped, Shutdown)> {
+    ) -> Result<(Stopped, Shutdown), StopFailure> {
         app.inputs().stop_at(point);
-        let (stopped, ending) = self.supervisor.terminate(self.stops.grace()).await?;
+        let ended = self.supervisor.terminate(self.stops.grace()).await;
+        let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
         let shutdown = match self
             .stops
             .judge(ending, occasion, self.store.last_shutdown())
@@ -163,13 +171,13 @@ impl RestartPoints {
                 if !self.record_skip().await {
                     tokio::time::sleep(RESTORE_PAUSE).await;
                 }
-                return None;
+                return Err(StopFailure::Unusable);
             }
             Verdict::Retry { warning, pause } => {
                 self.store.warn(Topic::Shutdown, warning);
                 drop(stopped);
                 tokio::time::sleep(pause).await;
-                return None;
+                return Err(StopFailure::Unusable);
             }
         };
         // An app that has served no call may stop cleanly although it otherwise never does.
@@ -179,7 +187,7 @@ impl RestartPoints {
             let store = Arc::clone(&self.store);
             beside(move || store.note_shutdown(shutdown)).await;
         }
-        Some((stopped, shutdown))
+        Ok((stopped, shutdown))
     }
 
     fn has_unclean_origin(&self) -> bool {

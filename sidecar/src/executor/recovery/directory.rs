@@ -15,7 +15,7 @@ use crate::executor::failure::Setback;
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::rebuild_backoff::RebuildBackoff;
-use crate::executor::restart_points::RestartPoints;
+use crate::executor::restart_points::{RestartPoints, StopFailure};
 use crate::storage::directory_snapshots::RestartPoint;
 
 pub(super) struct Directory {
@@ -116,9 +116,13 @@ impl Directory {
             ordinal,
             time: next.time.0,
         };
-        match self.points.pass(point, app, &tracker.health).await {
-            Some(instance) => tracker.state.set_applied(instance, applied),
-            None => tracker.forget_state(),
+        let passed = self.points.pass(point, app, &tracker.health).await;
+        if !matches!(passed, Err(StopFailure::Crashed)) {
+            tracker.replayer.suspects().stopped();
+        }
+        match passed {
+            Ok(instance) => tracker.state.set_applied(instance, applied),
+            Err(_) => tracker.forget_state(),
         }
     }
 

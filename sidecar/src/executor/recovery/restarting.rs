@@ -28,7 +28,7 @@ impl Tracker {
     /// The instance that the platform has started, once it is up. `None` if it hangs instead.
     pub(super) async fn next_instance(&mut self, app: &mut Caller) -> Option<Instance> {
         let instance = self.wait_until_up(app).await?;
-        self.note_exit(app, u64::MAX);
+        self.note_exit(app);
         self.replayer.suspect(app.take_dropped());
         Some(instance)
     }
@@ -55,7 +55,7 @@ impl Tracker {
             return self.forget_state();
         }
         app.prober().note_down(failure);
-        self.note_exit(app, u64::MAX);
+        self.note_exit(app);
         self.wait_until_up(app).await;
     }
 
@@ -166,15 +166,14 @@ impl Tracker {
         }
     }
 
-    /// Tells the replayer if the instance that responded last is gone. After `last_call` it is
-    /// stopped on purpose.
-    pub(super) fn note_exit(&mut self, app: &Caller, last_call: u64) {
+    /// Tells the replayer if the instance that responded last is gone.
+    pub(super) fn note_exit(&mut self, app: &Caller) {
         let present = app.instances().current();
         let last = self.replayer.suspects().last();
-        let Some((_, call)) = last.filter(|(it, _)| Some(*it) != present.as_ref()) else {
+        if last.is_none_or(|(it, _)| Some(it) == present.as_ref()) {
             return;
-        };
-        if matches!(self.state, AppState::Invalid { .. }) || call >= last_call {
+        }
+        if matches!(self.state, AppState::Invalid { .. }) {
             self.replayer.suspects().stopped();
         } else {
             self.replayer.suspects().ended(End::Exit, Instant::now());

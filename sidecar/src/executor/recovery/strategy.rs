@@ -44,7 +44,7 @@ impl Strategy {
     /// From any state to `Current`, with the calls before `end` executed, or to `Invalid`.
     pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
         tracker.withdraw_restart_request();
-        tracker.note_exit(app, self.last_call());
+        tracker.note_exit(app);
         match self {
             Self::Stateless => {
                 if let Some(instance) = tracker.next_instance(app).await {

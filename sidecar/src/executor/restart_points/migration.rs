@@ -42,7 +42,7 @@ impl RestartPoints {
             if !up.await {
                 continue;
             }
-            let Some(_stopped) = self.stop_for(Occasion::Migration, point, app).await else {
+            let Ok(_stopped) = self.stop_for(Occasion::Migration, point, app).await else {
                 continue;
             };
             let store = Arc::clone(&self.store);
