@@ -79,7 +79,7 @@ use outcome_log::OutcomeLog;
 use reads::ReadQueue;
 use recovery::Recovery;
 use replay::{MAX_ATTEMPTS, Replayer, Voids};
-use replay_check::ReplayChecker;
+use replay_check::{ReplayChecker, is_failure, is_write};
 use skipped_calls::SkippedCalls;
 use snapshot_schedule::SnapshotSchedule;
 use stamp::ordinal;
@@ -554,6 +554,9 @@ impl Executor {
         });
         match self.app.answer((item, base), ordinal, result) {
             Ok(answer) => {
+                if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {
+                    self.recovery.note_failed_write(ordinal);
+                }
                 self.recovery.set_applied(instance, ordinal);
                 Some(Some(answer))
             }

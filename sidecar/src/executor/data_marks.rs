@@ -1,6 +1,7 @@
 //! What is known against the app's data. A `Durable` app's data outlives the sidecar, so for it
 //! the marks are files.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -11,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::config::StateKind;
 use crate::runtime::atomic_file;
-use crate::storage::versions::{DIVERGED, RESTORING};
+use crate::storage::versions::{DIVERGED, FAILED_WRITES, LAST_FAILED, RESTORING};
 
 /// Where a snapshot comes from, in order of rising doubt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +27,8 @@ pub(super) struct DataMarks {
     directory: Option<PathBuf>,
     diverged_at: Option<u64>,
     restoring: Option<Source>,
+    failed_writes: BTreeSet<u64>,
+    last_failed: u64,
 }
 
 impl DataMarks {
@@ -38,7 +41,11 @@ impl DataMarks {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             text => Some(text.unwrap_or_else(|_| "unreadable".to_owned())),
         };
+        // A lost line costs one more rebuild, which finds that write again.
+        let failed_writes = read(FAILED_WRITES).unwrap_or_default();
         Self {
+            failed_writes: failed_writes.lines().flat_map(str::parse).collect(),
+            last_failed: read(LAST_FAILED).map_or(0, |text| text.trim().parse().unwrap_or(0)),
             directory: Some(directory.to_owned()),
             diverged_at: read(DIVERGED).map(|text| text.trim().parse().unwrap_or(1)),
             restoring: read(RESTORING).map(|text| match text.as_str() {
@@ -77,6 +84,35 @@ impl DataMarks {
         }
     }
 
+    /// The last write to which the app, with its present data, has responded with a 5xx; or 0.
+    pub(super) const fn last_failed(&self) -> u64 {
+        self.last_failed
+    }
+
+    /// If the record is lost, a replay sends that write again, which may cost a rebuild.
+    pub(super) fn set_last_failed(&mut self, call: u64) {
+        self.last_failed = call;
+        if let Err(error) = self.write(LAST_FAILED, &call.to_string()) {
+            tracing::warn!(%error, "cannot record a failed write; check the disk");
+        }
+    }
+
+    /// The failed writes that would succeed in a rebuild, and so make the data wrong.
+    pub(super) const fn failed_writes(&self) -> &BTreeSet<u64> {
+        &self.failed_writes
+    }
+
+    /// Returns whether the next process will know it too.
+    pub(super) fn add_failed_write(&mut self, call: u64) -> bool {
+        self.failed_writes.insert(call);
+        let lines: Vec<_> = self.failed_writes.iter().map(u64::to_string).collect();
+        let written = self.write(FAILED_WRITES, &(lines.join("\n") + "\n"));
+        if let Err(error) = &written {
+            tracing::error!(%error, "cannot record a failed write; check the disk");
+        }
+        written.is_ok()
+    }
+
     /// Whether the app may hold a false snapshot, or part of one. Nothing that it reports counts
     /// until another restore has replaced its whole state.
     pub(super) const fn is_restoring(&self) -> bool {
@@ -104,6 +140,9 @@ impl DataMarks {
 
     /// The app reports that it has no data. A false snapshot can make it say so too.
     pub(super) fn note_empty(&mut self) {
+        if std::mem::take(&mut self.last_failed) > 0 {
+            self.remove(LAST_FAILED);
+        }
         if self.restoring == Some(Source::Trusted) {
             self.end_restore();
         }

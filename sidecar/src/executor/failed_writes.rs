@@ -3,6 +3,9 @@
 //! A write with a certified 5xx may have failed for a passing reason, such as a full disk, and
 //! succeed in a replay. It is omitted only after a replay with it has differed, and only as long as
 //! every later response is the certified one.
+//!
+//! Each such replay costs a `Durable` app its data. So nothing is guessed for it, and the series
+//! that must be omitted are recorded.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -41,6 +44,18 @@ pub(super) struct FailedWrites {
     differed: Option<u64>,
     /// The difference of the replay that omitted nothing.
     original: Option<String>,
+    /// The last call whose differing response was no 5xx.
+    succeeded: u64,
+    durable: Option<Durable>,
+}
+
+/// What is known about the data of a `Durable` app.
+#[derive(Debug)]
+struct Durable {
+    /// The first writes of the series that would succeed. They are never withdrawn.
+    recorded: BTreeSet<u64>,
+    /// The app was sent the failed writes up to here, and has not stored those that it lacks.
+    unstored: u64,
 }
 
 impl FailedWrites {
@@ -51,13 +66,33 @@ impl FailedWrites {
         (self.in_series, self.differed) = (false, None);
     }
 
+    /// A `Durable` app continues from its data. If it lacks the last call that failed on it, then it
+    /// has not stored the failed writes up to there.
+    pub(super) fn resume(&mut self, last_failed: u64, recorded: &BTreeSet<u64>) {
+        self.durable = Some(Durable {
+            recorded: recorded.clone(),
+            unstored: last_failed,
+        });
+        (self.in_series, self.differed) = (false, None);
+    }
+
     /// Whether the replay omits its next write.
     pub(super) fn omits(&mut self, call: u64, certified: Certified) -> bool {
         let has_failed = certified != Certified::Success;
-        self.in_series = has_failed && (self.in_series || self.series.contains(&call));
-        let omits =
-            (self.in_series && certified == Certified::Failure) || self.guesses.contains(&call);
-        if omits && self.omitted.len() < MAX_LISTED {
+        let series = self
+            .durable
+            .as_ref()
+            .map_or(&self.series, |it| &it.recorded);
+        self.in_series = has_failed && (self.in_series || series.contains(&call));
+        if let Some(durable) = self.durable.as_mut().filter(|_| !has_failed) {
+            // Its data is older than what it had stored, so that says nothing about later writes.
+            durable.unstored = 0;
+        }
+        let is_unstored = self.durable.as_ref().is_some_and(|it| call <= it.unstored);
+        let omits = ((self.in_series || is_unstored) && certified == Certified::Failure)
+            || self.guesses.contains(&call);
+        // A void write costs its data to each `Durable` app that is not known to lack it.
+        if omits && self.durable.is_none() && self.omitted.len() < MAX_LISTED {
             self.omitted.insert(call);
         }
         if has_failed && !omits {
@@ -81,6 +116,19 @@ impl FailedWrites {
 
     pub(super) const fn note_difference(&mut self, call: u64) {
         self.differed = Some(call);
+    }
+
+    /// A replayed call got a response that is neither the certified one nor a 5xx.
+    pub(super) const fn note_success(&mut self, call: u64) {
+        self.succeeded = call;
+    }
+
+    /// The failed write that a `Durable` app has just executed, unless too many are recorded.
+    pub(super) fn take_culprit(&mut self) -> Option<u64> {
+        let recorded = &self.durable.as_ref()?.recorded;
+        let call = self.differed.take().filter(|it| *it == self.succeeded)?;
+        let is_new = recorded.len() < MAX_SERIES && !recorded.contains(&call);
+        (is_new && self.sent.back() == Some(&call)).then_some(call)
     }
 
     /// After a replay has stopped for this reason: omits more in the next one.
@@ -135,6 +183,33 @@ mod tests {
         writes.omit_more("first".into()).unwrap();
         assert_eq!(omitted(&mut writes, "x.xx?x.x"), [3, 4, 6]);
         assert!(!writes.depends_on(2) && writes.depends_on(4));
+    }
+
+    #[test]
+    fn a_durable_app_omits_recorded_series_and_what_it_failed_to_store() {
+        let mut writes = FailedWrites::default();
+        for (last_failed, history, expected) in [
+            (0, "x.xx.x", &[3, 4][..]),
+            (2, "xx..x", &[1, 2]),
+            (1, "xx", &[1]),
+            (6, "x...xx", &[1]),
+        ] {
+            writes.resume(last_failed, &BTreeSet::from([3]));
+            assert_eq!(omitted(&mut writes, history), expected, "{history}");
+            assert!(writes.omitted().is_empty(), "none is proposed for voiding");
+        }
+    }
+
+    #[test]
+    fn only_a_failed_write_that_has_succeeded_is_recorded() {
+        let mut writes = FailedWrites::default();
+        for (differed, succeeded, culprit) in [(2, 0, None), (3, 3, None), (2, 2, Some(2))] {
+            writes.resume(0, &BTreeSet::new());
+            omitted(&mut writes, ".x.");
+            writes.note_success(succeeded);
+            writes.note_difference(differed);
+            assert_eq!(writes.take_culprit(), culprit);
+        }
     }
 
     #[test]

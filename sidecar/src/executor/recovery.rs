@@ -107,6 +107,13 @@ impl Recovery {
         self.tracker.state.set_applied(instance, ordinal);
     }
 
+    /// The app has responded to this write with a 5xx, and may not have stored it.
+    pub(super) fn note_failed_write(&mut self, ordinal: u64) {
+        if let Strategy::Durable(durable) = &mut self.strategy {
+            durable.rebuilder().marks().set_last_failed(ordinal);
+        }
+    }
+
     /// Counts the next call as executed although it is not sent.
     pub(super) const fn skip(&mut self, ordinal: u64) {
         self.tracker.state.skip(ordinal);

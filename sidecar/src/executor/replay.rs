@@ -16,7 +16,7 @@ use super::failed_writes::{Certified, FailedWrites};
 use super::failure::{CallFailure, Setback};
 use super::health::Health;
 use super::instance::Instance;
-use super::replay_check::{Expected, ReplayChecker, difference, has_failed, is_write};
+use super::replay_check::{Expected, ReplayChecker, difference, has_failed, is_failure, is_write};
 use super::skipped_calls::SkippedCalls;
 use super::stamp::ordinal;
 use super::suspects::{End, Suspects};
@@ -125,14 +125,18 @@ impl Replayer {
         &mut self.suspects
     }
 
-    /// See [`FailedWrites::omit_more`].
-    pub(super) fn omit_more(&mut self, reason: String) -> Result<(), String> {
-        self.failed_writes.omit_more(reason)
+    pub(super) const fn failed_writes(&mut self) -> &mut FailedWrites {
+        &mut self.failed_writes
     }
 
     /// The mismatch of an earlier replay, if a durable app has stored that call.
     pub(super) fn stored_mismatch(&self, applied: u64) -> Option<String> {
         self.checker.stored_mismatch(applied)
+    }
+
+    /// Another mark keeps that data out of use now.
+    pub(super) fn forget_stored_mismatch(&self) {
+        self.checker.unmark();
     }
 
     /// Sends the calls, and records in the state how far that went.
@@ -349,6 +353,9 @@ impl Replayer {
                 let now = Some(Instant::now());
                 self.suspects.responded(replay.instance, ordinal, now);
                 if let Some(expected) = expected.filter(|it| !it.is_met_by(&answer)) {
+                    if !is_failure(&answer) {
+                        self.failed_writes.note_success(ordinal);
+                    }
                     let how = difference(&answer, &self.with_content(expected.answer));
                     self.responded_differently(replay.health, (item, ordinal), &how)?;
                 }

@@ -59,6 +59,11 @@ pub(super) fn has_failed(batch: &Execution, position: usize) -> bool {
     certified().is_some_and(|it| it.status >= 500 && it.index == index)
 }
 
+/// Whether a response is a 5xx.
+pub(super) fn is_failure(answer: &Answer) -> bool {
+    leaf(answer).is_some_and(|it| it.status >= 500)
+}
+
 /// Says where two answers differ, without their contents: `/status` is no place for those.
 pub(super) fn difference(replayed: &Answer, certified: &Answer) -> String {
     match differences(replayed, certified).first() {
@@ -227,9 +232,13 @@ impl ReplayChecker {
         if self.is_strict() && applied >= ordinal.parse().ok()? {
             return Some(message.to_owned());
         }
+        self.unmark();
+        None
+    }
+
+    pub(super) fn unmark(&self) {
         // If it stays, it stops the app again later, which errs on the safe side.
         let _ = std::fs::remove_file(&self.marker);
-        None
     }
 
     /// Forgets the differences of an app whose state is gone.

@@ -40,6 +40,12 @@ pub(crate) const DIVERGED: &str = "app-diverged";
 /// Exists from before a durable app gets a snapshot until the result is verified.
 pub(crate) const RESTORING: &str = "app-restoring";
 
+/// The failed writes that a durable app's rebuilds omit, one ordinal in each line.
+pub(crate) const FAILED_WRITES: &str = "failed-writes";
+
+/// Names the last write to which a durable app has responded with a 5xx.
+pub(crate) const LAST_FAILED: &str = "last-failed-write";
+
 const VERSIONS: &str = "versions";
 const SNAPSHOTS: &str = "snapshots";
 
@@ -123,6 +129,8 @@ impl Versions {
                 REPLAY_MISMATCH,
                 DIVERGED,
                 RESTORING,
+                FAILED_WRITES,
+                LAST_FAILED,
             ];
             unused.extend(stores.iter().chain(&files).map(|it| self.data.join(it)));
             open.remove(&self.data);

@@ -66,6 +66,8 @@ impl Durable {
             }
             _ => {
                 marks.clear_diverged();
+                let failed_writes = tracker.replayer.failed_writes();
+                failed_writes.resume(marks.last_failed(), marks.failed_writes());
                 tracker.state.set_applied(instance.clone(), applied);
                 self.rebuilder.rebuild(tracker, app, &instance, end).await;
             }

@@ -140,13 +140,13 @@ impl Tracker {
         self.restart(app, instance, HUNG).await;
     }
 
-    /// A replay has differed: tries another without failed writes, or else stays unready. The data
-    /// of a `Durable` app cannot be taken back.
+    /// A replay has differed: tries another without failed writes, or else stays unready. A
+    /// restart does not take a write out of a `Durable` app's data.
     async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, detail: String) {
         if !app.kind().is_replayed() {
             return self.halt(old, detail);
         }
-        match self.replayer.omit_more(detail) {
+        match self.replayer.failed_writes().omit_more(detail) {
             Ok(()) => self.restart(app, old, WITHOUT_FAILED_WRITES).await,
             Err(detail) => self.halt(old, detail),
         }

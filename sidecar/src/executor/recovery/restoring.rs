@@ -123,8 +123,26 @@ impl Rebuilder {
                 progress.pruned = Some(Sequence(first.saturating_sub(1)));
                 self.prepare(tracker, app, instance, progress).await;
             }
+            Err(Setback::Mismatch(_)) if self.gives_up_failed_write(tracker) => {}
             Err(setback) => tracker.handle_setback(app, instance.clone(), setback).await,
         }
+    }
+
+    /// If a write that had failed has succeeded in the replay, the data is wrong from there on, and
+    /// the next rebuild omits that write. Returns whether that is so.
+    fn gives_up_failed_write(&mut self, tracker: &mut Tracker) -> bool {
+        let culprit = tracker.replayer.failed_writes().take_culprit();
+        let Some(call) = culprit.filter(|it| self.marks.add_failed_write(*it)) else {
+            return false;
+        };
+        tracing::warn!(
+            ordinal = call,
+            "a write that had failed has succeeded in the replay; the next rebuild omits it"
+        );
+        self.marks.set_diverged(call);
+        tracker.replayer.forget_stored_mismatch();
+        tracker.forget_state();
+        true
     }
 
     /// Restores a snapshot that has the call `ordinal`. Tries again, and asks the peers for one

@@ -11,7 +11,7 @@ use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::programs::{Ran, byz, repository};
 use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_sidecar::status::Status;
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,18 +111,76 @@ async fn the_status_says_that_apps_fail_while_a_call_blocks_them() {
 async fn failed_writes_that_would_succeed_in_a_replay_take_no_effect() {
     let check = async |kind| {
         let mut counter = Counter::start(kind).await;
-        let full = counter.faults.path().join("full");
-        fs::write(&full, "").unwrap();
-        for _ in 0..3 {
-            assert_eq!(counter.write("/store").await, 500);
-        }
-        fs::remove_file(full).unwrap();
+        counter.fail_to_store(3).await;
         assert_eq!(counter.write("/store").await, 200);
         counter.service.stop().await;
         counter.service.start().await;
         counter.has(1).await;
     };
     tokio::join!(check("Memory"), check("Directory"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_durable_app_that_did_not_store_its_last_failed_writes_keeps_its_data() {
+    let mut counter = Counter::start("Durable").await;
+    counter.write("/add").await;
+    for _ in 0..2 {
+        counter.fail_to_store(2).await;
+        counter.service.stop().await;
+        counter.service.start().await;
+    }
+    counter.has(1).await;
+    assert!(!counter.service.console().contains("its data was moved"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_durable_app_that_missed_a_failed_write_gets_it() {
+    let mut counter = Counter::start("Durable").await;
+    counter.write("/add").await;
+    let ordinal = async || counter.service.status(3).await.map(|it| it.ordinal);
+    until("replica 3 has it", ordinal, |it| *it == Some(1)).await;
+    counter.service.pause(3);
+    assert_eq!(counter.write("/regret").await, 500);
+    counter.service.kill_everything();
+    counter.service.start().await;
+    counter.has(2).await;
+    assert!(!counter.service.console().contains("its data was moved"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_durable_app_is_rebuilt_without_failed_writes_that_would_succeed() {
+    let mut counter = Counter::start("Durable").await;
+    assert_eq!(counter.write("/regret").await, 500);
+    counter.write("/add").await;
+    counter.fail_to_store(2).await;
+    counter.write("/add").await;
+    // The second time, the sidecar remembers which writes to omit.
+    for _ in 0..2 {
+        counter.service.stop().await;
+        fs::remove_dir_all(counter.service.replica_directory(3).join("app")).unwrap();
+        counter.service.start().await;
+        counter.service.ready(3).await;
+    }
+    counter.has(3).await;
+    let directory = fs::read_dir(counter.service.replica_directory(3)).unwrap();
+    let names = directory.map(|it| it.unwrap().file_name().into_string().unwrap());
+    assert_eq!(names.filter(|it| it.contains("differs")).count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_that_ends_the_app_just_before_a_restart_point_is_skipped() {
+    let state = json!({"type": "Directory", "path": "/data", "restartEvery": 10});
+    let mut counter = Counter::with_state(state).await;
+    for _ in 0..9 {
+        counter.write("/add").await;
+    }
+    counter.send(&Call::get("/explode", "explode")).await;
+    for replica in counter.service.replicas() {
+        let file = counter.service.replica_directory(replica);
+        let skipped = async || file.join("ledger/left-out").exists();
+        until("it is skipped", skipped, |it| *it).await;
+    }
+    counter.has(9).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -177,12 +235,19 @@ struct Counter {
 
 impl Counter {
     async fn start(kind: &str) -> Self {
-        let faults = tempfile::tempdir().unwrap();
         let state = match kind {
             "Durable" => json!({"type": kind, "mountPath": "/data", "appliedPath": "/applied"}),
             "Directory" => json!({"type": kind, "path": "/data"}),
             _ => json!({"type": kind}),
         };
+        Self::with_state(state).await
+    }
+
+    async fn with_state(state: Value) -> Self {
+        let (faults, kind) = (
+            tempfile::tempdir().unwrap(),
+            state["type"].as_str().unwrap(),
+        );
         let manifest = json!({
             "apiVersion": "byzantine.dev/v1alpha1",
             "kind": "ByzantineService",
@@ -211,6 +276,16 @@ impl Counter {
     async fn write(&self, path: &str) -> u16 {
         let key = format!("write-{}", fastrand::u64(..));
         self.send(&Call::post(path, &json!(1), key)).await.0
+    }
+
+    /// Sends writes that fail, and would succeed later.
+    async fn fail_to_store(&self, writes: usize) {
+        let full = self.faults.path().join("full");
+        fs::write(&full, "").unwrap();
+        for _ in 0..writes {
+            assert_eq!(self.write("/store").await, 500);
+        }
+        fs::remove_file(full).unwrap();
     }
 
     /// With one replica paused, the count is certified only if all other apps have it.
