@@ -50,7 +50,7 @@ pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliErr
     if is_void(&statuses, request) {
         output::print(format_args!("request {request} is already void"));
         if let Some(other) = other_blocker(&statuses, request) {
-            output::warn(&format!(
+            output::warn(format_args!(
                 "a replay has stopped at {other}; check the number"
             ));
         }
