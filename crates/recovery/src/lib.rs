@@ -18,7 +18,7 @@ mod voids;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use offers::Offers;
-pub use rebuild::{Progress, Rebuild, RebuildStep};
+pub use rebuild::{Progress, Rebuild, Restore};
 pub use restore::RestoreFailure;
 pub use retention::{MAX_SNAPSHOTS, Retention, Standing};
 pub use schedule::{is_pruned_by_peers, snapshot_due};

@@ -28,16 +28,15 @@ pub struct Progress {
     pub pruned: Option<Sequence>,
 }
 
-/// What to do next. After any step but the last, ask again.
+/// An order to restore the newest snapshot that has a call, and that the app loads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RebuildStep {
-    /// Restore the newest snapshot that has this call, if the app loads one.
-    Try(u64),
-    /// Restore a snapshot that has this call. Until one loads, the app gets no call, and the peers
-    /// are asked for one from this sequence on.
-    Require(Sequence, u64),
-    /// The app holds a state of the service: replay the calls that it lacks.
-    Replay,
+#[non_exhaustive]
+pub struct Restore {
+    /// The call.
+    pub ordinal: u64,
+    /// Present if the app gets no call until a snapshot loads. Meanwhile the peers are asked for
+    /// one from this sequence on.
+    pub required: Option<Sequence>,
 }
 
 impl Rebuild {
@@ -56,22 +55,22 @@ impl Rebuild {
         self.prefers_replay = false;
     }
 
-    /// The next step.
-    pub fn step(&mut self, app: &Progress) -> RebuildStep {
+    /// The next restore; ask again after it. `None` once the app holds a state of the service, and
+    /// the calls that it lacks can be replayed.
+    pub fn step(&mut self, app: &Progress) -> Option<Restore> {
         let may_skip_ahead = !std::mem::replace(&mut self.has_chosen, true) && !self.prefers_replay;
         let next = app.applied.saturating_add(1);
-        if let Some(floor) = app.unmet_floor {
-            RebuildStep::Require(floor.sequence, floor.ordinal)
+        let (ordinal, required) = if let Some(floor) = app.unmet_floor {
+            (floor.ordinal, Some(floor.sequence))
         } else if may_skip_ahead {
-            RebuildStep::Try(next)
+            (next, None)
         } else if app.is_restoring {
             // What the app reports does not count, so an older snapshot will do.
-            RebuildStep::Require(Sequence(0), 0)
-        } else if let Some(pruned) = app.pruned {
-            RebuildStep::Require(pruned, next)
+            (0, Some(Sequence(0)))
         } else {
-            RebuildStep::Replay
-        }
+            (next, Some(app.pruned?))
+        };
+        Some(Restore { ordinal, required })
     }
 }
 
@@ -79,8 +78,17 @@ impl Rebuild {
 mod tests {
     use byzantine_proof::Digest;
 
-    use super::RebuildStep::{Replay, Require, Try};
     use super::*;
+
+    fn tried(ordinal: u64) -> Restore {
+        let required = None;
+        Restore { ordinal, required }
+    }
+
+    fn required(sequence: u64, ordinal: u64) -> Restore {
+        let required = Some(Sequence(sequence));
+        Restore { ordinal, required }
+    }
 
     fn at(applied: u64) -> Progress {
         Progress {
@@ -92,9 +100,12 @@ mod tests {
     #[test]
     fn each_instance_tries_a_snapshot_once() {
         let mut rebuild = Rebuild::default();
-        assert_eq!([(); 2].map(|()| rebuild.step(&at(4))), [Try(5), Replay]);
+        assert_eq!(
+            [(); 2].map(|()| rebuild.step(&at(4))),
+            [Some(tried(5)), None]
+        );
         rebuild.begin();
-        assert_eq!(rebuild.step(&at(0)), Try(1));
+        assert_eq!(rebuild.step(&at(0)), Some(tried(1)));
     }
 
     #[test]
@@ -104,12 +115,12 @@ mod tests {
         rebuild.diverged();
         for _ in 0..2 {
             rebuild.begin();
-            assert_eq!(rebuild.step(&at(0)), Replay);
+            assert_eq!(rebuild.step(&at(0)), None);
         }
-        assert_eq!(rebuild.step(&pruned), Require(Sequence(8), 1));
+        assert_eq!(rebuild.step(&pruned), Some(required(8, 1)));
         rebuild.finish();
         rebuild.begin();
-        assert_eq!(rebuild.step(&at(0)), Try(1));
+        assert_eq!(rebuild.step(&at(0)), Some(tried(1)));
     }
 
     #[test]
@@ -118,8 +129,8 @@ mod tests {
         app.is_restoring = true;
         app.unmet_floor = Some(Floor::new(Sequence(70), 95, Digest::of(b"floor")));
         rebuild.diverged();
-        assert_eq!(rebuild.step(&app), Require(Sequence(70), 95));
+        assert_eq!(rebuild.step(&app), Some(required(70, 95)));
         app.unmet_floor = None;
-        assert_eq!(rebuild.step(&app), Require(Sequence(0), 0));
+        assert_eq!(rebuild.step(&app), Some(required(0, 0)));
     }
 }

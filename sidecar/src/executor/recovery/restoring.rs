@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use byzantine_consensus::Sequence;
-use byzantine_recovery::{Progress, Rebuild, RebuildStep};
+use byzantine_recovery::{Progress, Rebuild};
 
 use super::tracker::Tracker;
 use crate::config::StateKind;
@@ -72,17 +72,14 @@ impl Rebuilder {
     ) {
         while let Some(applied) = tracker.applied() {
             (progress.applied, progress.is_restoring) = (applied, self.marks.is_restoring());
-            match self.order.step(&progress) {
-                RebuildStep::Replay => return,
-                RebuildStep::Try(ordinal) => {
-                    if !self.restore(tracker, app, instance, ordinal).await {
-                        continue;
-                    }
-                }
-                RebuildStep::Require(sequence, ordinal) => {
-                    self.await_snapshot(tracker, app, instance, sequence, ordinal)
-                        .await;
-                }
+            let Some(step) = self.order.step(&progress) else {
+                return;
+            };
+            if let Some(sequence) = step.required {
+                self.await_snapshot(tracker, app, instance, sequence, step.ordinal)
+                    .await;
+            } else if !self.restore(tracker, app, instance, step.ordinal).await {
+                continue;
             }
             // Every usable snapshot meets the floor, and a replay finds out what is still pruned.
             progress = Progress::default();

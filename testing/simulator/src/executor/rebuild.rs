@@ -6,9 +6,7 @@ use std::rc::Rc;
 
 use byzantine_consensus::{Digest, Execution, Outcome, Sequence};
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_recovery::{
-    Progress, RebuildStep, RestoreFailure, Snapshot as _, Trust, snapshot_due,
-};
+use byzantine_recovery::{Progress, RestoreFailure, Snapshot as _, Trust, snapshot_due};
 
 use super::Executor;
 use super::tentative::ordinal;
@@ -234,14 +232,15 @@ impl Executor {
         }
         loop {
             let progress = self.progress(last, ledger);
-            match self.rebuild.order.step(&progress) {
-                RebuildStep::Try(ordinal) => _ = self.restore(ordinal),
-                RebuildStep::Require(sequence, ordinal) => {
-                    if !self.await_snapshot(sequence, ordinal) {
-                        return false;
-                    }
+            let Some(step) = self.rebuild.order.step(&progress) else {
+                break;
+            };
+            if let Some(sequence) = step.required {
+                if !self.await_snapshot(sequence, step.ordinal) {
+                    return false;
                 }
-                RebuildStep::Replay => break,
+            } else {
+                self.restore(step.ordinal);
             }
         }
         self.rebuild.order.finish();
