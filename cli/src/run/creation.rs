@@ -19,6 +19,9 @@ use crate::error::CliError;
 use crate::membership;
 use crate::{files, output};
 
+/// A sidecar's journal, beside its ledger.
+const JOURNAL: &str = "journal";
+
 /// Exists from the creation of a service until it is first ready.
 const STARTING_FILE: &str = "starting";
 
@@ -73,11 +76,16 @@ pub(super) fn never_served(directory: &Path) -> bool {
     let is_unused = |(number, replica): (u8, ReplicaDirectory)| {
         let file = replica.ledger().join(LEDGER_FILE);
         let open = |membership| Ledger::open(&file, Arc::new(membership), ReplicaId(number)).ok();
-        !file.exists()
-            || membership::read(directory)
-                .ok()
-                .and_then(open)
-                .is_some_and(|ledger| ledger.sequence().0 == 0)
+        if !file.exists() {
+            return true;
+        }
+        match membership::read(directory).map(open) {
+            Ok(Some(ledger)) => ledger.sequence().0 == 0,
+            // A sidecar that is killed while it creates the file leaves an unreadable one. It
+            // creates its journal afterwards, and cannot vote before that.
+            Ok(None) => matches!(replica.ledger().join(JOURNAL).try_exists(), Ok(false)),
+            Err(_) => false,
+        }
     };
     directory.join(STARTING_FILE).exists() && (0..=u8::MAX).zip(replicas(directory)).all(is_unused)
 }
