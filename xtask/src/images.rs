@@ -6,6 +6,9 @@
 
 mod builder;
 mod cache;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod script_tests;
 pub(crate) mod third_party;
 
 use std::fs;
