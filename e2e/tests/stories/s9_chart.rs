@@ -88,6 +88,25 @@ fn s9_chart_makes_what_it_is_asked_for_and_no_more() {
     );
 }
 
+/// Git for Windows changes line endings, and writes a link as a file that names its target.
+#[test]
+fn s9_chart_from_a_windows_clone_keeps_the_definition_or_is_refused() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let copy = directory.path().join("chart");
+    let path = copy.to_string_lossy();
+    command::run("cp", &["-RL", &chart::path(), &path], "").expected();
+    let file = copy.join("files/crds/byzantineservices.byzantine.dev.yaml");
+    let definition = fs::read_to_string(&file).expect("the chart has the definition");
+    let render = |text: &str| {
+        fs::write(&file, text).expect("the copy can be written");
+        command::run("helm", &["template", "x", &path], "")
+    };
+    let rendered = render(&definition.replace('\n', "\r\n")).expected();
+    assert!(rendered.contains("helm.sh/resource-policy: keep"));
+    let said = render("../../../../crds/byzantineservices.byzantine.dev.yaml").refused();
+    assert!(said.contains("core.symlinks=true"), "{said}");
+}
+
 /// Under another name every part knows the operator by it: roles, Secret, and itself.
 #[test]
 fn s9_chart_under_another_name_agrees_with_itself() {
