@@ -128,3 +128,36 @@ fn the_dashboard_covers_what_an_operator_asks() {
         assert!(queries.contains(metric), "no panel shows {metric}");
     }
 }
+
+/// The panels above the second row's heading.
+fn overview() -> Vec<serde_json::Value> {
+    let panels = dashboard()["panels"].as_array().expect("panels").clone();
+    let panels = panels.into_iter().skip(1);
+    panels.take_while(|panel| panel["type"] != "row").collect()
+}
+
+#[test]
+fn the_first_screen_has_latency_view_changes_and_free_space() {
+    let overview = serde_json::Value::from(overview()).to_string();
+    for metric in [
+        "byzantine_operator_service_ready_replicas",
+        "byzantine_quorum_latency_seconds",
+        "byzantine_view_changes_total",
+        "byzantine_volume_free_bytes",
+    ] {
+        assert!(overview.contains(metric), "it lacks {metric}");
+    }
+}
+
+/// A range query would keep showing the last value from before an outage.
+#[test]
+fn single_values_are_current_or_red() {
+    let mut stats = overview();
+    stats.retain(|panel| panel["type"] == "stat");
+    assert!(!stats.is_empty());
+    for panel in stats {
+        let absent = &panel["fieldConfig"]["defaults"]["mappings"][0]["options"];
+        assert_eq!(panel["targets"][0]["instant"], true, "{}", panel["title"]);
+        assert_eq!(absent["result"]["color"], "red", "{}", panel["title"]);
+    }
+}

@@ -44,7 +44,14 @@ async fn s7_prometheus_scrapes_by_annotations_alone() {
     a_dead_primary_shows(&prometheus, &service, &mut customer).await;
     every_dashboard_query_has_data(&prometheus, &service);
     customer.satisfied().await;
-    an_alert_fires_when_all_replicas_are_down(&prometheus, &namespace).await;
+    the_overview_shows(&prometheus, &service, 4.0);
+    no_alert_says_that_it_is_down(&prometheus, &namespace).await;
+    forbid_new_pods(&namespace);
+    delete_pods(&namespace, "watched-0-0");
+    the_overview_shows(&prometheus, &service, 3.0);
+    delete_pods(&namespace, "--all");
+    an_alert_fires_when_all_replicas_are_down(&prometheus, &namespace);
+    the_overview_shows(&prometheus, &service, 0.0);
     a_deleted_service_has_no_gauges(&prometheus, &namespace);
 }
 
@@ -112,31 +119,61 @@ async fn a_dead_primary_shows(prometheus: &Prometheus, service: &Service, custom
     println!("    view_changes_total moved when the primary was killed");
 }
 
-/// With the variables as Grafana would fill them in. A quantile of nothing is NaN, which is no data.
-fn every_dashboard_query_has_data(prometheus: &Prometheus, service: &Service) {
+/// Each query with its panel's title, and with the variables as Grafana would fill them in.
+fn dashboard_queries(service: &Service) -> Vec<(String, String)> {
     let path = programs::repository().join("helm/byzantine-operator/files/dashboard.json");
     let dashboard = fs::read_to_string(path).expect("the dashboard is there");
+    let dashboard = dashboard
+        .replace("$namespace", service.namespace())
+        .replace("$service", service.name())
+        .replace("$__rate_interval", "1m");
     let dashboard: Value = serde_json::from_str(&dashboard).expect("it is JSON");
-    let panels = dashboard["panels"].as_array().into_iter().flatten();
-    let targets = panels.flat_map(|panel| panel["targets"].as_array().into_iter().flatten());
-    let queries: Vec<&str> = targets.filter_map(|it| it["expr"].as_str()).collect();
+    let text = |value: &Value| value.as_str().expect("it is text").to_owned();
+    let mut queries = Vec::new();
+    for panel in dashboard["panels"].as_array().into_iter().flatten() {
+        let targets = panel["targets"].as_array().into_iter().flatten();
+        queries.extend(targets.map(|it| (text(&panel["title"]), text(&it["expr"]))));
+    }
+    queries
+}
+
+/// A quantile of nothing is NaN, which is no data.
+fn every_dashboard_query_has_data(prometheus: &Prometheus, service: &Service) {
+    let queries = dashboard_queries(service);
     assert!(queries.len() > 30, "{queries:?}");
-    for query in &queries {
-        let query = query
-            .replace("$namespace", service.namespace())
-            .replace("$service", service.name())
-            .replace("$__rate_interval", "1m");
-        prometheus.until(&query, |series| series.iter().any(|it| it.is_finite()));
+    for (_, query) in &queries {
+        prometheus.until(query, |series| series.iter().any(|it| it.is_finite()));
     }
     println!("    all {} dashboard queries return data", queries.len());
 }
 
-/// A quota keeps the deleted pods from coming back.
-async fn an_alert_fires_when_all_replicas_are_down(prometheus: &Prometheus, namespace: &Namespace) {
-    let (cluster, name) = (namespace.cluster(), namespace.name());
+/// With this many of four replicas running. Without any, only the operator has a value.
+fn the_overview_shows(prometheus: &Prometheus, service: &Service, running: f64) {
+    let reported = |value: f64| (running > 0.0).then_some(value);
+    let queries = dashboard_queries(service);
+    for (title, expected) in [
+        ("Ready replicas", Some(running)),
+        ("Connected", reported(running)),
+        ("Remaining fault tolerance", reported(running - 3.0)),
+        ("Replicas", reported(4.0)),
+        ("Primary", reported(1.0)),
+    ] {
+        let (_, query) = queries.iter().find(|it| it.0 == title).expect(title);
+        prometheus.until(query, |series| series == expected.as_slice());
+        println!("    with {running} running, {title}: {expected:?}");
+    }
+}
+
+async fn no_alert_says_that_it_is_down(prometheus: &Prometheus, namespace: &Namespace) {
+    let name = namespace.name();
     let unscraped = format!("ALERTS{{alertname='ByzantineSidecarsNotScraped',namespace='{name}'}}");
     assert_eq!(prometheus.value(&unscraped).await, None);
     assert_eq!(prometheus.value(&service_down(name, ".*")).await, None);
+}
+
+/// A quota keeps deleted pods from coming back.
+fn forbid_new_pods(namespace: &Namespace) {
+    let (cluster, name) = (namespace.cluster(), namespace.name());
     let quota = json!({
         "apiVersion": "v1",
         "kind": "ResourceQuota",
@@ -150,14 +187,16 @@ async fn an_alert_fires_when_all_replicas_are_down(prometheus: &Prometheus, name
         "jsonpath={.status.hard.pods}=0",
         LIMIT,
     );
-    let delete = [
-        "delete",
-        "pods",
-        "--all",
-        "--grace-period=1",
-        "--wait=false",
-    ];
-    cluster.kubectl(&[&delete[..], &["--namespace", name]].concat());
+}
+
+fn delete_pods(namespace: &Namespace, which: &str) {
+    let delete = ["delete", "pods", which, "--grace-period=1", "--wait=false"];
+    let words = [&delete[..], &["--namespace", namespace.name()]].concat();
+    namespace.cluster().kubectl(&words);
+}
+
+fn an_alert_fires_when_all_replicas_are_down(prometheus: &Prometheus, namespace: &Namespace) {
+    let name = namespace.name();
     prometheus.until(&format!("up{{namespace='{name}'}} == 1"), <[f64]>::is_empty);
     prometheus.until(&service_down(name, "firing"), |series| series.len() == 1);
     println!("    ByzantineServiceDown fires with no sidecar left");
