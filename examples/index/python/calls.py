@@ -55,7 +55,7 @@ class Index:
         self.name = pin.name
         try:
             policy = byzantine.Policy.read(pin.policy)
-            self._client, _ = _connect(pin.gateways, policy, timeout, identity)
+            self._client = _connect(pin.gateways, policy, timeout, identity)
         except (OSError, ValueError, httpx.InvalidURL, byzantine.VerificationError) as error:
             remedy = "check its `policy` and `gateways`"
             raise UsageError(f"index {pin.name!r}: {error}; {remedy}") from None
@@ -91,12 +91,11 @@ class Index:
 
 def call(offer: Offer, target: str, timeout: float) -> Certified:
     with _blaming("the provider"):
-        client, transport = _connect(offer.gateways, offer.policy, timeout)
-        with client:
+        with _connect(offer.gateways, offer.policy, timeout) as client:
             response = client.get(target)
         # A proof ends with an empty line and the signed checkpoint.
         _, _, checkpoint = byzantine.receipt(response).verified.proof.partition("\n\n")
-        return Certified(response.status_code, response.content, checkpoint, str(transport.epochs))
+        return Certified(response.status_code, response.content, checkpoint, str(client.epochs))
 
 
 def parse_offer(listing: object) -> Offer:
@@ -152,17 +151,14 @@ def _connect(
     policy: byzantine.Policy,
     timeout: float,
     identity: Ed25519PrivateKey | None = None,
-) -> tuple[httpx.Client, byzantine.Transport]:
+) -> byzantine.Client:
     wire = httpx.AsyncHTTPTransport(verify=_tls())
-    transport = byzantine.Transport(
-        gateways, policy, deadline=timeout, wire=wire, identity=identity
-    )
-    return httpx.Client(transport=transport, base_url=gateways[0]), transport
+    return byzantine.Client(gateways, policy, deadline=timeout, wire=wire, identity=identity)
 
 
 @cache
 def _tls() -> ssl.SSLContext:
-    """Loading the root certificates takes longer than a call, so all transports share them."""
+    """Loading the root certificates takes longer than a call, so all clients share them."""
     return httpx.create_ssl_context()
 
 

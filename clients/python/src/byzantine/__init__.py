@@ -1,11 +1,12 @@
 """Calls to a Byzantine service that trust no single replica.
 
-`Transport` and `AsyncTransport` plug into httpx; `verify` checks a response without any I/O.
+`Client` and `AsyncClient` are httpx clients; `verify` checks a response without any I/O.
 Section and step numbers in this package are those of docs/proof-format.md.
 """
 
 from ._blocking import Transport
 from ._call import Receipt, receipt
+from ._client import AsyncClient, Client
 from ._epochs import Epochs
 from ._errors import CallError, Forked, KeyTaken, NoAnswer, RequestRefused, VerificationError
 from ._gateways import Lie
@@ -19,9 +20,11 @@ from ._tree import Checkpoint
 from ._verify import Verified, VerifiedLegacy, VerifiedRead, verify, verify_read, verify_saved
 
 __all__ = [
+    "AsyncClient",
     "AsyncTransport",
     "CallError",
     "Checkpoint",
+    "Client",
     "Epochs",
     "Forked",
     "KeyTaken",

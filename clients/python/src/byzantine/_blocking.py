@@ -21,7 +21,12 @@ from ._tree import Checkpoint
 
 
 class Transport(httpx.BaseTransport):
-    """Like `AsyncTransport`, with the same arguments. Threads may share it."""
+    """Like `AsyncTransport`, with the same arguments. Threads may share it.
+
+    Warning:
+        An `httpx.Client` with `proxy` or `mounts` bypasses its transport, and returns responses
+        that are not verified. Prefer `Client`, which rules that out.
+    """
 
     def __init__(
         self,

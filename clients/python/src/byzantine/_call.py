@@ -40,10 +40,10 @@ class Receipt:
 
 
 def receipt(response: httpx.Response) -> Receipt:
-    """The receipt of a response that came through a transport of this package."""
+    """The receipt of a response that came through a client or transport of this package."""
     found = response.extensions.get(EXTENSION)
     if not isinstance(found, Receipt):
-        raise ValueError("this response was not verified; give its client a byzantine transport")
+        raise ValueError("this response was not verified; send requests with a byzantine.Client")
     return found
 
 

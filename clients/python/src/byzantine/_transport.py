@@ -37,6 +37,10 @@ LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
 class AsyncTransport(httpx.AsyncBaseTransport):
     """Sends each request to one gateway after another, with one key, until a response verifies.
 
+    Warning:
+        An `httpx.AsyncClient` with `proxy` or `mounts` bypasses its transport, and returns
+        responses that are not verified. Prefer `AsyncClient`, which rules that out.
+
     Args:
         servers: The gateways, each as `http(s)://host[:port]`. Requests may name any of them.
         policy: The keys that proofs are checked against.
