@@ -11,8 +11,23 @@ pub(crate) const CLIENT_CONNECTIONS: usize = 16_384;
 /// How many of them may use HTTP/2.
 pub(crate) const HTTP2_CONNECTIONS: usize = 512;
 
-/// The most concurrent requests on one HTTP/2 connection.
-pub(crate) const CLIENT_STREAMS: u32 = 16;
+/// The most concurrent requests on one HTTP/2 connection. Clients assume this many until they have
+/// the gateway's SETTINGS (RFC 9113 §6.5.2).
+pub(crate) const CLIENT_STREAMS: u32 = 100;
+
+/// How many connections at a time may have so many. The library's tables of streams and frames are
+/// outside the pools, and do not shrink.
+pub(crate) const WIDE_CONNECTIONS: usize = 64;
+
+/// The most concurrent requests on each further HTTP/2 connection.
+pub(crate) const NARROW_STREAMS: u32 = 16;
+
+/// How long a client may be silent while its request holds memory. A connection that is idle for
+/// longer is the first to lose its place.
+pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(75);
+
+/// From one request to the next: longer than the 600 seconds of Google Cloud's load balancers.
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
 
 /// What a request in progress takes besides its head: buffers, a small body and a small response.
 pub(crate) const REQUEST_OVERHEAD: usize = 32 << 10;

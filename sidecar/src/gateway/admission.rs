@@ -15,7 +15,7 @@ use crate::config::limits::{
     TRANSFERS_BYTES, UPLOAD_BUFFER_BYTES,
 };
 use crate::message::problem::{Problem, ProblemKind};
-use crate::runtime::connection_limit::Visitor;
+use crate::runtime::connection_limit::{Exchange, Visitor};
 
 /// What a parsed field takes besides its text.
 const FIELD_OVERHEAD: usize = 128;
@@ -51,6 +51,7 @@ pub(super) struct RequestSize {
 pub(super) struct Admission {
     pub(super) arrived: Instant,
     charges: Vec<Charge>,
+    _exchange: Exchange,
 }
 
 impl Pools {
@@ -77,7 +78,11 @@ impl Pools {
         }
         let bytes = REQUEST_OVERHEAD + size.parsed_bytes() + (HEAD_COPIES - 1) * size.head_bytes;
         charges.push(self.admitted.charge(visitor, bytes).await?);
-        Ok(Admission { arrived, charges })
+        Ok(Admission {
+            arrived,
+            charges,
+            _exchange: visitor.exchange(),
+        })
     }
 
     /// Refuses the requests that still wait to be admitted.

@@ -15,6 +15,7 @@ use http::{HeaderValue, Request, Response, StatusCode, header};
 use http_body_util::{Either, Full};
 use hyper::body::Body as _;
 use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::admission::RequestSize;
@@ -24,7 +25,7 @@ use super::http2_body::{Feeder, Http2Body};
 use super::strict_http1::Screened;
 use super::strict_http1::{MAX_FIELDS, MAX_HEAD_BYTES};
 use super::{Gateway, RETRY_SECONDS, ReplyBody, http2_response};
-use crate::config::limits::CLIENT_STREAMS;
+use crate::config::limits::{CLIENT_STREAMS, NARROW_STREAMS};
 use crate::runtime::connection_limit::Visitor;
 
 /// What a client may send on a stream before the gateway has read it: the protocol's default.
@@ -38,9 +39,16 @@ const STREAM_OVERHEAD: usize = 3 << 10;
 #[allow(clippy::cast_possible_truncation, reason = "about 100,000")]
 const HEADER_LIST_BYTES: u32 = (MAX_HEAD_BYTES + 32 * (MAX_FIELDS + 4)) as u32;
 
-/// Streams that a peer may reset, or make us reset, before its connection is closed
-/// (CVE-2023-44487, CVE-2025-8671).
+/// Streams that a peer may reset before they are accepted, without losing its connection
+/// (CVE-2023-44487).
 const MAX_RESET_STREAMS: usize = 32;
+
+/// The same for streams that it makes us reset (CVE-2025-8671). This is the library's default. It
+/// includes the streams that a correct client opens beyond the limit before it has our SETTINGS.
+const MAX_LOCAL_RESETS: usize = 1024;
+
+/// What the library may spend on tiny DATA frames. Its default grows with the number of streams.
+const FRAME_OVERHEAD_BYTES: usize = 512 << 10;
 
 /// How often an h2c peer is pinged, and how long it may take to answer.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
@@ -54,10 +62,14 @@ struct Streams {
     feeders: Vec<Feeder>,
 }
 
-/// Serves streams until the connection ends.
-pub(super) async fn serve(client: Connection) -> Result<(), h2::Error> {
-    let (mut connection, mut stopping) =
-        (builder().handshake(client.stream).await?, client.stopping);
+/// Serves streams until the connection ends. It gets fewer if `wide` has no permit left.
+pub(super) async fn serve(client: Connection, wide: &Semaphore) -> Result<(), h2::Error> {
+    let permit = wide.try_acquire();
+    let most = permit.as_ref().map_or(NARROW_STREAMS, |_| CLIENT_STREAMS);
+    let (mut connection, mut stopping) = (
+        builder(most).handshake(client.stream).await?,
+        client.stopping,
+    );
     let unresponsive = unresponsive(connection.ping_pong());
     tokio::pin!(unresponsive);
     let mut streams = Streams {
@@ -187,16 +199,17 @@ fn refusal() -> Response<()> {
     response
 }
 
-fn builder() -> Builder {
+fn builder(streams: u32) -> Builder {
     let mut builder = Builder::new();
     builder
-        .max_concurrent_streams(CLIENT_STREAMS)
+        .max_concurrent_streams(streams)
         // Room for every stream's window: a body that waits must not block one that is being read.
-        .initial_connection_window_size(CLIENT_STREAMS * WINDOW_BYTES)
+        .initial_connection_window_size(streams * WINDOW_BYTES)
         .initial_window_size(WINDOW_BYTES)
         .max_send_buffer_size(WINDOW_BYTES as usize)
         .max_pending_accept_reset_streams(MAX_RESET_STREAMS)
-        .max_local_error_reset_streams(Some(MAX_RESET_STREAMS))
+        .max_local_error_reset_streams(Some(MAX_LOCAL_RESETS))
+        .data_frame_budget(FRAME_OVERHEAD_BYTES)
         .max_header_list_size(HEADER_LIST_BYTES);
     builder
 }

@@ -6,19 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use super::http1::{Connection, End};
 use super::strict_http1::Screened;
 use super::{Gateway, http2};
-use crate::config::limits::{CLIENT_CONNECTIONS, HTTP2_CONNECTIONS};
+use crate::config::limits::{
+    CLIENT_CONNECTIONS, HTTP2_CONNECTIONS, IDLE_TIMEOUT, SILENCE_TIMEOUT, WIDE_CONNECTIONS,
+};
 use crate::runtime::connection_limit::Places;
 use crate::runtime::listeners::{accept, backlog};
 use crate::runtime::process::connections_for_clients;
-
-/// From one request to the next, and longer than load balancers keep theirs.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// Between two looks for connections that are idle.
 const IDLE_CHECK: Duration = Duration::from_secs(5);
@@ -28,6 +27,8 @@ struct Server {
     places: Places,
     /// An h2c connection keeps its buffers while it is idle, so it needs one of these as well.
     http2_places: Arc<Places>,
+    /// A permit for each h2c connection that may have the full number of streams.
+    wide: Arc<Semaphore>,
     /// Every connection holds a receiver.
     stopping: watch::Sender<bool>,
 }
@@ -39,10 +40,12 @@ pub(super) async fn serve(
     stop: impl Future<Output = ()>,
     drain: Duration,
 ) {
+    let places = |most| Places::new(most, SILENCE_TIMEOUT).keeping_idle(IDLE_TIMEOUT);
     let server = Server {
         gateway,
-        places: Places::new(connections_for_clients(CLIENT_CONNECTIONS), IDLE_TIMEOUT),
-        http2_places: Arc::new(Places::new(HTTP2_CONNECTIONS, IDLE_TIMEOUT)),
+        places: places(connections_for_clients(CLIENT_CONNECTIONS)),
+        http2_places: Arc::new(places(HTTP2_CONNECTIONS)),
+        wide: Arc::new(Semaphore::new(WIDE_CONNECTIONS)),
         stopping: watch::Sender::new(false),
     };
     let mut idle_check = tokio::time::interval(IDLE_CHECK);
@@ -83,10 +86,10 @@ impl Server {
             visitor: place.visitor().clone(),
             stopping: self.stopping.subscribe(),
         };
-        let http2_places = Arc::clone(&self.http2_places);
+        let (http2_places, wide) = (Arc::clone(&self.http2_places), Arc::clone(&self.wide));
         tokio::spawn(place.hold(async move {
             if connection.serve_http1().await == End::Http2 {
-                Box::pin(serve_http2(connection, &http2_places)).await;
+                Box::pin(serve_http2(connection, &http2_places, &wide)).await;
             }
         }));
     }
@@ -106,18 +109,18 @@ impl Server {
     }
 }
 
-async fn serve_http2(connection: Connection, places: &Places) {
+async fn serve_http2(connection: Connection, places: &Places, wide: &Semaphore) {
     let Some(place) = places.take(connection.visitor.address()) else {
         return;
     };
     // From now on the second place decides when the connection is idle.
     let _work = connection.visitor.work();
     let visitor = place.visitor().clone();
-    let served = http2::serve(Connection {
+    let connection = Connection {
         visitor,
         ..connection
-    });
-    if let Some(Err(error)) = place.hold(served).await {
+    };
+    if let Some(Err(error)) = place.hold(http2::serve(connection, wide)).await {
         tracing::debug!(%error, "a client's connection ended early");
     }
 }

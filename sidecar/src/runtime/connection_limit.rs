@@ -2,6 +2,7 @@
 //!
 //! When all are taken, the address with the most connections gives one up: that which has waited
 //! for its client longest. So one address may have every place, and cannot keep it from others.
+//! A connection that is only kept alive, beyond the usual silence, goes before any of those.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,6 +20,8 @@ const SLOWEST_READER: u64 = 16 * 1024;
 pub(crate) struct Places {
     most: usize,
     idle_timeout: Duration,
+    /// How much longer a connection without a request is kept.
+    extension: Duration,
     taken: Shared,
 }
 
@@ -34,10 +37,18 @@ struct Taken {
 struct Connection {
     /// Requests of it that are being worked on: its client waits, and not we for it.
     working: usize,
+    /// Requests of it that hold memory.
+    exchanges: usize,
     /// How long its client may be silent.
     until: Instant,
     /// Dropped when the place is needed.
     _claim: oneshot::Sender<()>,
+}
+
+impl Connection {
+    fn is_silent(&self, longer: Duration, now: Instant) -> bool {
+        self.working == 0 && self.until + longer <= now
+    }
 }
 
 impl Places {
@@ -47,8 +58,15 @@ impl Places {
         Self {
             most,
             idle_timeout,
+            extension: Duration::ZERO,
             taken,
         }
+    }
+
+    /// Keeps a connection without an [`Exchange`] for this long instead, unless its place is needed.
+    pub(crate) fn keeping_idle(self, timeout: Duration) -> Self {
+        let extension = timeout.saturating_sub(self.idle_timeout);
+        Self { extension, ..self }
     }
 
     /// A place for a connection from `address`, if need be another's; `None` while all are worked
@@ -57,12 +75,14 @@ impl Places {
         let address = client(address);
         let mut taken = lock(&self.taken);
         if taken.count >= self.most {
-            let (address, number) = taken.dispensable(address)?;
+            let overdue = taken.longest_overdue(Instant::now());
+            let (address, number) = overdue.or_else(|| taken.dispensable(address))?;
             taken.remove(address, number);
         }
         let (claim, claimed) = oneshot::channel();
         let connection = Connection {
             working: 0,
+            exchanges: 0,
             until: Instant::now() + self.idle_timeout,
             _claim: claim,
         };
@@ -82,7 +102,10 @@ impl Places {
     }
 
     fn end_silent_at(&self, now: Instant) {
-        let silent = |connection: &Connection| connection.working == 0 && connection.until <= now;
+        let silent = |connection: &Connection| match connection.exchanges {
+            0 => connection.is_silent(self.extension, now),
+            _ => connection.is_silent(Duration::ZERO, now),
+        };
         let mut taken = lock(&self.taken);
         taken.connections.retain(|_, connections| {
             connections.retain(|_, connection| !silent(connection));
@@ -108,6 +131,16 @@ impl Taken {
                 self.connections.remove(&address);
             }
         }
+    }
+
+    /// The connection whose time for silence ran out first, of any address.
+    fn longest_overdue(&self, now: Instant) -> Option<(IpAddr, u64)> {
+        let addresses = self.connections.iter();
+        let overdue = addresses
+            .flat_map(|(address, connections)| connections.iter().map(|it| (*address, it)))
+            .filter(|(_, (_, connection))| connection.is_silent(Duration::ZERO, now));
+        let chosen = overdue.min_by_key(|(_, (_, connection))| connection.until);
+        chosen.map(|(address, (number, _))| (address, *number))
     }
 
     /// The connection to end for a newcomer. Work is given up only for one who has less.
@@ -182,6 +215,12 @@ impl Visitor {
         self.change(|connection| connection.until = connection.until.max(until));
     }
 
+    /// Until the value is dropped, a request holds memory, so the connection does not count as idle.
+    pub(crate) fn exchange(&self) -> Exchange {
+        self.change(|connection| connection.exchanges += 1);
+        Exchange(self.clone())
+    }
+
     /// Until the value is dropped, the client waits for us.
     pub(crate) fn work(&self) -> Work {
         self.change(|connection| connection.working += 1);
@@ -204,6 +243,16 @@ impl Drop for Work {
     fn drop(&mut self) {
         self.0.expect_silence(0);
         self.0.change(|connection| connection.working -= 1);
+    }
+}
+
+/// A request, from its admission until its response is sent.
+pub(crate) struct Exchange(Visitor);
+
+impl Drop for Exchange {
+    fn drop(&mut self) {
+        self.0.expect_silence(0);
+        self.0.change(|connection| connection.exchanges -= 1);
     }
 }
 
@@ -278,6 +327,32 @@ mod tests {
             all.iter_mut().map(ended).collect::<Vec<_>>(),
             [true, false, true]
         );
+    }
+
+    #[test]
+    fn only_a_connection_without_a_request_is_kept_for_longer() {
+        let places = Places::new(2, IDLE_TIMEOUT).keeping_idle(10 * IDLE_TIMEOUT);
+        let [mut idle, mut stalled] = [1, 2].map(|last| places.take(address(last)).unwrap());
+        drop(idle.visitor().exchange());
+        let _unread = stalled.visitor().exchange();
+        places.end_silent_at(Instant::now() + IDLE_TIMEOUT);
+        assert_eq!((ended(&mut idle), ended(&mut stalled)), (false, true));
+        places.end_silent_at(Instant::now() + 9 * IDLE_TIMEOUT);
+        assert!(!ended(&mut idle));
+        places.end_silent_at(Instant::now() + 10 * IDLE_TIMEOUT);
+        assert!(ended(&mut idle));
+    }
+
+    #[test]
+    fn a_connection_that_is_kept_for_longer_gives_way_to_anyone() {
+        let places = Places::new(4, Duration::ZERO).keeping_idle(IDLE_TIMEOUT);
+        let mut all = [1, 1, 2, 3].map(|last| places.take(address(last)).unwrap());
+        let _work = [all[0].visitor().work(), all[1].visitor().work()];
+        let newcomer = places.take(address(4)).unwrap();
+        assert_eq!(all.each_mut().map(ended), [false, false, true, false]);
+        let _more = newcomer.visitor().work();
+        let _busiest = places.take(address(1)).unwrap();
+        assert_eq!(all.each_mut().map(ended), [false, false, true, true]);
     }
 
     #[test]

@@ -13,3 +13,4 @@ mod recovering;
 mod replaying;
 mod service;
 mod skipping;
+mod streams;

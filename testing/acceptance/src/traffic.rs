@@ -23,7 +23,7 @@ const UPLOAD_BYTES: usize = 900_000;
 /// The length of the target app's response to `/big`.
 const DOWNLOAD_BYTES: usize = 1_000_000;
 
-/// Concurrent streams that a gateway allows on one h2c connection.
+/// Concurrent streams that a gateway allows on every h2c connection.
 const STREAMS: usize = 16;
 
 /// Idle connections that are opened at a time.

@@ -27,6 +27,10 @@ const DEFERRED_KEY_BYTES: usize = 176;
 const CONNECTION_BYTES: usize = 2_000;
 const HTTP2_BYTES: usize = 24_000;
 
+/// What the HTTP/2 library keeps for each stream that a connection once had at the same time: its
+/// state, and two frames in each direction. This is an estimate too.
+const STREAM_BYTES: usize = 1_400;
+
 /// The usual service: four replicas, and the longest body that they hold in memory.
 const REPLICAS: usize = 4;
 const BODY: usize = buffered_bytes(LONGEST_BODY);
@@ -54,9 +58,17 @@ fn of_clients() -> Vec<Row> {
             evicted,
         ),
         (
-            format!("{HTTP2_CONNECTIONS} of them with HTTP/2, {CLIENT_STREAMS} streams each"),
+            format!("{HTTP2_CONNECTIONS} of them with HTTP/2, {NARROW_STREAMS} streams each"),
             HTTP2_CONNECTIONS * HTTP2_BYTES,
             evicted,
+        ),
+        (
+            format!("{WIDE_CONNECTIONS} of those with {CLIENT_STREAMS} streams instead"),
+            // The library's tables grow by doubling.
+            WIDE_CONNECTIONS
+                * (CLIENT_STREAMS.next_power_of_two() - NARROW_STREAMS) as usize
+                * STREAM_BYTES,
+            "a new connection gets the lower number",
         ),
         (
             "pool: requests that wait for admission".into(),
@@ -252,7 +264,9 @@ fn backpressure() -> String {
          | the wait to be sent to the other replicas | {} seconds | 503 with `Retry-After`; the request has not run |\n\n\
          A sidecar raises its open-files limit to the hard limit and keeps up to 768 descriptors for itself. If the rest is\n\
          less than {CLIENT_CONNECTIONS}, it logs how many connections it serves. The listen backlog is 8192, or `net.core.somaxconn`\n\
-         if that is lower. An HTTP/2 connection can hold about 0.2 MB outside the pools while a head is incomplete.\n\n",
+         if that is lower. An HTTP/2 connection can hold about 0.2 MB outside the pools while a head is incomplete,\n\
+         and an estimated 2 MB if its client sends many tiny or invalid frames. Streams beyond a connection's limit get\n\
+         `REFUSED_STREAM` and have not run; after 1,024 refused or invalid streams, the connection is closed.\n\n",
         share(ADMITTED_BYTES),
         share(UPLOAD_BUFFER_BYTES),
         share(STREAMED_BYTES),
@@ -263,6 +277,7 @@ fn backpressure() -> String {
 }
 
 fn others() -> String {
+    let (idle, silence) = (IDLE_TIMEOUT.as_secs(), SILENCE_TIMEOUT.as_secs());
     format!(
         "## Requests\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
          | a request or response body | `http.maxBodyBytes`, {LONGEST_BODY} at most | 413; a certified 502 |\n\
@@ -274,7 +289,8 @@ fn others() -> String {
          | a key's expiry | `http.keyRetention` ahead | 400. After the expiry: a certified 408, and ten minutes later 410 |\n\
          | time to send a head | 10 seconds | 408 |\n\
          | time to send a body | 30 seconds without progress, or 30 seconds behind an average of 16 KiB/s | 408 |\n\
-         | an idle connection | 75 seconds | closed |\n\
+         | an idle connection | {idle} seconds | closed; after {silence} seconds, it is the first to give its place to a new connection |\n\
+         | time to read a response | {silence} seconds, and one more for each 16 KiB | closed |\n\
          | the app's response time | `app.timeout` | a certified 502; other requests wait until the app responds |\n\n\
          ## Stopping\n\n\
          On SIGTERM a gateway closes its port and its idle connections, and finishes the requests that have reached it.\n\
