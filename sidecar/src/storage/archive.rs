@@ -1,11 +1,13 @@
 //! The contents of a stopped replica's volume as a tar stream.
 
+mod times;
+
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
 use sha2::{Digest as _, Sha256};
 
@@ -21,7 +23,7 @@ pub(crate) fn export(root: &Path, output: impl Write) -> io::Result<String> {
     let mut archive = tar::Builder::new(Hashed::new(output));
     archive.follow_symlinks(false);
     let top = contents(root)?.into_iter();
-    let mut pending: Vec<_> = top.map(std::path::PathBuf::from).collect();
+    let mut pending: Vec<_> = top.map(PathBuf::from).collect();
     let mut linked = HashMap::new();
     while let Some(name) = pending.pop() {
         let path = root.join(&name);
@@ -44,6 +46,7 @@ pub(crate) fn export(root: &Path, output: impl Write) -> io::Result<String> {
         }
         // Sockets and pipes hold no data.
         if kind.is_dir() || kind.is_file() || kind.is_symlink() {
+            times::append(&mut archive, &metadata).map_err(named)?;
             archive.append_path_with_name(&path, &name).map_err(named)?;
         }
         if kind.is_dir() {
@@ -81,7 +84,20 @@ pub(crate) fn import(root: &Path, input: impl Read, sha256: &str) -> io::Result<
 fn unpack(directory: &Path, input: impl Read, sha256: &str) -> io::Result<()> {
     let mut archive = tar::Archive::new(Hashed::new(input));
     archive.set_preserve_permissions(true);
-    archive.unpack(directory)?;
+    let mut directories = Vec::new();
+    for entry in archive.entries()? {
+        let entry = entry?;
+        if entry.header().entry_type().is_dir() {
+            directories.push(entry);
+        } else {
+            unpack_entry(directory, entry)?;
+        }
+    }
+    // A directory gets its mode and time after everything in it.
+    directories.sort_by(|one, other| other.path_bytes().cmp(&one.path_bytes()));
+    for entry in directories {
+        unpack_entry(directory, entry)?;
+    }
     let mut rest = archive.into_inner();
     io::copy(&mut rest, &mut io::sink())?;
     if rest.digest() == sha256 {
@@ -89,6 +105,21 @@ fn unpack(directory: &Path, input: impl Read, sha256: &str) -> io::Result<()> {
     }
     let why = "the stream is truncated or corrupt: its SHA-256 differs";
     Err(io::Error::new(ErrorKind::InvalidData, why))
+}
+
+fn unpack_entry(directory: &Path, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
+    let time = times::recorded(&mut entry)?;
+    let is_unpacked = entry.unpack_in(directory)?;
+    let Some(time) = time.filter(|_| is_unpacked) else {
+        return Ok(());
+    };
+    // The library has used the same components, and has checked that they stay in the directory.
+    let name = entry.path()?;
+    let parts = name
+        .components()
+        .filter(|it| matches!(it, Component::Normal(_)));
+    let path = directory.join(parts.collect::<PathBuf>());
+    times::set(&path, time).map_err(|error| at(&path, &error))
 }
 
 /// What a volume holds at its top.
@@ -154,6 +185,10 @@ mod tests {
     use std::os::unix::fs::{PermissionsExt as _, symlink};
     use std::os::unix::net::UnixListener;
 
+    use nix::fcntl::AT_FDCWD;
+    use nix::sys::stat::{UtimensatFlags, utimensat};
+    use nix::sys::time::TimeSpec;
+
     use super::*;
 
     fn exported() -> (Vec<u8>, String) {
@@ -194,6 +229,82 @@ mod tests {
 
         let error = import(volume.path(), &stream[..], &sha256).unwrap_err();
         assert_eq!(error.to_string(), "it is not empty: it holds data");
+    }
+
+    /// Seconds and nanoseconds.
+    type Time = (i64, i64);
+
+    /// Entries of each kind, with their times.
+    fn dated() -> (tempfile::TempDir, Vec<(String, Time)>) {
+        let (volume, long) = (tempfile::tempdir().unwrap(), "n".repeat(200));
+        let path = |name: &str| volume.path().join(name);
+        fs::create_dir_all(path("top/inner")).unwrap();
+        symlink("file", path("link")).unwrap();
+        for name in ["file", "top/inner/file", "zero", "early", "whole", &long] {
+            fs::write(path(name), name).unwrap();
+        }
+        File::create(path("sparse"))
+            .unwrap()
+            .set_len(1 << 20)
+            .unwrap();
+        let times = [
+            ("file", (1_700_000_000, 123_000_000)),
+            ("link", (1_700_000_001, 1)),
+            ("top", (1_700_000_002, 999_999_999)),
+            ("top/inner", (1_700_000_003, 30)),
+            ("top/inner/file", (1_700_000_004, 400)),
+            ("sparse", (1_700_000_005, 5)),
+            (&long, (1_700_000_006, 6)),
+            ("whole", (1_700_000_007, 0)),
+            ("zero", (0, 0)),
+            ("early", (-1, 250_000_000)),
+        ];
+        for (name, (seconds, nanoseconds)) in times {
+            let (time, flags) = (
+                TimeSpec::new(seconds, nanoseconds),
+                UtimensatFlags::NoFollowSymlink,
+            );
+            utimensat(AT_FDCWD, &path(name), &time, &time, flags).unwrap();
+        }
+        let times = times.map(|(name, time)| (name.to_owned(), time));
+        (volume, times.into())
+    }
+
+    fn modified(path: &Path) -> Time {
+        let about = fs::symlink_metadata(path).unwrap();
+        (about.mtime(), about.mtime_nsec())
+    }
+
+    #[test]
+    fn modification_times_come_back_exactly() {
+        let ((volume, times), mut stream) = (dated(), Vec::new());
+        let sha256 = export(volume.path(), &mut stream).unwrap();
+        let restored = tempfile::tempdir().unwrap();
+        import(restored.path(), &stream[..], &sha256).unwrap();
+        for (name, time) in times {
+            assert_eq!(modified(&restored.path().join(&name)), time, "{name}");
+        }
+    }
+
+    /// Earlier releases write and read with the library's own functions.
+    #[test]
+    fn streams_are_exchanged_with_earlier_releases_in_whole_seconds() {
+        let ((volume, times), mut new) = (dated(), Vec::new());
+        export(volume.path(), &mut new).unwrap();
+        let mut old = tar::Builder::new(Vec::new());
+        old.follow_symlinks(false);
+        old.append_dir_all("", volume.path()).unwrap();
+        let old = old.into_inner().unwrap();
+
+        let [by_old, by_new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        tar::Archive::new(&new[..]).unpack(&by_old).unwrap();
+        import(by_new.path(), &old[..], &hex::encode(Sha256::digest(&old))).unwrap();
+        for restored in [by_old.path(), by_new.path()] {
+            assert_eq!(entries(restored).unwrap(), entries(volume.path()).unwrap());
+            for (name, (seconds, _)) in times.iter().filter(|(_, time)| time.0 > 0) {
+                assert_eq!(modified(&restored.join(name)), (*seconds, 0), "{name}");
+            }
+        }
     }
 
     #[test]
