@@ -4,13 +4,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Digest;
+use nix::sys::stat::Mode;
+use nix::unistd::mkfifo;
 
-use super::super::files::{self, failed};
+use super::super::files::{self, Unlocked, failed};
 use super::super::hashes::Hashes;
+use super::super::listing::{Node, Tree, parent};
+use super::super::place::Place;
 use super::CopyError;
 use super::receive::{receive, settle};
 use super::source::{Inventory, Source};
 use super::wire::Remote;
+use crate::error::SnapshotError;
 use crate::runtime::atomic_file;
 
 /// The directory that holds the copy in `files`, which is whole or absent.
@@ -26,10 +31,11 @@ impl Seed {
     }
 
     /// The copy, unless it is missing or damaged. Modes are repaired, because the kubelet changes
-    /// them when it applies an `fsGroup`.
+    /// them when it applies an `fsGroup`, and so are named pipes, which a backup leaves out.
     pub(crate) fn open(&self) -> Option<Source> {
         let root = self.home.join("files");
         let listed = Inventory::parse(fs::read(self.home.join("listing")).ok()?).ok()?;
+        create_pipes(&root, &listed.tree).ok()?;
         settle(&root, &listed.tree).ok()?;
         let mut hashes = Hashes::load(self.home.join("hashes"));
         let source = Source::cached(&root, &mut hashes).ok()?;
@@ -49,4 +55,21 @@ impl Seed {
         atomic_file::write(&listing, &remote.inventory.encoded).map_err(failed(&listing))?;
         Ok(atomic_file::rename(&new, &root).map_err(failed(&root))?)
     }
+}
+
+/// Creates the listed pipes that are missing, without their modes and times.
+fn create_pipes(root: &Path, tree: &Tree) -> Result<(), SnapshotError> {
+    let mut unlocked = Unlocked::new(root);
+    let pipes = tree
+        .iter()
+        .filter(|(_, it)| matches!(it, Node::Fifo { .. }));
+    for (path, _) in pipes {
+        let place = Place::new(root, path)?;
+        if fs::symlink_metadata(&place).is_err() {
+            let directory = parent(path).unwrap_or_default();
+            unlocked.unlock(directory, &files::inspect(&Place::new(root, directory)?)?)?;
+            mkfifo(&*place, Mode::S_IRUSR).map_err(|it| failed(&place)(it.into()))?;
+        }
+    }
+    Ok(())
 }

@@ -6,11 +6,13 @@ use std::path::Path;
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use nix::sys::stat::Mode;
 use serde_json::json;
 use tempfile::{TempDir, tempdir};
 
 use super::super::{DirectorySnapshots, RestartPoint};
 use super::*;
+use crate::storage::archive;
 
 fn token() -> Token {
     Token::new(b"secret", Digest::of(b"subject"))
@@ -59,6 +61,24 @@ fn a_seed_is_copied_whole_and_damage_is_noticed() {
     assert!(seed.open().is_none());
     seed.fetch(&remote(origin.path())).unwrap();
     assert!(seed.open().is_some());
+}
+
+#[test]
+fn a_seed_with_named_pipes_is_intact_after_a_backup_and_a_restore() {
+    let origin = directory(&[("locked/file", "1")]);
+    for pipe in ["pipe", "locked/pipe"] {
+        nix::unistd::mkfifo(&origin.path().join(pipe), Mode::S_IRWXU).unwrap();
+    }
+    fs::set_permissions(origin.path().join("locked"), Permissions::from_mode(0o555)).unwrap();
+    let (home, wanted) = (tempdir().unwrap(), digest(origin.path()));
+    let seed = Seed::new(home.path(), wanted);
+    seed.fetch(&remote(origin.path())).unwrap();
+
+    let (mut stream, restored) = (Vec::new(), tempdir().unwrap());
+    let sha256 = archive::export(home.path(), &mut stream).unwrap();
+    archive::import(restored.path(), &stream[..], &sha256).unwrap();
+    assert!(Seed::new(restored.path(), wanted).open().is_some());
+    assert_eq!(digest(&restored.path().join("files")), wanted);
 }
 
 #[test]
