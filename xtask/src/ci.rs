@@ -59,6 +59,8 @@ const STEPS: &[Step] = &[
         --ignored runtimes::").needs(BUILT),
     step("preload-container", 5, "cargo test --locked --workspace --test preload -- \
         --ignored container").needs(BUILT),
+    step("read-only-volumes", 5, "cargo test --locked --workspace --test node -- \
+        --ignored adopting::").needs(BUILT),
     step("launcher-musl", 5, "cargo test --locked --workspace --test launcher -- --ignored musl")
         .needs(BUILT),
     step("launcher-go", 10, "cargo test --locked --workspace --test launcher -- \

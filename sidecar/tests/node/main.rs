@@ -5,6 +5,7 @@
     reason = "a failed unwrap fails the test, as it should"
 )]
 
+mod adopting;
 mod enrolling;
 mod ledger;
 mod links;

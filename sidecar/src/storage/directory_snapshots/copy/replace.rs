@@ -11,12 +11,13 @@
 
 use std::fs;
 use std::io;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Digest;
 use nix::errno::Errno;
-use nix::unistd::{AccessFlags, access, geteuid};
+use nix::unistd::{AccessFlags, Gid, access, getegid, geteuid, getgroups};
 
 use super::super::files::{self, failed};
 use super::super::listing::{LOST_AND_FOUND, Node, Tree};
@@ -33,6 +34,8 @@ const WORK: &str = ".byzantine-release";
 const KEPT: &str = ".byzantine-original-";
 
 const OWNER_WRITE: u32 = 0o200;
+const GROUP_WRITE: u32 = 0o020;
+const OTHER_WRITE: u32 = 0o002;
 
 /// The replacement of the files in one directory.
 pub(crate) struct Replacement {
@@ -41,18 +44,56 @@ pub(crate) struct Replacement {
 }
 
 /// Fails if this user could not replace the files that were read from `root`. It may be mounted
-/// read-only, since the kernel checks permissions first.
+/// read-only.
 pub(crate) fn check_replaceable(root: &Path, source: &Source) -> Result<(), CopyError> {
     let directories = source.inventory.tree.iter();
     let directories = directories.filter(|(_, node)| node.is_directory());
     let inner = directories.map(|(path, _)| files::join(root, path));
     for path in inner.chain([root.to_owned()]) {
-        let can_unlock = path != root && files::inspect(&path)?.uid() == geteuid().as_raw();
-        if !can_unlock && access(&path, AccessFlags::W_OK) == Err(Errno::EACCES) {
+        let about = fs::metadata(&path).map_err(failed(&path))?;
+        let can_unlock = path != root && about.uid() == geteuid().as_raw();
+        let is_denied = match access(&path, AccessFlags::W_OK) {
+            Err(Errno::EACCES) => true,
+            // If the file system itself is read-only, the kernel has not checked permissions.
+            Err(Errno::EROFS) => !is_writable(&about) && is_on_read_only_file_system(&path),
+            _ => false,
+        };
+        if is_denied && !can_unlock {
             return Err(CopyError::ReadOnly { path });
         }
     }
     Ok(())
+}
+
+/// Whether the mode lets this user write. Pods have no capability that overrides it.
+fn is_writable(about: &fs::Metadata) -> bool {
+    let group = Gid::from_raw(about.gid());
+    let bit = if about.uid() == geteuid().as_raw() {
+        OWNER_WRITE
+    } else if group == getegid() || getgroups().is_ok_and(|all| all.contains(&group)) {
+        GROUP_WRITE
+    } else {
+        OTHER_WRITE
+    };
+    about.mode() & bit != 0
+}
+
+/// A read-only mount of a writable file system also gives `EROFS`, but only after the kernel has
+/// found the permission, which may come from an ACL. Only the file system's options tell them apart.
+fn is_on_read_only_file_system(path: &Path) -> bool {
+    let options = || {
+        let file = fs::File::open(path).ok()?;
+        let about = fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).ok()?;
+        let id = about
+            .lines()
+            .find_map(|it| it.strip_prefix("mnt_id:"))?
+            .trim();
+        let mounts = fs::read_to_string("/proc/self/mountinfo").ok()?;
+        let mount = mounts.lines().find(|it| it.split(' ').next() == Some(id))?;
+        // The type, the source and the options follow the separator.
+        Some(mount.split_once(" - ")?.1.split(' ').nth(2)?.to_owned())
+    };
+    options().is_none_or(|it| it.starts_with("ro"))
 }
 
 impl Replacement {
