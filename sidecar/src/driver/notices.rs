@@ -137,12 +137,13 @@ impl Notices {
         if verdicts == 0 {
             return;
         }
+        let noun = if verdicts == 1 { "request" } else { "requests" };
         self.telemetry.observe(Sighting {
             kind: ObservationKind::NoQuorumAnswer,
             replica: None,
             sequence: Some(sequence.0),
             detail: format!(
-                "{verdicts} requests of sequence {sequence} got a certified 502: no quorum \
+                "{verdicts} {noun} of sequence {sequence} got a certified 502: no quorum \
                  of replicas gave the same response"
             ),
             next_step: "the 502 names the cause. If the app exited or timed out, read its log; if \
