@@ -3,6 +3,7 @@
 mod current;
 mod excerpts;
 mod full_disk;
+mod launcher;
 mod opening;
 mod report;
 mod server;

@@ -155,3 +155,25 @@ enum go_result inspect_go(struct bytes file, struct go_program *go) {
     }
     return locate(file, go, next.code) ? GO_SUPPORTED : GO_UNRECOGNIZED;
 }
+
+/// Reads a line of GODEBUG settings, in which the last one counts. Returns `is_on` if it has none.
+static int read_fips_setting(struct bytes line, int is_on) {
+    for (size_t at = 0; at < line.length && line.start[at] != '\n'; at++) {
+        if (at && line.start[at - 1] != ',') continue;
+        struct bytes setting = from(line, at);
+        if (STARTS(setting, "fips140="))
+            is_on = STARTS(setting, "fips140=on") || STARTS(setting, "fips140=debug"); // also `only`
+    }
+    return is_on;
+}
+
+int is_in_fips_mode(struct bytes file, const char *settings) {
+    // GOFIPS140, go.mod and `//go:debug` all end up in this line of the build information.
+    static const char key[] = "\nbuild\tDefaultGODEBUG=";
+    char version[32] = {0};
+    if (read_version(file, version) < 24) return 0;
+    struct bytes line = find_bytes(find_section(file, ".go.buildinfo").content, key, sizeof key - 1);
+    int is_on = line.length && read_fips_setting(from(line, sizeof key - 1), 0);
+    if (!settings) return is_on;
+    return read_fips_setting((struct bytes){(const uint8_t *)settings, strlen(settings)}, is_on);
+}

@@ -41,3 +41,6 @@ enum go_result { GO_SUPPORTED, GO_UNTESTED, GO_UNRECOGNIZED, GO_COMMAND };
 
 /// Accepts any bytes. Stripped programs work, because the Go runtime needs the table that this reads.
 enum go_result inspect_go(struct bytes file, struct go_program *out);
+
+/// Whether the program runs in FIPS 140-3 mode. `settings` is the value of GODEBUG, or NULL.
+int is_in_fips_mode(struct bytes file, const char *settings);

@@ -33,17 +33,31 @@ static _Noreturn void cannot_run(const char *name, long error) {
          "`: ", error_text(error), ". Check the app's command and PATH.");
 }
 
+/// Leaves a warning in the file `PAGE.warning` for the sidecar's status, and prints it.
+static void warn(const char *what, const char *path, const char *why, enum strictness strictness) {
+    static char text[PATH_MAX + 512], record[PATH_MAX];
+    JOIN(text, "cannot provide the agreed ", what, " to ", path, ": ", why, ". " USE_HEADERS);
+    if (strictness != STRICT_AND_QUIET) SAY("warning: ", text);
+    if (!JOIN(record, variable("BYZANTINE_PAGE"), ".warning")) return;
+    long file = SYSTEM(openat, AT_FDCWD, record, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    if (file < 0) return;
+    SYSTEM(write, file, text, strlen(text));
+    SYSTEM(close, file);
+}
+
 void execute(const char *path, char **arguments, enum strictness strictness) {
     struct bytes file = map_executable(path);
     struct program program = inspect_program(file);
     struct page *page = program.kind == PROGRAM_OTHER ? NULL : page_of_app();
     const char *problem = page ? provide(file, &program, page) : NULL;
     // A static program may be an init or a shell, which needs neither time nor randomness.
-    int is_fatal = problem && program.kind == PROGRAM_GO && strictness != LENIENT;
-    if (is_fatal || (problem && strictness != STRICT_AND_QUIET))
-        SAY(is_fatal ? "" : "warning: ", "cannot provide the agreed time and randomness to ", path,
-            ": ", problem, ". " USE_HEADERS);
-    if (is_fatal) quit(EXIT_SETUP);
+    if (problem && program.kind == PROGRAM_GO && strictness != LENIENT)
+        FAIL(EXIT_SETUP, "cannot provide the agreed time and randomness to ", path, ": ", problem,
+             ". " USE_HEADERS);
+    if (problem) warn("time and randomness", path, problem, strictness);
+    // This is no reason to refuse: a program that does not use what is missing works.
+    const char *missing = page && !problem ? shortfall(file, &program) : NULL;
+    if (missing) warn("randomness", path, missing, strictness);
     cannot_run(path, SYSTEM(execve, path, arguments, environment));
 }
 

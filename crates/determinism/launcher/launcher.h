@@ -23,6 +23,9 @@ int check(const char *path);
 /// or the reason that it will not. Without a page, the process must exit instead.
 const char *provide(struct bytes file, const struct program *program, struct page *page);
 
+/// What differs between replicas although `provide` has succeeded, or NULL.
+const char *shortfall(struct bytes file, const struct program *program);
+
 /// supervise.c: starts and stops the command as the sidecar at `socket` directs. Returns the exit code.
 int supervise(const char *socket, char **command);
 

@@ -5,3 +5,8 @@ const char *provide(struct bytes file, const struct program *program, struct pag
     (void)file, (void)program, (void)page;
     return "Go and static programs are supported on x86-64 only";
 }
+
+const char *shortfall(struct bytes file, const struct program *program) {
+    (void)file, (void)program;
+    return NULL;
+}

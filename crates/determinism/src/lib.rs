@@ -13,5 +13,5 @@ mod secret;
 
 pub use launcher::{LauncherSupport, install_launcher, launcher_support};
 pub use library::{environment, install, is_static};
-pub use page::{Behavior, Page, Start, expect_start};
+pub use page::{Behavior, Page, Start, expect_start, warning_record};
 pub use secret::{Key, Secret, SecretError};

@@ -195,13 +195,21 @@ fn moment(time: u64, key: &Key, stands: Duration) -> [u8; MOMENT] {
 }
 
 /// Declares that the next process with the page at `page` starts the app, even if the previous app
-/// is still shutting down. Otherwise it would count as a second process beside that one.
+/// is still shutting down. Otherwise it would count as a second process beside that one. The
+/// launcher's warning about the previous app is dropped.
 ///
 /// # Errors
 /// What the system says.
 pub fn expect_start(page: &Path) -> io::Result<()> {
     let permissions = Permissions::from_mode(SHARED_MODE);
+    replace(&warning_record(page), &[], permissions.clone())?;
     replace(&owner_record(page), &[], permissions)
+}
+
+/// The file with the launcher's latest warning about the app that uses `page`. It is empty or absent
+/// if there is none. The app can write to it, and replace it.
+pub fn warning_record(page: &Path) -> PathBuf {
+    page.with_added_extension("warning")
 }
 
 /// Where `library/owner.c` records which process is the app.

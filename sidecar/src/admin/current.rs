@@ -1,5 +1,6 @@
 //! The admin port across reconfigurations: each request goes to the newest configuration's pages.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, plain, serve};
-use super::{Admin, voids};
+use super::{Admin, launcher, voids};
 use crate::peers::Releases;
 use crate::submission::voids::VoidView;
 use crate::telemetry::status::{AppVersionStatus, ConfigurationStatus, Fingerprint};
@@ -26,6 +27,8 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) member: bool,
     /// Whether the replica runs behind a Kubernetes Service.
     pub(crate) in_pod: bool,
+    /// The app's page, if it gets the agreed time and randomness.
+    pub(crate) app_page: Option<PathBuf>,
     pub(crate) version: watch::Receiver<AppVersionStatus>,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) voids: watch::Receiver<VoidView>,
@@ -68,6 +71,9 @@ impl ConfiguredAdmin {
         });
         status.app_version = Some(self.version.borrow().clone());
         status.fingerprint.clone_from(&self.fingerprint);
+        status
+            .reasons
+            .extend(self.app_page.as_deref().and_then(launcher::warning));
         json(&status)
     }
 }

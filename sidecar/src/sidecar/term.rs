@@ -415,6 +415,7 @@ impl Seat<'_> {
             chain: self.chain.clone(),
             member: self.member,
             in_pod: config.enrolment.is_some(),
+            app_page: config.app.determinism.as_ref().map(|it| it.page.clone()),
             version: shared.version.subscribe(),
             fingerprint: self.foundation.fingerprint.clone(),
             voids: shared.voids.subscribe(),

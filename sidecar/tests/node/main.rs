@@ -15,3 +15,4 @@ mod reconfiguring;
 mod restarts;
 mod service;
 mod support;
+mod warnings;

@@ -132,5 +132,11 @@ const char *provide(struct bytes file, const struct program *program, struct pag
     SYSTEM(close, channel);
     if (listener >= 0) return NULL;
     return BECAUSE("its getrandom calls cannot be diverted (", error_text(listener),
-                   "), which needs Linux 5.19 and no other seccomp listener");
+                   "), which needs Linux 5.19, no other seccomp listener, and a runtime other than gVisor");
+}
+
+const char *shortfall(struct bytes file, const struct program *program) {
+    if (program->kind != PROGRAM_GO || !is_in_fips_mode(file, variable("GODEBUG"))) return NULL;
+    return "it runs in FIPS 140-3 mode, in which crypto/rand has its own generator, so a response or state "
+           "that depends on it differs between replicas. If the app has any, set GODEBUG=fips140=off";
 }

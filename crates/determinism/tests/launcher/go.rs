@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
 
 use crate::replica::{Process, Replica, START, numbers};
-use crate::support::{self, build, confined, launched, launcher, outcome};
+use crate::support::{self, build, confined, launched, launcher, outcome, recorded};
 
 /// A name, the options of `go build`, and whether it uses cgo.
 type Linkage = (&'static str, &'static [&'static str], bool);
@@ -26,11 +26,16 @@ const OTHER_LINKAGES: [Linkage; 3] = [
 /// The static build of each release.
 static APPS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| compile(STATIC));
 
-fn compile((name, options, uses_cgo): Linkage) -> Vec<PathBuf> {
+fn compile(linkage: Linkage) -> Vec<PathBuf> {
+    compile_with(linkage, "off")
+}
+
+fn compile_with((name, options, uses_cgo): Linkage, fips_module: &str) -> Vec<PathBuf> {
     let releases = std::env::var("BYZANTINE_GO").unwrap_or_else(|_| "local".to_owned());
     let builds = releases.split_terminator(',').map(|release| {
         let mut go = Command::new("go");
         go.arg("build").args(options).env("GOTOOLCHAIN", release);
+        go.env("GOFIPS140", fips_module);
         go.env("CGO_ENABLED", if uses_cgo { "1" } else { "0" });
         let sources = &["app.go", "cgo.go"][..=usize::from(uses_cgo)];
         build(go, &format!("{release}-{name}"), sources)
@@ -195,4 +200,66 @@ fn an_unsupported_program_is_refused_with_the_reason_and_the_alternative() {
     }
     let support = launcher_support(launcher(), &future).unwrap();
     assert!(matches!(support, LauncherSupport::Unsupported(why) if why.contains("go1.99")));
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn an_unsupported_program_behind_a_script_runs_and_is_reported() {
+    let replica = Replica::new(Behavior::V2);
+    let future = replica.path("future");
+    relabel(&APPS[0], &future, b"go1.99");
+    let mut script = launched(&replica, "sh");
+    let (code, stderr) = outcome(script.args(["-c", "exec \"$0\""]).arg(&future));
+    assert!(code == Some(0) && stderr.contains("go1.99"), "{stderr}");
+    assert_eq!(
+        stderr,
+        format!("byz-launch: warning: {}\n", recorded(&replica))
+    );
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn a_program_in_fips_mode_runs_after_a_warning() {
+    let builds = compile_with(("fips", STATIC.1, false), "latest");
+    for (plain, fips) in APPS.iter().zip(&builds) {
+        // Releases before Go 1.24 have no such mode, and ignore its settings.
+        let about = Command::new("go")
+            .args(["version", "-m"])
+            .arg(fips)
+            .output();
+        let has_mode = String::from_utf8_lossy(&about.unwrap().stdout).contains("GOFIPS140");
+        for (app, settings, is_on) in [
+            (plain, "", false),
+            (plain, "fips140=on", true),
+            (plain, "http2client=0,fips140=only,panicnil=1", true),
+            (plain, "fips140=on,fips140=off", false),
+            (plain, "xfips140=on", false),
+            (fips, "", true),
+            (fips, "panicnil=1", true),
+            (fips, "fips140=off", false),
+        ] {
+            check_fips_warning(app, settings, has_mode && is_on);
+        }
+        let support = launcher_support(launcher(), fips).unwrap();
+        assert_eq!(support, LauncherSupport::Supported);
+    }
+}
+
+fn check_fips_warning(app: &Path, settings: &str, is_fips: bool) {
+    let case = format!("{} with {settings:?}", app.display());
+    let greetings = [(); 2].map(|()| {
+        let replica = Replica::new(Behavior::V2);
+        let output = launched(&replica, app).env("GODEBUG", settings).output();
+        let output = output.unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{case}: {stderr}");
+        assert_eq!(stderr.contains("FIPS"), is_fips, "{case}: {stderr}");
+        assert!(!is_fips || recorded(&replica).contains("FIPS"), "{case}");
+        let greeting = String::from_utf8(output.stdout).unwrap();
+        greeting.split(' ').map(str::to_owned).collect::<Vec<_>>()
+    });
+    // The time, /dev/urandom and both math/rand stay agreed.
+    assert_eq!(numbers(&greetings[0][0]), [START], "{case}");
+    assert_eq!(greetings[0][2..5], greetings[1][2..5], "{case}");
+    assert!(is_fips || greetings[0] == greetings[1], "{case}");
 }

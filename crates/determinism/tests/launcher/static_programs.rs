@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
 
 use crate::replica::{Process, Replica, START, numbers};
-use crate::support::{build, confined, launched, launcher, outcome};
+use crate::support::{build, confined, launched, launcher, outcome, recorded};
 
 static APP: LazyLock<PathBuf> = LazyLock::new(|| compile("cc", "-static"));
 
@@ -78,6 +78,19 @@ fn without_ptrace_it_runs_after_a_warning() {
     for part in ["warning", "ptrace is not allowed", "Byzantine-Seed"] {
         assert!(stderr.contains(part), "{stderr}");
     }
+}
+
+#[test]
+fn without_seccomp_notification_the_warning_names_gvisor_and_lasts_until_the_next_start() {
+    let replica = Replica::new(Behavior::V2);
+    let (code, stderr) = outcome(&mut confined(&replica, "no-seccomp", &APP));
+    assert!(code == Some(0) && stderr.contains("gVisor"), "{stderr}");
+    assert_eq!(
+        stderr,
+        format!("byz-launch: warning: {}\n", recorded(&replica))
+    );
+    byzantine_determinism::expect_start(&replica.path("page")).unwrap();
+    assert_eq!(recorded(&replica), "");
 }
 
 #[test]

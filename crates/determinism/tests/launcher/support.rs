@@ -46,7 +46,7 @@ pub(crate) fn launched(replica: &Replica, program: impl AsRef<Path>) -> Command 
     command
 }
 
-/// The same as a restricted pod would run it, or in a pod whose seccomp profile denies `ptrace`.
+/// The same as a restricted pod would run it, or in a pod whose seccomp profile denies a call.
 pub(crate) fn confined(replica: &Replica, profile: &str, program: &Path) -> Command {
     static CONFINE: OnceLock<PathBuf> = OnceLock::new();
     let confine = CONFINE.get_or_init(|| {
@@ -71,6 +71,11 @@ pub(crate) fn outcome(command: &mut Command) -> (Option<i32>, String) {
     let output = command.output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     (output.status.code(), stderr)
+}
+
+/// The warning that the launcher has left for the sidecar.
+pub(crate) fn recorded(replica: &Replica) -> String {
+    fs::read_to_string(replica.path("page.warning")).unwrap()
 }
 
 pub(crate) fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {

@@ -1,4 +1,4 @@
-// Usage: confine restricted|no-ptrace COMMAND...
+// Usage: confine restricted|no-ptrace|no-seccomp COMMAND...
 //
 // Runs a command as restricted Pod Security would: not as root, without capabilities or new
 // privileges, and without the calls that the runtimes' default seccomp profiles reserve for them.
@@ -21,6 +21,7 @@ int main(int count, char **arguments) {
         DENY(SYS_unshare), DENY(SYS_setns), DENY(SYS_mount), DENY(SYS_bpf), DENY(SYS_perf_event_open),
         DENY(SYS_userfaultfd), DENY(SYS_personality), DENY(SYS_kcmp), DENY(438 /* pidfd_getfd */),
         DENY(strcmp(arguments[1], "no-ptrace") ? SYS_reboot : SYS_ptrace),
+        DENY(strcmp(arguments[1], "no-seccomp") ? SYS_reboot : SYS_seccomp),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     };
     struct sock_fprog filter = {sizeof rules / sizeof *rules, rules};

@@ -15,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length) {
     struct bytes file = {data, length};
     struct go_program go;
     inspect_program(file);
+    is_in_fips_mode(file, NULL);
     enum go_result result = inspect_go(file, &go);
     assert(go.caller_count <= MAX_CALLERS && !go.version[sizeof go.version - 1]);
     if (result != GO_SUPPORTED) return 0;
