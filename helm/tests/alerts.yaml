@@ -383,3 +383,71 @@ tests:
               summary: 'n/w-0-0 has damaged bodies'
               description: They are corrupt or missing, and no other replica has replaced them.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinebodiesdamaged
+
+  - name: a backup stops the service for ten minutes, and its replicas need three to start
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_operator_service_ready_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x9 0x12 4x30}
+      - {series: 'byzantine_operator_service_desired_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x60}
+      - {series: 'byzantine_operator_service_stopped{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 0x9 1x9 0x40}
+    alert_rule_test:
+      - {eval_time: 11m, alertname: ByzantineServiceDown, exp_alerts: []}
+      - {eval_time: 19m, alertname: ByzantineServiceDown, exp_alerts: []}
+      - {eval_time: 22m, alertname: ByzantineServiceDown, exp_alerts: []}
+      - {eval_time: 30m, alertname: ByzantineServiceDown, exp_alerts: []}
+
+  - name: a service stays stopped
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_operator_service_ready_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x9 0x50}
+      - {series: 'byzantine_operator_service_desired_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x60}
+      - {series: 'byzantine_operator_service_stopped{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 0x9 1x50}
+    alert_rule_test:
+      - {eval_time: 38m, alertname: ByzantineServiceDown, exp_alerts: []}
+      - eval_time: 41m
+        alertname: ByzantineServiceDown
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w}
+            exp_annotations:
+              summary: 'n/w has no ready replica'
+              description: All requests fail. The service's Ready condition has the cause.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineservicedown
+
+  - name: a service does not come back after a backup
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_operator_service_ready_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x9 0x50}
+      - {series: 'byzantine_operator_service_desired_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x60}
+      - {series: 'byzantine_operator_service_stopped{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 0x9 1x4 0x45}
+    alert_rule_test:
+      - {eval_time: 18m, alertname: ByzantineServiceDown, exp_alerts: []}
+      - eval_time: 21m
+        alertname: ByzantineServiceDown
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: w}
+            exp_annotations:
+              summary: 'n/w has no ready replica'
+              description: All requests fail. The service's Ready condition has the cause.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineservicedown
+
+  - name: a service fails while another is stopped, and the operator is replaced
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_operator_service_ready_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x9 0x2 stale}
+      - {series: 'byzantine_operator_service_desired_replicas{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 4x12 stale}
+      - {series: 'byzantine_operator_service_stopped{namespace="s", pod="o", service_namespace="n", service_name="w"}', values: 0x9 1x2 stale}
+      - {series: 'byzantine_operator_service_ready_replicas{namespace="s", pod="p", service_namespace="n", service_name="w"}', values: _x13 0x9}
+      - {series: 'byzantine_operator_service_desired_replicas{namespace="s", pod="p", service_namespace="n", service_name="w"}', values: _x13 4x9}
+      - {series: 'byzantine_operator_service_stopped{namespace="s", pod="p", service_namespace="n", service_name="w"}', values: _x13 1x9}
+      - {series: 'byzantine_operator_service_ready_replicas{namespace="s", pod="o", service_namespace="n", service_name="failed"}', values: 4x9 0x12}
+      - {series: 'byzantine_operator_service_desired_replicas{namespace="s", pod="o", service_namespace="n", service_name="failed"}', values: 4x22}
+      - {series: 'byzantine_operator_service_stopped{namespace="s", pod="o", service_namespace="n", service_name="failed"}', values: 0x22}
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: ByzantineServiceDown
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, byzantine_dev_service: failed}
+            exp_annotations:
+              summary: 'n/failed has no ready replica'
+              description: All requests fail. The service's Ready condition has the cause.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineservicedown

@@ -124,6 +124,10 @@ fn the_dashboard_covers_what_an_operator_asks() {
         "byzantine_peers_connected",
         "byzantine_divergences_total",
         "byzantine_journal_fsync_duration_seconds",
+        "byzantine_operator_service_epoch",
+        "byzantine_operator_service_reconfiguring",
+        "byzantine_operator_service_switching",
+        "byzantine_operator_service_stopped",
     ] {
         assert!(queries.contains(metric), "no panel shows {metric}");
     }

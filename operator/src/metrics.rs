@@ -10,6 +10,7 @@ use prometheus::{
 
 use crate::assess;
 use crate::crd::adoption::AdoptionStage;
+use crate::crd::switch::SwitchStatus;
 use crate::facts::count;
 use crate::observed::Observed;
 
@@ -17,7 +18,7 @@ use crate::observed::Observed;
 const SERVICE_LABELS: [&str; 2] = ["service_namespace", "service_name"];
 
 /// The gauges of each service, in the order of [`ServiceFigures`].
-const SERVICE_GAUGES: [(&str, &str); 3] = [
+const SERVICE_GAUGES: [(&str, &str); 7] = [
     (
         "byzantine_operator_service_ready_replicas",
         "Ready pods of a service.",
@@ -30,6 +31,22 @@ const SERVICE_GAUGES: [(&str, &str); 3] = [
         "byzantine_operator_service_starting",
         "1 if no replica of a service has been ready yet and it is not stalled, else 0.",
     ),
+    (
+        "byzantine_operator_service_epoch",
+        "Number of a service's membership, starting at 0.",
+    ),
+    (
+        "byzantine_operator_service_reconfiguring",
+        "1 while a service's configuration has a successor, else 0.",
+    ),
+    (
+        "byzantine_operator_service_switching",
+        "1 while a service switches its app to another version, else 0.",
+    ),
+    (
+        "byzantine_operator_service_stopped",
+        "1 while the annotation byzantine.dev/stopped stops a service, as during a backup, else 0.",
+    ),
 ];
 
 /// What the gauges say about one service.
@@ -38,20 +55,52 @@ pub struct ServiceFigures {
     ready: u32,
     desired: u32,
     starting: bool,
+    epoch: u64,
+    changes: Changes,
+}
+
+/// What is being done to a service on purpose.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Changes {
+    reconfiguring: bool,
+    switching: bool,
+    stopped: bool,
 }
 
 impl ServiceFigures {
     /// From the pods, because the status of an invalid spec is not updated.
     pub fn of(observed: &Observed) -> Self {
-        let spec = &observed.service.spec;
-        if observed.status().adoption == Some(AdoptionStage::Released) {
+        let (spec, status) = (&observed.service.spec, observed.status());
+        if status.adoption == Some(AdoptionStage::Released) {
             return Self::default();
         }
         Self {
             ready: count(observed.pods().values().filter(|pod| pod.ready)),
             desired: count(spec.local(spec.replica_count())),
-            starting: assess::is_first_start(&observed.status()),
+            starting: assess::is_first_start(&status),
+            epoch: status.membership.as_ref().map_or(0, |it| it.epoch),
+            changes: Changes {
+                reconfiguring: status.successor().is_some(),
+                switching: status
+                    .app
+                    .switch
+                    .as_ref()
+                    .is_some_and(SwitchStatus::is_active),
+                stopped: observed.is_stopped(),
+            },
         }
+    }
+
+    fn values(self) -> [i64; SERVICE_GAUGES.len()] {
+        [
+            self.ready.into(),
+            self.desired.into(),
+            self.starting.into(),
+            self.epoch.try_into().unwrap_or(i64::MAX),
+            self.changes.reconfiguring.into(),
+            self.changes.switching.into(),
+            self.changes.stopped.into(),
+        ]
     }
 }
 
@@ -140,11 +189,8 @@ impl Metrics {
 
     /// Sets the gauges of a service.
     pub fn set_service(&self, namespace: &str, name: &str, figures: ServiceFigures) {
-        let values = [figures.ready, figures.desired, figures.starting.into()];
-        for (gauge, value) in self.services.iter().zip(values) {
-            gauge
-                .with_label_values(&[namespace, name])
-                .set(value.into());
+        for (gauge, value) in self.services.iter().zip(figures.values()) {
+            gauge.with_label_values(&[namespace, name]).set(value);
         }
     }
 
@@ -161,5 +207,66 @@ impl Metrics {
         let encoded = TextEncoder::new().encode(&self.registry.gather(), &mut text);
         encoded.expect("a vector takes everything, and every metric has a name");
         text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::names::STOPPED_ANNOTATION;
+    use crate::settings::Settings;
+
+    /// The gauges `epoch`, `reconfiguring`, `switching` and `stopped` of a service.
+    fn gauges(annotations: &Value, status: &Value) -> [u64; 4] {
+        let service = json!({
+            "apiVersion": "byzantine.dev/v1alpha1",
+            "kind": "ByzantineService",
+            "metadata": {"name": "w", "namespace": "n", "annotations": annotations},
+            "spec": {"app": {"image": "app", "port": 80}},
+            "status": status,
+        });
+        let observed = Observed {
+            service: serde_json::from_value(service).unwrap(),
+            now: 0,
+            objects: BTreeMap::new(),
+            reports: BTreeMap::new(),
+            zones: BTreeMap::new(),
+            settings: Settings {
+                sidecar_image: String::new(),
+                sidecar_pull_secrets: Vec::new(),
+                operator: String::new(),
+                namespace: String::new(),
+                authority: String::new(),
+            },
+        };
+        let metrics = Metrics::new().unwrap();
+        metrics.set_service("n", "w", ServiceFigures::of(&observed));
+        let text = String::from_utf8(metrics.text()).unwrap();
+        ["epoch", "reconfiguring", "switching", "stopped"].map(|name| {
+            let series = format!("byzantine_operator_service_{name}{{");
+            let line = text.lines().find(|it| it.starts_with(&series)).unwrap();
+            line.rsplit(' ').next().unwrap().parse().unwrap()
+        })
+    }
+
+    #[test]
+    fn the_gauges_show_the_epoch_and_each_planned_change() {
+        let none = json!({});
+        let switch = |stage| json!({"app": {"switch": {"stage": stage}}});
+        let successor = json!({"configuration": {"successor": {"text": "next"}}});
+        for (status, expected) in [
+            (json!({"membership": {"epoch": 7}}), [7, 0, 0, 0]),
+            (successor, [0, 1, 0, 0]),
+            (switch("Loading"), [0, 0, 1, 0]),
+            (switch("Switched"), [0; 4]),
+        ] {
+            assert_eq!(gauges(&none, &status), expected, "{status}");
+        }
+        let stopped = json!({STOPPED_ANNOTATION: "backup"});
+        assert_eq!(gauges(&stopped, &none), [0, 0, 0, 1]);
     }
 }

@@ -9,11 +9,16 @@ groups:
     rules:
       # The first two rules use the operator's gauges, because the series of a dead sidecar disappear.
       - alert: ByzantineServiceDown
+        # A planned stop may last 30 minutes in all, of which 5 are for the replicas to start again.
         expr: |
           max by (namespace, byzantine_dev_service) (label_replace(label_replace(
             byzantine_operator_service_ready_replicas == 0
               and byzantine_operator_service_desired_replicas > 0
-              unless byzantine_operator_service_starting == 1,
+              unless byzantine_operator_service_starting == 1
+              unless on (service_namespace, service_name) (
+                max_over_time(byzantine_operator_service_stopped[5m]) == 1
+                  and on (service_namespace, service_name)
+                    max_over_time(byzantine_operator_service_ready_replicas[30m]) > 0),
             "namespace", "$1", "service_namespace", "(.*)"), "byzantine_dev_service", "$1", "service_name", "(.*)"))
         for: 30s
         labels: {severity: critical}
