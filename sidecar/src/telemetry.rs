@@ -3,16 +3,12 @@
 //! Metric names are an interface and golden-tested. Label values come from closed sets, so that
 //! nobody outside can make series grow; observations and divergences are bounded lists.
 
-mod configuration_status;
 mod convictions;
-mod directory_status;
 mod divergences;
 pub mod logging;
 mod metrics;
 mod observations;
 pub mod status;
-mod version_status;
-mod void_status;
 
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};

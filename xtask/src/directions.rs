@@ -12,22 +12,23 @@ const MAY_LINK: &str = "
     byzantine-journal:
     byzantine-determinism:
     byzantine-resource:
+    byzantine-status:
     byzantine-version:
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
     byzantine-recovery: consensus proof
-    byzantine-sidecar: consensus determinism evidence journal proof recovery version
-    byzantine-adversary: sidecar consensus determinism evidence journal proof recovery version
-    byzantine-migration: sidecar consensus determinism evidence journal proof recovery version
-    byz: adversary migration resource sidecar consensus determinism evidence journal proof recovery version
-    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof recovery version
+    byzantine-sidecar: consensus determinism evidence journal proof recovery status version
+    byzantine-adversary: sidecar consensus determinism evidence journal proof recovery status version
+    byzantine-migration: sidecar consensus determinism evidence journal proof recovery status version
+    byz: adversary migration resource sidecar consensus determinism evidence journal proof recovery status version
+    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof recovery status version
     byzantine-chart:
     byzantine-models:
     byzantine-operator: consensus determinism evidence resource proof version
     byzantine-simulator: consensus evidence journal proof recovery
-    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof recovery version
+    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof recovery status version
     byzantine-e2e-tool:
-    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof recovery version
+    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof recovery status version
     bank: proof
     index: consensus evidence proof
     wallet:

@@ -9,7 +9,7 @@ use crate::runtime::tasks::lock;
 use crate::telemetry::status::Divergence;
 
 /// The file's name in a replica's data directory.
-pub const EXCERPTS_FILE: &str = "divergences.json";
+pub const EXCERPTS_FILE: &str = byzantine_status::EXCERPTS_FILE;
 
 /// The file, written when somebody asks for the status, since only such people read it.
 #[derive(Debug)]

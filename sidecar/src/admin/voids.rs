@@ -22,16 +22,16 @@ pub(super) fn status(
     void.extend(last(Ground::Dispensable));
     void.sort_unstable();
     let tally = view.log.tally(Ground::Approved);
-    let blocking = |Blocker { call, summary }: &Blocker| BlockingRequest {
-        request: call.to_string(),
-        summary: summary.clone(),
-        votes: tally.voters(*call, now).collect(),
+    let blocking = |Blocker { call, summary }: &Blocker| {
+        let mut blocking = BlockingRequest::default();
+        (blocking.request, blocking.summary) = (call.to_string(), summary.clone());
+        blocking.votes = tally.voters(*call, now).collect();
+        blocking
     };
-    VoidStatus {
-        members: members.n(),
-        quorum: members.order_quorum(),
-        outdated_members: releases.outdated().map(|it| it.0).collect(),
-        void: void.iter().map(ToString::to_string).collect(),
-        blocked_by: view.blocker.as_ref().map(blocking),
-    }
+    let mut status = VoidStatus::default();
+    (status.members, status.quorum) = (members.n(), members.order_quorum());
+    status.outdated_members = releases.outdated().map(|it| it.0).collect();
+    status.void = void.iter().map(ToString::to_string).collect();
+    status.blocked_by = view.blocker.as_ref().map(blocking);
+    status
 }

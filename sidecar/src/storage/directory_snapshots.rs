@@ -184,12 +184,12 @@ impl DirectorySnapshots {
     pub fn status(&self) -> DirectoryStatus {
         let offers = self.offers();
         let ordinal = |offer: &Offer| offer.summary.point.ordinal;
-        DirectoryStatus {
-            snapshot_ordinal: offers.first().map(ordinal),
-            certified_ordinal: offers.iter().find(|offer| offer.certified).map(ordinal),
-            difference: lock(&self.difference).clone(),
-            warnings: lock(&self.warnings).texts(),
-        }
+        let mut status = DirectoryStatus::default();
+        status.snapshot_ordinal = offers.first().map(ordinal);
+        status.certified_ordinal = offers.iter().find(|offer| offer.certified).map(ordinal);
+        status.difference.clone_from(&lock(&self.difference));
+        status.warnings = lock(&self.warnings).texts();
+        status
     }
 
     /// Reports a difference until a local snapshot of that point or a later one is certified.

@@ -4,29 +4,9 @@ use std::sync::Arc;
 
 use byzantine_evidence::{Culprit, Verdict};
 use byzantine_proof::Membership;
-use serde::{Deserialize, Serialize};
+use byzantine_status::EvidenceStatus;
 
 use crate::config::limits::{EVIDENCE_FILES, REPORTED_EVIDENCE_BYTES};
-
-/// An evidence file that a replica holds. The rest is its claim until `lines` are verified.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
-pub struct EvidenceStatus {
-    /// The name under which the gateway serves it.
-    pub name: String,
-    /// The number of the convicted replica.
-    pub replica: u8,
-    /// The epoch in which that replica signed the messages.
-    pub epoch: u64,
-    /// Whether the current membership still lists its key.
-    pub member: bool,
-    /// What the file proves, as a sentence.
-    pub finding: String,
-    /// The lines of the file; only in `/status`, and only against current members.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub lines: Vec<String>,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Convictions(Vec<Conviction>);
@@ -52,15 +32,12 @@ impl Convictions {
         }
         let (replica, epoch) = (culprit.replica.0, verdict.epoch);
         let name = format!("replica-{replica}-epoch-{epoch}.evidence");
+        let mut status = EvidenceStatus::default();
+        (status.replica, status.epoch) = (replica, epoch);
+        (status.name, status.finding) = (name.clone(), verdict.to_string());
         self.0.push(Conviction {
             culprit,
-            status: EvidenceStatus {
-                name: name.clone(),
-                replica,
-                epoch,
-                finding: verdict.to_string(),
-                ..EvidenceStatus::default()
-            },
+            status,
             text: text.into(),
         });
         Some(name)

@@ -58,12 +58,9 @@ impl Comparisons {
         }
         (self.started, self.attempts) = (Some(now), self.attempts.wrapping_add(1));
         let (peer, other) = dissent[self.attempts % dissent.len()];
-        let difference = DirectoryDifference {
-            ordinal: own.point.ordinal,
-            peer: peer.0,
-            from_certified: reports.is_certified(other.digest(), false),
-            ..DirectoryDifference::default()
-        };
+        let mut difference = DirectoryDifference::default();
+        (difference.ordinal, difference.peer) = (own.point.ordinal, peer.0);
+        difference.from_certified = reports.is_certified(other.digest(), false);
         if other.listing.bytes > own.listing.bytes + EXTRA_LISTING_BYTES {
             store.note_difference(difference);
             return None;
@@ -101,17 +98,14 @@ impl Comparisons {
         let Comparison {
             own,
             listing,
-            difference,
+            mut difference,
             ..
         } = self.current.take()?;
         match store.differences(&own, &listing, NAMED_PATHS) {
             Ok((files, count)) => {
                 self.finished = Some(own.digest());
-                store.note_difference(DirectoryDifference {
-                    count,
-                    files,
-                    ..difference
-                });
+                (difference.count, difference.files) = (count, files);
+                store.note_difference(difference);
             }
             Err(error) => tracing::debug!(%from, %error, "cannot compare snapshots"),
         }
