@@ -2,17 +2,15 @@
 
 mod catalog;
 mod copy_pods;
-mod kubectl;
 mod original;
 mod restore;
 mod save;
 mod source;
 
-use std::fmt::Display;
-
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::error::CliError;
+use crate::kubectl::failure;
 
 pub(crate) use restore::{RestoreArguments, restore};
 pub(crate) use save::{BackupArguments, backup};
@@ -29,13 +27,6 @@ const RESOURCE: &str = "byzantineservices.byzantine.dev";
 /// The `ConfigMap` through which the operator makes the Secret follow `spec.storage.retention`.
 fn secret_owner(service: &str) -> String {
     format!("{service}-randomness-owner")
-}
-
-fn failure(why: impl Display, next: impl Display) -> CliError {
-    CliError::Backup {
-        why: why.to_string(),
-        next: next.to_string(),
-    }
 }
 
 /// Signals that end the work, but not the process, which has to clean up the cluster.

@@ -34,7 +34,7 @@ pub(crate) enum CliError {
     )]
     InputTooLong { path: PathBuf, limit: u64 },
     #[error("{why}\n  next: {next}")]
-    Backup { why: String, next: String },
+    Cluster { why: String, next: String },
     #[error("{why}\n  next: {next}")]
     Evidence { why: String, next: &'static str },
     #[error("{0}\n  next: {next}", next = .0.next_step())]

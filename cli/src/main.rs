@@ -37,6 +37,8 @@ mod identity;
 mod instant;
 #[cfg(target_os = "linux")]
 mod keygen;
+#[cfg(target_os = "linux")]
+mod kubectl;
 mod membership;
 #[cfg(target_os = "linux")]
 mod migrate;

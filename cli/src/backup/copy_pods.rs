@@ -9,8 +9,8 @@ use tokio::task::JoinSet;
 
 use super::catalog::{Checksum, Folder, Replica, Role, Volume, unwritable};
 use super::failure;
-use super::kubectl::{Kubectl, finish, items, name_of, wait_for};
 use crate::error::CliError;
+use crate::kubectl::{Kubectl, finish, items, name_of, wait_for};
 use crate::output;
 
 /// Marks these pods, with the service's name.

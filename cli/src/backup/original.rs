@@ -6,11 +6,11 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::catalog::Catalog;
-use super::kubectl::{Kubectl, items, name_of};
 use super::save::{BACKUP_MARK, activity};
 use super::source::RECORD;
 use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::error::CliError;
+use crate::kubectl::{Kubectl, items, name_of};
 use crate::output;
 
 const CLAIMS: &str = "persistentvolumeclaims";

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 
 use super::catalog::{Catalog, Folder, RESOURCE_FILE, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
-use super::kubectl::{Kubectl, name_of};
 use super::original::Original;
 use super::save::service_name;
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
+use crate::kubectl::{Kubectl, name_of};
 use crate::output;
 
 /// The value of the annotation that keeps the operator from starting pods on incomplete claims.

@@ -9,10 +9,10 @@ use serde_json::Value;
 
 use super::catalog::{Catalog, FORMAT, Folder, POLICY_FILE, RESOURCE_FILE, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
-use super::kubectl::{Kubectl, items, name_of, wait_for};
 use super::source::{Source, portable};
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
+use crate::kubectl::{Kubectl, items, name_of, wait_for};
 use crate::output;
 
 /// Begins the value of the annotation by which a backup stops a service.

@@ -3,9 +3,9 @@
 use serde_json::{Map, Value, json};
 
 use super::catalog::{Replica, Role, Volume};
-use super::kubectl::{Kubectl, items, name_of};
 use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::error::CliError;
+use crate::kubectl::{Kubectl, items, name_of};
 
 /// The operator's record on a ledger claim, from which it resumes the service.
 pub(super) const RECORD: &str = "byzantine.dev/record";

@@ -1,5 +1,6 @@
 //! Runs `kubectl` in one namespace.
 
+use std::fmt::Display;
 use std::process::{Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -8,7 +9,6 @@ use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, Command};
 
-use super::failure;
 use crate::error::CliError;
 
 /// How long pods may take to stop or to start.
@@ -18,10 +18,10 @@ const POLL: Duration = Duration::from_millis(300);
 
 /// Where `kubectl` works.
 #[derive(Debug, Clone, Args)]
-pub(super) struct Kubectl {
+pub(crate) struct Kubectl {
     /// The namespace of the service
     #[arg(short, long)]
-    pub(super) namespace: String,
+    pub(crate) namespace: String,
     /// The kubeconfig context [default: the current one]
     #[arg(long)]
     context: Option<String>,
@@ -29,7 +29,7 @@ pub(super) struct Kubectl {
 
 impl Kubectl {
     /// The same cluster, in another namespace.
-    pub(super) fn within(&self, namespace: &str) -> Self {
+    pub(crate) fn within(&self, namespace: &str) -> Self {
         Self {
             namespace: namespace.to_owned(),
             context: self.context.clone(),
@@ -37,7 +37,7 @@ impl Kubectl {
     }
 
     /// Starts it with all three streams piped.
-    pub(super) fn spawn(&self, words: &[&str]) -> Result<Child, CliError> {
+    pub(crate) fn spawn(&self, words: &[&str]) -> Result<Child, CliError> {
         let mut command = Command::new("kubectl");
         command.arg(format!("--namespace={}", self.namespace));
         command.args(self.context.iter().map(|it| format!("--context={it}")));
@@ -49,12 +49,12 @@ impl Kubectl {
         })
     }
 
-    pub(super) async fn run(&self, words: &[&str]) -> Result<Output, CliError> {
+    pub(crate) async fn run(&self, words: &[&str]) -> Result<Output, CliError> {
         finish(self.spawn(words)?, words).await
     }
 
     /// What `kubectl get` finds; null if a named object does not exist.
-    pub(super) async fn get(&self, words: &[&str]) -> Result<Value, CliError> {
+    pub(crate) async fn get(&self, words: &[&str]) -> Result<Value, CliError> {
         let words = [&["get", "--output=json", "--ignore-not-found"], words].concat();
         let output = self.run(&words).await?;
         if output.stdout.trim_ascii().is_empty() {
@@ -67,13 +67,13 @@ impl Kubectl {
     }
 
     /// The objects of a kind that a selector matches.
-    pub(super) async fn list(&self, kind: &str, selector: &str) -> Result<Vec<Value>, CliError> {
+    pub(crate) async fn list(&self, kind: &str, selector: &str) -> Result<Vec<Value>, CliError> {
         let list = self.get(&[kind, &format!("--selector={selector}")]).await?;
         Ok(items(&list["items"]).cloned().collect())
     }
 
     /// Creates an object, which must not exist, and returns it.
-    pub(super) async fn create(&self, object: &Value, flags: &[&str]) -> Result<Value, CliError> {
+    pub(crate) async fn create(&self, object: &Value, flags: &[&str]) -> Result<Value, CliError> {
         let words = [&["create", "--filename=-", "--output=json"], flags].concat();
         let mut child = self.spawn(&words)?;
         if let Some(mut input) = child.stdin.take() {
@@ -86,7 +86,7 @@ impl Kubectl {
 }
 
 /// Waits for a `kubectl` that must succeed.
-pub(super) async fn finish(child: Child, words: &[&str]) -> Result<Output, CliError> {
+pub(crate) async fn finish(child: Child, words: &[&str]) -> Result<Output, CliError> {
     let why = match child.wait_with_output().await {
         Ok(output) if output.status.success() => return Ok(output),
         Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
@@ -98,7 +98,7 @@ pub(super) async fn finish(child: Child, words: &[&str]) -> Result<Output, CliEr
 }
 
 /// Polls until `obstacle` finds none.
-pub(super) async fn wait_for<F>(what: &str, mut obstacle: impl FnMut() -> F) -> Result<(), CliError>
+pub(crate) async fn wait_for<F>(what: &str, mut obstacle: impl FnMut() -> F) -> Result<(), CliError>
 where
     F: Future<Output = Result<Option<String>, CliError>>,
 {
@@ -114,10 +114,18 @@ where
 }
 
 /// The items of a list that may be absent.
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-pub(super) fn name_of(object: &Value) -> &str {
+pub(crate) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
+/// Something in the cluster is not as a command needs it.
+pub(crate) fn failure(why: impl Display, next: impl Display) -> CliError {
+    CliError::Cluster {
+        why: why.to_string(),
+        next: next.to_string(),
+    }
 }
