@@ -12,7 +12,6 @@ use clap_complete::Shell;
 
 #[cfg(target_os = "linux")]
 use crate::audit::AuditArguments;
-#[cfg(target_os = "linux")]
 use crate::backup::{BackupArguments, RestoreArguments};
 #[cfg(target_os = "linux")]
 use crate::bench::BenchArguments;
@@ -20,7 +19,6 @@ use crate::call::CallArguments;
 #[cfg(target_os = "linux")]
 use crate::doctor::DoctorArguments;
 use crate::evidence::EvidenceArguments;
-#[cfg(target_os = "linux")]
 use crate::keygen::KeygenArguments;
 #[cfg(target_os = "linux")]
 use crate::migrate::MigrateArguments;
@@ -31,18 +29,14 @@ use crate::proxy::ProxyArguments;
 use crate::reconfigure::ReconfigureArguments;
 #[cfg(target_os = "linux")]
 use crate::run::{GuardArguments, RunArguments, SidecarArguments};
-#[cfg(target_os = "linux")]
 use crate::status::StatusArguments;
 #[cfg(not(target_os = "linux"))]
 use crate::unsupported::{
-    Ignored as AuditArguments, Ignored as BackupArguments, Ignored as RestoreArguments,
-    Ignored as BenchArguments, Ignored as DoctorArguments, Ignored as GuardArguments,
-    Ignored as KeygenArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
-    Ignored as RunArguments, Ignored as SidecarArguments, Ignored as StatusArguments,
-    Ignored as VoidArguments,
+    Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
+    Ignored as GuardArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
+    Ignored as RunArguments, Ignored as SidecarArguments,
 };
 use crate::verify::VerifyArguments;
-#[cfg(target_os = "linux")]
 use crate::void::VoidArguments;
 
 /// Run, call and inspect HTTP services that tolerate crashed and malicious replicas.

@@ -331,10 +331,9 @@ pub(crate) enum CliError {
     #[cfg(target_os = "linux")]
     #[error("{0}")]
     Migration(#[from] byzantine_migration::MigrationError),
-    #[cfg(not(target_os = "linux"))]
     #[error(
         "this command requires Linux\n  next: run it in a Linux container, a virtual machine or \
-         WSL; call, proxy, verify, evidence and policy work here"
+         WSL; the commands for clients and for Kubernetes work here"
     )]
     NeedsLinux,
 }

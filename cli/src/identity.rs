@@ -24,10 +24,8 @@ pub(crate) fn read(path: &Path) -> Result<SecretKey, CliError> {
 }
 
 /// Generates a key, and writes it to a new file that only its owner can read.
-#[cfg(target_os = "linux")]
 pub(crate) fn generate(path: &Path) -> Result<SecretKey, CliError> {
     use std::io::{ErrorKind, Write as _};
-    use std::os::unix::fs::OpenOptionsExt as _;
 
     use base64::prelude::{BASE64_STANDARD, Engine as _};
 
@@ -35,8 +33,7 @@ pub(crate) fn generate(path: &Path) -> Result<SecretKey, CliError> {
     getrandom::fill(&mut seed).expect("every supported system has random bytes");
     let encoded = BASE64_STANDARD.encode([&BEFORE_SEED[..], &seed].concat());
     let text = format!("-----BEGIN PRIVATE KEY-----\n{encoded}\n-----END PRIVATE KEY-----\n");
-    let mut options = std::fs::File::options();
-    let file = options.write(true).create_new(true).mode(0o600).open(path);
+    let file = files::create_private(path);
     let written = file.and_then(|mut it| it.write_all(text.as_bytes()).and(it.sync_all()));
     written.map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => CliError::Usage {

@@ -1,17 +1,19 @@
 //! `byz keygen`: the three secret keys of a replica, or the signing key of a client.
 
-use std::fs::File;
+#[cfg(target_os = "linux")]
+mod replica;
+
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use byzantine_proof::ReplicaId;
-use byzantine_sidecar::keystore::{Keystore, NEXT_KEYS};
 use clap::Args;
 use serde_json::json;
 
 use crate::error::CliError;
+use crate::identity;
 use crate::output::{self, OutputFormat};
-use crate::{files, identity, removal};
+#[cfg(target_os = "linux")]
+pub(crate) use replica::{load_or_generate, next_keys};
 
 /// Arguments of `byz keygen`.
 #[derive(Debug, Args)]
@@ -47,7 +49,10 @@ pub(crate) struct KeygenArguments {
 pub(crate) fn execute(arguments: &KeygenArguments) -> Result<ExitCode, CliError> {
     match (&arguments.client, &arguments.directory) {
         (Some(file), _) => of_client(arguments, file),
-        (None, Some(directory)) => of_replica(arguments, directory),
+        #[cfg(target_os = "linux")]
+        (None, Some(directory)) => replica::of_replica(arguments, directory),
+        #[cfg(not(target_os = "linux"))]
+        (None, Some(_)) => Err(CliError::NeedsLinux),
         (None, None) => unreachable!("clap requires one of them"),
     }
 }
@@ -64,50 +69,4 @@ fn of_client(arguments: &KeygenArguments, file: &Path) -> Result<ExitCode, CliEr
         OutputFormat::Text => output::print(client),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<ExitCode, CliError> {
-    let (keys, directory) = if arguments.next {
-        (next_keys(given)?, given.join(NEXT_KEYS))
-    } else if arguments.show {
-        (Keystore::load(given)?, given.to_owned())
-    } else {
-        (Keystore::generate(given)?, given.to_owned())
-    };
-    let member = keys.member(ReplicaId(0));
-    let (vote, cosigner) = (member.vote.to_base64(), member.cosigner.to_base64());
-    let link = member.link.to_base64();
-    match arguments.output {
-        OutputFormat::Json => {
-            output::print_json(&json!({"vote": vote, "cosigner": cosigner, "link": link}));
-        }
-        OutputFormat::Text => output::print(format_args!(
-            "public keys for the membership (the secret keys are in {}):\n\
-             vote      {vote}\ncosigner  {cosigner}\nlink      {link}",
-            directory.display()
-        )),
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-/// The keys that a rotation gives to the replica whose keys are in `directory`.
-pub(crate) fn next_keys(directory: &Path) -> Result<Keystore, CliError> {
-    Keystore::load(directory)?;
-    load_or_generate(&directory.join(NEXT_KEYS))
-}
-
-/// Rule 35: new keys are complete and synced before anyone can learn of them.
-pub(crate) fn load_or_generate(directory: &Path) -> Result<Keystore, CliError> {
-    if std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some()) {
-        return Ok(Keystore::load(directory)?);
-    }
-    let staging = directory.with_extension("new");
-    removal::remove(&staging)?;
-    let keys = Keystore::generate(&staging)?;
-    let synced = File::open(&staging).and_then(|it| it.sync_all());
-    synced.map_err(|source| CliError::Write {
-        path: staging.clone(),
-        source,
-    })?;
-    files::move_over(&staging, directory).map(|()| keys)
 }

@@ -1,15 +1,37 @@
-//! Runs `kubectl` in one namespace.
+//! The one way in which commands reach Kubernetes: by running `kubectl`, on any platform.
 
+mod forward;
+mod process;
+
+use std::ffi::OsString;
 use std::fmt::Display;
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use std::time::{Duration, Instant};
 
-use clap::Args;
+use clap::{Arg, Args};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 
 use crate::error::CliError;
+pub(crate) use process::{Process, end_all, exit};
+
+/// The resource's type.
+pub(crate) const RESOURCE: &str = "byzantineservices.byzantine.dev";
+
+/// The label that names an object's service.
+pub(crate) const SERVICE_LABEL: &str = "byzantine.dev/service";
+
+/// The label that has the ordinal of an object's replica.
+pub(crate) const REPLICA_LABEL: &str = "byzantine.dev/replica";
+
+/// The first process of a container, whatever its image calls it.
+pub(crate) const CONTAINER_PROGRAM: &str = "/proc/1/exe";
+
+/// For one request to the API server, which may include a login.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How long pods may take to stop or to start.
 const PATIENCE: Duration = Duration::from_mins(5);
@@ -19,55 +41,120 @@ const POLL: Duration = Duration::from_millis(300);
 /// Where `kubectl` works.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Kubectl {
-    /// The namespace of the service
+    /// The namespace of NAME [default: that of the kubectl context]
     #[arg(short, long)]
-    pub(crate) namespace: String,
-    /// The kubeconfig context [default: the current one]
+    namespace: Option<String>,
+    /// The kubectl context to use [default: the current one]
     #[arg(long)]
     context: Option<String>,
+    /// The kubeconfig file to use [default: that of kubectl]
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+}
+
+/// Why `kubectl` gave no result.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum KubectlError {
+    #[error("cannot run kubectl: {0}")]
+    NotStarted(io::Error),
+    #[error("kubectl {verb} timed out")]
+    TimedOut { verb: String },
+    #[error("kubectl {verb} failed: {said}")]
+    Failed { verb: String, said: String },
 }
 
 impl Kubectl {
+    /// For `mut_args`: these options need the argument `name`, and exclude the `local` ones.
+    pub(crate) fn needing_name(argument: Arg, local: [&'static str; 2]) -> Arg {
+        if ["namespace", "context", "kubeconfig"].contains(&argument.get_id().as_str()) {
+            return argument.requires("name").conflicts_with_all(local);
+        }
+        argument
+    }
+
+    /// For `mut_args`: `--namespace` must be given.
+    pub(crate) fn needing_namespace(argument: Arg) -> Arg {
+        if argument.get_id() == "namespace" {
+            return argument.required(true).help("The namespace of the service");
+        }
+        argument
+    }
+
+    /// The namespace of a command that uses [`Self::needing_namespace`].
+    pub(crate) fn required_namespace(&self) -> &str {
+        self.namespace.as_deref().expect("clap requires it")
+    }
+
     /// The same cluster, in another namespace.
     pub(crate) fn within(&self, namespace: &str) -> Self {
         Self {
-            namespace: namespace.to_owned(),
-            context: self.context.clone(),
+            namespace: Some(namespace.to_owned()),
+            ..self.clone()
         }
+    }
+
+    /// The options that were given, for a command that a message advises.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let file = self.kubeconfig.as_ref().map(|it| it.display().to_string());
+        let options = [
+            ("-n", self.namespace.clone()),
+            ("--context", self.context.clone()),
+            ("--kubeconfig", file),
+        ];
+        let given = |(flag, value): (&str, Option<String>)| Some([flag.to_owned(), value?]);
+        options.into_iter().filter_map(given).flatten().collect()
     }
 
     /// Starts it with all three streams piped.
-    pub(crate) fn spawn(&self, words: &[&str]) -> Result<Child, CliError> {
-        let mut command = Command::new("kubectl");
-        command.arg(format!("--namespace={}", self.namespace));
-        command.args(self.context.iter().map(|it| format!("--context={it}")));
-        command.args(words).stdin(Stdio::piped()).kill_on_drop(true);
-        let started = command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        started.spawn().map_err(|error| {
-            let next = "install kubectl, and put it on the PATH";
-            failure(format_args!("cannot run kubectl: {error}"), next)
-        })
+    pub(crate) fn spawn(&self, words: &[&str]) -> Result<Process, KubectlError> {
+        self.start(words, Stdio::piped())
     }
 
+    /// Runs it to its end.
     pub(crate) async fn run(&self, words: &[&str]) -> Result<Output, CliError> {
-        finish(self.spawn(words)?, words).await
+        Ok(self.start(words, terminal())?.finish().await?)
+    }
+
+    /// Runs it for no longer than `limit`.
+    pub(crate) async fn run_within(
+        &self,
+        words: &[&str],
+        limit: Duration,
+    ) -> Result<Output, KubectlError> {
+        let finished = tokio::time::timeout(limit, self.start(words, terminal())?.finish()).await;
+        finished.map_err(|_| KubectlError::TimedOut { verb: verb(words) })?
+    }
+
+    /// Runs the sidecar's program in its container, with these arguments.
+    pub(crate) async fn run_sidecar(
+        &self,
+        pod: &str,
+        arguments: &[&str],
+        limit: Duration,
+    ) -> Result<Output, KubectlError> {
+        let exec = ["exec", pod, "--container=sidecar", "--", CONTAINER_PROGRAM];
+        self.run_within(&[&exec, arguments].concat(), limit).await
     }
 
     /// What `kubectl get` finds; null if a named object does not exist.
-    pub(crate) async fn get(&self, words: &[&str]) -> Result<Value, CliError> {
+    pub(crate) async fn get(&self, words: &[&str]) -> Result<Value, KubectlError> {
         let words = [&["get", "--output=json", "--ignore-not-found"], words].concat();
-        let output = self.run(&words).await?;
+        let output = self.run_within(&words, REQUEST_TIMEOUT).await?;
         if output.stdout.trim_ascii().is_empty() {
             return Ok(Value::Null);
         }
-        serde_json::from_slice(&output.stdout).map_err(|error| {
-            let why = format!("kubectl {} printed no JSON: {error}", words.join(" "));
-            failure(why, "check that kubectl works")
+        serde_json::from_slice(&output.stdout).map_err(|error| KubectlError::Failed {
+            verb: verb(&words),
+            said: format!("it printed no JSON: {error}"),
         })
     }
 
     /// The objects of a kind that a selector matches.
-    pub(crate) async fn list(&self, kind: &str, selector: &str) -> Result<Vec<Value>, CliError> {
+    pub(crate) async fn list(
+        &self,
+        kind: &str,
+        selector: &str,
+    ) -> Result<Vec<Value>, KubectlError> {
         let list = self.get(&[kind, &format!("--selector={selector}")]).await?;
         Ok(items(&list["items"]).cloned().collect())
     }
@@ -75,26 +162,53 @@ impl Kubectl {
     /// Creates an object, which must not exist, and returns it.
     pub(crate) async fn create(&self, object: &Value, flags: &[&str]) -> Result<Value, CliError> {
         let words = [&["create", "--filename=-", "--output=json"], flags].concat();
-        let mut child = self.spawn(&words)?;
-        if let Some(mut input) = child.stdin.take() {
+        let mut process = self.spawn(&words)?;
+        if let Some(mut input) = process.stdin.take() {
             // If it stops reading, its exit status says why.
             let _ = input.write_all(object.to_string().as_bytes()).await;
         }
-        let output = finish(child, &words).await?;
+        let output = process.finish().await?;
         Ok(serde_json::from_slice(&output.stdout).unwrap_or_default())
+    }
+
+    fn start(&self, words: &[&str], input: Stdio) -> Result<Process, KubectlError> {
+        let mut command = Command::new("kubectl");
+        command.args(self.namespace.iter().map(|it| format!("--namespace={it}")));
+        command.args(self.context.iter().map(|it| format!("--context={it}")));
+        if let Some(file) = &self.kubeconfig {
+            command.arg(OsString::from_iter([
+                "--kubeconfig=".as_ref(),
+                file.as_os_str(),
+            ]));
+        }
+        Process::start(command.args(words).stdin(input), verb(words))
     }
 }
 
-/// Waits for a `kubectl` that must succeed.
-pub(crate) async fn finish(child: Child, words: &[&str]) -> Result<Output, CliError> {
-    let why = match child.wait_with_output().await {
-        Ok(output) if output.status.success() => return Ok(output),
-        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        Err(error) => error.to_string(),
-    };
-    let verb = words.first().unwrap_or(&"");
-    let next = "correct the cause, and run the command again";
-    Err(failure(format_args!("kubectl {verb} failed: {why}"), next))
+impl KubectlError {
+    /// The cause in one line. kubectl logs its retries before the error itself.
+    pub(crate) fn cause(&self) -> String {
+        match self {
+            Self::Failed { said, .. } => said.lines().last().unwrap_or("it failed").to_owned(),
+            _ => self.to_string(),
+        }
+    }
+
+    /// The next step; `otherwise` is that for an error which kubectl itself reports.
+    pub(crate) fn next_step(&self, otherwise: &'static str) -> &'static str {
+        match self {
+            Self::NotStarted(_) => "install kubectl, and put it on the PATH",
+            Self::TimedOut { .. } => "check the connection to the cluster",
+            Self::Failed { .. } => otherwise,
+        }
+    }
+}
+
+impl From<KubectlError> for CliError {
+    fn from(error: KubectlError) -> Self {
+        let next = error.next_step("correct the cause, and run the command again");
+        failure(error, next)
+    }
 }
 
 /// Polls until `obstacle` finds none.
@@ -122,10 +236,28 @@ pub(crate) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
+/// Whether a word can name a service. Names become words and selectors of `kubectl`.
+pub(crate) fn is_service_name(text: &str) -> bool {
+    let is_allowed = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-';
+    text.starts_with(|it: char| it.is_ascii_lowercase()) && text.chars().all(is_allowed)
+}
+
 /// Something in the cluster is not as a command needs it.
 pub(crate) fn failure(why: impl Display, next: impl Display) -> CliError {
     CliError::Cluster {
         why: why.to_string(),
         next: next.to_string(),
     }
+}
+
+/// A login may ask questions on a terminal. Any other input is the command's own.
+fn terminal() -> Stdio {
+    if io::stdin().is_terminal() {
+        return Stdio::inherit();
+    }
+    Stdio::null()
+}
+
+fn verb(words: &[&str]) -> String {
+    words.first().copied().unwrap_or_default().to_owned()
 }

@@ -10,12 +10,10 @@
     )
 )]
 
-#[cfg(target_os = "linux")]
 mod activity;
 mod arguments;
 #[cfg(target_os = "linux")]
 mod audit;
-#[cfg(target_os = "linux")]
 mod backup;
 #[cfg(target_os = "linux")]
 mod bench;
@@ -35,9 +33,7 @@ mod files;
 mod http_client;
 mod identity;
 mod instant;
-#[cfg(target_os = "linux")]
 mod keygen;
-#[cfg(target_os = "linux")]
 mod kubectl;
 mod membership;
 #[cfg(target_os = "linux")]
@@ -46,7 +42,6 @@ mod output;
 mod pace;
 mod pasted;
 mod policy;
-#[cfg(target_os = "linux")]
 mod prompt;
 mod proxy;
 #[cfg(target_os = "linux")]
@@ -56,15 +51,13 @@ mod removal;
 mod request;
 #[cfg(target_os = "linux")]
 mod run;
+mod signals;
 mod spool;
-#[cfg(target_os = "linux")]
 mod status;
-#[cfg(target_os = "linux")]
 mod target;
 #[cfg(not(target_os = "linux"))]
 mod unsupported;
 mod verify;
-#[cfg(target_os = "linux")]
 mod void;
 
 use std::process::ExitCode;
@@ -99,7 +92,6 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Verify(arguments) => verify::execute(&arguments),
         Command::Evidence(arguments) => evidence::execute(&arguments),
         Command::Policy(arguments) => block_on(policy::execute(arguments)),
-        #[cfg(target_os = "linux")]
         Command::Status(arguments) => block_on(status::execute(arguments)),
         #[cfg(target_os = "linux")]
         Command::Doctor(arguments) => block_on(doctor::execute(arguments)),
@@ -107,17 +99,13 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Audit(arguments) => block_on(audit::execute(&arguments)),
         #[cfg(target_os = "linux")]
         Command::Bench(arguments) => block_on(bench::execute(arguments)),
-        #[cfg(target_os = "linux")]
         Command::Keygen(arguments) => keygen::execute(&arguments),
         #[cfg(target_os = "linux")]
         Command::Migrate(arguments) => migrate::execute(&arguments),
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
-        #[cfg(target_os = "linux")]
         Command::Void(arguments) => block_on(void::execute(arguments)),
-        #[cfg(target_os = "linux")]
         Command::Backup(arguments) => block_on(backup::backup(arguments)),
-        #[cfg(target_os = "linux")]
         Command::Restore(arguments) => block_on(backup::restore(arguments)),
         Command::Completions(arguments) => {
             let mut script = Vec::new();
@@ -145,6 +133,7 @@ fn block_on(
         .build()
         .map_err(|source| CliError::Runtime { source })?;
     let result = runtime.block_on(future);
+    runtime.block_on(kubectl::end_all());
     // Threads that still wait for standard input must not hold the exit back.
     runtime.shutdown_background();
     result

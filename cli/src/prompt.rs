@@ -23,8 +23,11 @@ pub(crate) fn confirm(question: &str, patience: Option<Duration>) -> Option<bool
     Some(matches!(line.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
-/// A background job that reads its terminal is stopped.
+/// A background job that reads its terminal is stopped. Only Linux tells.
 fn is_in_foreground() -> bool {
+    if cfg!(not(target_os = "linux")) {
+        return true;
+    }
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let after_name = stat.rsplit(')').next().unwrap_or_default();
     let fields: Vec<&str> = after_name.split_whitespace().collect();

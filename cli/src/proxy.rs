@@ -85,7 +85,7 @@ pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliEr
     let (listener, address) = listen(arguments.listen)?;
     let relay = Arc::new(Relay::new(client, address.port(), quota));
     let (open, mut tasks) = (GracefulShutdown::new(), JoinSet::new());
-    let stop = signals::stop_requested().map_err(|source| CliError::Runtime { source })?;
+    let stop = signals::stop_requested()?;
     let mut stop = std::pin::pin!(stop);
     output::print(format_args!("listening on http://{address}"));
     loop {

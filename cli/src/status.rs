@@ -11,8 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_sidecar::admin::EXCERPTS_FILE;
-use byzantine_sidecar::status::Status;
+use byzantine_status::{EXCERPTS_FILE, Status};
 use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
@@ -21,10 +20,13 @@ use crate::activity::has_no_sidecar;
 use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
+use crate::kubectl::Kubectl;
 use crate::output::{self, OutputFormat};
+use crate::signals;
 use convictions::Conviction;
 use verdict::Verdict;
 
+#[cfg(target_os = "linux")]
 pub(crate) use configuration::approvals;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -45,6 +47,7 @@ Examples:
   byz status --watch --data .byzantine/wallet
   byz status --admin http://127.0.0.1:15082 --output json
   byz status -n shop wallet")]
+#[command(mut_args(|it| Kubectl::needing_name(it, ["data", "admin"])))]
 pub(crate) struct StatusArguments {
     #[command(flatten)]
     target: kubernetes::Target,
@@ -87,6 +90,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
 }
 
 async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCode, CliError> {
+    signals::exit_with_kubectl()?;
     loop {
         let survey = arguments.target.survey(name).await?;
         let (places, statuses) = (&survey.places, &survey.statuses);

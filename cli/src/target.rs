@@ -2,9 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+#[cfg(target_os = "linux")]
 use byzantine_sidecar::{Config, SidecarError};
 use clap::Args;
 
+#[cfg(target_os = "linux")]
 use crate::error::CliError;
 
 /// Which replicas a command is for.
@@ -23,6 +25,7 @@ pub(crate) struct TargetArguments {
 
 impl TargetArguments {
     /// The configuration of the sidecar, if one is named.
+    #[cfg(target_os = "linux")]
     pub(crate) fn sidecar(&self) -> Result<Option<Config>, CliError> {
         let load = |file| Config::load_for(file, self.replica).map_err(SidecarError::from);
         Ok(self.config.as_deref().map(load).transpose()?)

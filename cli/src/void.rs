@@ -6,10 +6,11 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use byzantine_recovery::Position;
-use byzantine_sidecar::status::{BlockingRequest, VoidStatus};
+use byzantine_status::{BlockingRequest, VoidStatus};
 use clap::Args;
 
 use crate::error::CliError;
+use crate::kubectl::Kubectl;
 use crate::{output, prompt};
 use replicas::{Replica, ReplicaArguments};
 
@@ -30,6 +31,7 @@ Examples:
   byz void 1042.0
   byz void 1042.0 wallet -n shop
   byz void 1042.0 --config sidecar.yaml")]
+#[command(mut_args(|it| Kubectl::needing_name(it, ["data", "config"])))]
 pub(crate) struct VoidArguments {
     /// The request, as `byz status` names it
     #[arg(value_name = "SEQUENCE.INDEX")]

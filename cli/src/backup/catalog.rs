@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -13,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::failure;
 use crate::error::CliError;
-use crate::output;
+use crate::{files, output};
 
 pub(super) const FORMAT: &str = "byzantine-backup/1";
 
@@ -105,9 +104,12 @@ pub(super) struct Checksum {
 pub(super) struct Folder(PathBuf);
 
 impl Folder {
-    /// Creates one that only its owner can read.
+    /// Creates one that only its owner can read. On Windows it has the rights of its parent.
     pub(super) fn create(path: &Path) -> Result<Self, CliError> {
-        match fs::DirBuilder::new().mode(0o700).create(path) {
+        let builder = &mut fs::DirBuilder::new();
+        #[cfg(unix)]
+        std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
+        match builder.create(path) {
             Ok(()) => Ok(Self(path.to_owned())),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(failure(
                 format_args!("{} exists already", path.display()),
@@ -160,9 +162,8 @@ impl Folder {
     }
 
     pub(super) fn new_file(&self, name: &str) -> Result<File, CliError> {
-        let (path, mut options) = (self.path(name), File::options());
-        let file = options.write(true).create_new(true).mode(0o600).open(&path);
-        file.map_err(|source| unwritable(&path, source))
+        let path = self.path(name);
+        files::create_private(&path).map_err(|source| unwritable(&path, source))
     }
 
     pub(super) fn write(&self, name: &str, text: &str) -> Result<Checksum, CliError> {
@@ -177,6 +178,10 @@ impl Folder {
     /// Makes it a backup.
     pub(super) fn complete(&self, catalog: &Catalog) -> Result<(), CliError> {
         self.write(CATALOG, &format!("{:#}\n", serde_json::json!(catalog)))?;
+        // Windows cannot open a directory as a file.
+        if cfg!(windows) {
+            return Ok(());
+        }
         let synced = File::open(&self.0).and_then(|it| it.sync_all());
         synced.map_err(|source| unwritable(&self.0, source))
     }

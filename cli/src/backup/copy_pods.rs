@@ -10,16 +10,13 @@ use tokio::task::JoinSet;
 use super::catalog::{Checksum, Folder, Replica, Role, Volume, unwritable};
 use super::failure;
 use crate::error::CliError;
-use crate::kubectl::{Kubectl, finish, items, name_of, wait_for};
+use crate::kubectl::{CONTAINER_PROGRAM, Kubectl, items, name_of, wait_for};
 use crate::output;
 
 /// Marks these pods, with the service's name.
 pub(super) const COPY_LABEL: &str = "byzantine.dev/copy";
 
 const MOUNT: &str = "/volume";
-
-/// The container's own program, wherever its image has it.
-const PROGRAM: &str = "/proc/1/exe";
 
 const CHUNK_BYTES: usize = 1 << 16;
 
@@ -209,7 +206,7 @@ impl Stream {
         };
         let copied = copied.await;
         copied.map_err(|source| unwritable(&self.folder.path(&self.file), source))?;
-        let (said, sha256) = (finish(child, &words).await?, hex::encode(hasher.finalize()));
+        let (said, sha256) = (child.finish().await?, hex::encode(hasher.finalize()));
         if !String::from_utf8_lossy(&said.stderr).contains(&format!("sha256 {sha256}")) {
             let why = format!("the stream from pod {} was cut short", self.pod);
             return Err(failure(
@@ -239,12 +236,19 @@ impl Stream {
             self.advance(&mut bytes, count);
         }
         drop(sink);
-        finish(child, &words).await.map(|_| checksum)
+        child.finish().await?;
+        Ok(checksum)
     }
 
     fn words<'a>(&'a self, flags: &[&'a str], arguments: &[&'a str]) -> Vec<&'a str> {
         let place = ["exec", &self.pod, "--container", self.role.name()];
-        [&place, flags, &["--", PROGRAM, "volume"], arguments].concat()
+        [
+            &place,
+            flags,
+            &["--", CONTAINER_PROGRAM, "volume"],
+            arguments,
+        ]
+        .concat()
     }
 
     fn advance(&self, bytes: &mut u64, count: usize) {

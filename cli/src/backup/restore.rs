@@ -27,6 +27,7 @@ nothing of the service. The original must never run again. Needs kubectl.
 
 Example:
   byz restore -n bank wallet-backup --accept-rollback")]
+#[command(mut_args(Kubectl::needing_namespace))]
 pub(crate) struct RestoreArguments {
     /// The directory that `byz backup` created
     directory: PathBuf,
@@ -43,7 +44,7 @@ pub(crate) struct RestoreArguments {
 pub(crate) async fn restore(arguments: RestoreArguments) -> Result<ExitCode, CliError> {
     let (folder, catalog) = Folder::open(&arguments.directory)?;
     let (kubectl, name) = (&arguments.kubectl, &catalog.name);
-    let resource = resource(&folder, &catalog, &kubectl.namespace)?;
+    let resource = resource(&folder, &catalog, kubectl.required_namespace())?;
     if catalog.continued && !arguments.accept_rollback {
         return Err(failure(
             format_args!(
@@ -81,7 +82,8 @@ pub(crate) async fn restore(arguments: RestoreArguments) -> Result<ExitCode, Cli
     restore.finish(&resource).await?;
     output::print(format_args!(
         "restored {name} in namespace {} as of {}",
-        kubectl.namespace, catalog.time
+        kubectl.required_namespace(),
+        catalog.time
     ));
     Ok(ExitCode::SUCCESS)
 }
@@ -117,8 +119,11 @@ fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value
 
 async fn check_empty(kubectl: &Kubectl, name: &str) -> Result<(), CliError> {
     // The user may lack the right to read namespaces.
-    if let Ok(Value::Null) = kubectl.get(&["namespace", &kubectl.namespace]).await {
-        let why = format!("namespace {} does not exist", kubectl.namespace);
+    if let Ok(Value::Null) = kubectl
+        .get(&["namespace", kubectl.required_namespace()])
+        .await
+    {
+        let why = format!("namespace {} does not exist", kubectl.required_namespace());
         return Err(failure(why, "create it with `kubectl create namespace`"));
     }
     let (secret, selector) = (
@@ -137,7 +142,7 @@ async fn check_empty(kubectl: &Kubectl, name: &str) -> Result<(), CliError> {
         Some(object) => Err(failure(
             format_args!(
                 "namespace {} is not empty: it has {}",
-                kubectl.namespace,
+                kubectl.required_namespace(),
                 reference(object)
             ),
             "choose another namespace, or delete the service with its claims and its Secret",
@@ -290,7 +295,7 @@ impl Restore<'_> {
     /// The volumes are complete, and only the last steps are missing.
     fn unfinished(&self, error: CliError) -> CliError {
         output::warn(error);
-        let (name, namespace) = (self.name, &self.kubectl.namespace);
+        let (name, namespace) = (self.name, self.kubectl.required_namespace());
         failure(
             format_args!("the volumes of {name} are restored, but it is not started"),
             format_args!(

@@ -12,7 +12,7 @@ use super::copy_pods::{CopyPods, Stream};
 use super::source::{Source, portable};
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
-use crate::kubectl::{Kubectl, items, name_of, wait_for};
+use crate::kubectl::{Kubectl, REPLICA_LABEL, is_service_name, items, name_of, wait_for};
 use crate::output;
 
 /// Begins the value of the annotation by which a backup stops a service.
@@ -31,6 +31,7 @@ The backup holds the private keys of all replicas. Whoever can read it can forge
 
 Example:
   byz backup -n bank wallet wallet-backup")]
+#[command(mut_args(Kubectl::needing_namespace))]
 pub(crate) struct BackupArguments {
     /// The name of the service
     #[arg(value_parser = service_name)]
@@ -44,12 +45,11 @@ pub(crate) struct BackupArguments {
     image: Option<String>,
 }
 
-/// Names become words and selectors of `kubectl`.
 pub(super) fn service_name(text: &str) -> Result<String, String> {
-    let is_allowed = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'-';
-    let is_valid = text.starts_with(char::is_alphabetic) && text.bytes().all(is_allowed);
     let rule = "a name starts with a letter, and has only a-z, 0-9 and -";
-    is_valid.then(|| text.to_owned()).ok_or(rule.to_owned())
+    is_service_name(text)
+        .then(|| text.to_owned())
+        .ok_or(rule.to_owned())
 }
 
 pub(crate) async fn backup(arguments: BackupArguments) -> Result<ExitCode, CliError> {
@@ -139,7 +139,7 @@ impl Backup<'_> {
         folder.complete(&Catalog {
             format: FORMAT.to_owned(),
             name: name.to_owned(),
-            namespace: kubectl.namespace.clone(),
+            namespace: kubectl.required_namespace().to_owned(),
             time,
             continued: running,
             stop_mark: source.stopped().filter(|_| !running).map(str::to_owned),
@@ -214,7 +214,7 @@ impl Backup<'_> {
             output::warn(error);
             let next = format!(
                 "run kubectl -n {} {}",
-                self.kubectl.namespace,
+                self.kubectl.required_namespace(),
                 words.join(" ")
             );
             failure(format_args!("{name} is still stopped"), next)
@@ -227,7 +227,7 @@ impl Backup<'_> {
 
 /// What shows that a replica may still write to its volumes.
 pub(super) async fn activity(kubectl: &Kubectl, name: &str) -> Result<Option<String>, CliError> {
-    let selector = format!("{SERVICE_LABEL}={name},byzantine.dev/replica");
+    let selector = format!("{SERVICE_LABEL}={name},{REPLICA_LABEL}");
     let found = kubectl.list("statefulsets,pods", &selector).await?;
     let has_ended = |it: &Value| {
         let phase = &it["status"]["phase"];

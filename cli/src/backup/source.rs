@@ -5,12 +5,10 @@ use serde_json::{Map, Value, json};
 use super::catalog::{Replica, Role, Volume};
 use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::error::CliError;
-use crate::kubectl::{Kubectl, items, name_of};
+use crate::kubectl::{Kubectl, REPLICA_LABEL, items, name_of};
 
 /// The operator's record on a ledger claim, from which it resumes the service.
 pub(super) const RECORD: &str = "byzantine.dev/record";
-
-const REPLICA_LABEL: &str = "byzantine.dev/replica";
 
 /// The fields of a pod's spec that decide its node, its user and its access to images.
 const POD_FIELDS: [&str; 9] = [
@@ -44,7 +42,10 @@ impl Source {
             kubectl.list("controllerrevisions", &selector),
         )?;
         if resource.is_null() {
-            let why = format!("namespace {} has no service {name}", kubectl.namespace);
+            let why = format!(
+                "namespace {} has no service {name}",
+                kubectl.required_namespace()
+            );
             return Err(failure(why, "list the services with kubectl get bzs -A"));
         }
         check_settled(&resource)?;

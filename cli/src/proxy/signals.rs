@@ -1,31 +1,18 @@
 //! Stop requests: the first starts a graceful shutdown, the second exits immediately.
 
-use std::io;
-
-/// The exit code that shells report for SIGINT.
-const INTERRUPTED: i32 = 130;
+use crate::error::CliError;
+use crate::kubectl;
+use crate::signals::{INTERRUPTED, StopRequests};
 
 /// Installs the handlers now, and returns a future that resolves at the first stop request.
-pub(super) fn stop_requested() -> io::Result<impl Future<Output = ()>> {
-    let (mut interrupt, mut terminate) = {
-        #[cfg(unix)]
-        {
-            use tokio::signal::unix::{SignalKind, signal};
-            let interrupt = signal(SignalKind::interrupt())?;
-            (interrupt, signal(SignalKind::terminate())?)
-        }
-        #[cfg(windows)]
-        {
-            use tokio::signal::windows::{ctrl_break, ctrl_c};
-            (ctrl_c()?, ctrl_break()?)
-        }
-    };
+pub(super) fn stop_requested() -> Result<impl Future<Output = ()>, CliError> {
+    let mut requests = StopRequests::catch()?;
     let (first, received) = tokio::sync::oneshot::channel();
     tokio::spawn(async move {
-        tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
+        requests.next().await;
         let _ = first.send(());
-        tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} }
-        std::process::exit(INTERRUPTED);
+        requests.next().await;
+        kubectl::exit(INTERRUPTED).await;
     });
     Ok(async {
         let _ = received.await;

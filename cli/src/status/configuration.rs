@@ -1,6 +1,6 @@
 //! What the replicas report about their configuration, its successor and the app's version.
 
-use byzantine_sidecar::status::{ConfigurationStatus, Status, SuccessorStatus, VersionPhase};
+use byzantine_status::{ConfigurationStatus, Status, SuccessorStatus, VersionPhase};
 
 /// The hexadecimal digits of a digest that are shown.
 const DIGEST_DIGITS: usize = 16;

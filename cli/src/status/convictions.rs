@@ -5,10 +5,10 @@ use std::path::Path;
 
 use byzantine_evidence::{Evidence, Trust};
 use byzantine_proof::MAX_MEMBERS;
-use byzantine_sidecar::status::{EvidenceStatus, Status};
+use byzantine_status::{EvidenceStatus, Status};
 use serde::Serialize;
 
-use crate::{configurations, membership, output};
+use crate::output;
 
 /// Evidence against a current member, as one or more replicas report it.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -25,12 +25,23 @@ pub(super) struct Conviction {
 /// The convictions in the replicas' reports; `directory` is that of `byz run`, if there is one.
 pub(super) fn of(statuses: &[Option<Status>], directory: Option<&Path>) -> Vec<Conviction> {
     let any = statuses.iter().flatten().any(|it| !it.evidence.is_empty());
-    let trust = directory.filter(|_| any).and_then(|directory| {
-        let first = membership::read(directory).ok()?;
-        let chain = configurations::longest(directory, statuses.len(), &first, &mut Vec::new());
-        Some(Trust::new(chain.current().membership().clone()))
-    });
+    let trust = directory
+        .filter(|_| any)
+        .and_then(|it| trust(it, statuses.len()));
     gather(statuses, trust.as_ref())
+}
+
+#[cfg(target_os = "linux")]
+fn trust(directory: &Path, replicas: usize) -> Option<Trust> {
+    let first = crate::membership::read(directory).ok()?;
+    let chain = crate::configurations::longest(directory, replicas, &first, &mut Vec::new());
+    Some(Trust::new(chain.current().membership().clone()))
+}
+
+/// Only the sidecar's code reads its files.
+#[cfg(not(target_os = "linux"))]
+fn trust(_: &Path, _: usize) -> Option<Trust> {
+    None
 }
 
 fn gather(statuses: &[Option<Status>], trust: Option<&Trust>) -> Vec<Conviction> {

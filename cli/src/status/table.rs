@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
 
-use byzantine_sidecar::status::{Divergence, Observation, ObservationKind, Status};
+use byzantine_status::{Divergence, Observation, ObservationKind, Status};
 use comfy_table::{Table, presets::UTF8_HORIZONTAL_ONLY};
 
 use super::verdict::{self, Verdict};
@@ -363,7 +363,7 @@ fn divergence(by: u8, one: &Divergence) -> String {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_sidecar::status::Differs;
+    use byzantine_status::Differs;
 
     use super::*;
 

@@ -5,7 +5,7 @@
 use std::process::ExitCode;
 
 use byzantine_resource::app_detail;
-use byzantine_sidecar::status::Status;
+use byzantine_status::Status;
 use serde::Serialize;
 
 const ABSTAINS: &str = "this replica lost its votes and abstains";
@@ -173,7 +173,7 @@ fn unheard(members: &[&Status]) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_sidecar::status::PeerStatus;
+    use byzantine_status::PeerStatus;
 
     use super::*;
 

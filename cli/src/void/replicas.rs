@@ -1,11 +1,10 @@
 //! The replicas for which `byz void` speaks: one sidecar, those of `byz run`, or a service's pods.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_recovery::Position;
-use byzantine_sidecar::status::VoidStatus;
-use byzantine_sidecar::storage::void_approval::VoidApproval;
+use byzantine_status::VoidStatus;
 use clap::Args;
 
 use super::refusal;
@@ -13,7 +12,8 @@ use crate::activity::has_no_sidecar;
 use crate::data::{self, ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
-use crate::status::kubernetes::{Target, resource_name};
+use crate::kubectl::{Kubectl, REQUEST_TIMEOUT};
+use crate::status::kubernetes::{pods, resource_name};
 use crate::target::TargetArguments;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,12 +30,8 @@ pub(super) struct ReplicaArguments {
     /// A ByzantineService on Kubernetes, to reach through kubectl
     #[arg(value_parser = resource_name, conflicts_with_all = ["data", "config"])]
     name: Option<String>,
-    /// The namespace of NAME [default: that of the kubectl context]
-    #[arg(short, long, requires = "name", conflicts_with_all = ["data", "config"])]
-    namespace: Option<String>,
-    /// The kubectl context to use [default: the current one]
-    #[arg(long, requires = "name", conflicts_with_all = ["data", "config"])]
-    context: Option<String>,
+    #[command(flatten)]
+    kubectl: Kubectl,
     #[command(flatten)]
     local: TargetArguments,
 }
@@ -48,7 +44,7 @@ pub(super) enum Replica {
         data: PathBuf,
     },
     Pod {
-        cluster: Target,
+        cluster: Kubectl,
         number: usize,
         pod: String,
     },
@@ -57,10 +53,9 @@ pub(super) enum Replica {
 impl ReplicaArguments {
     pub(super) async fn find(&self) -> Result<Vec<Replica>, CliError> {
         if let Some(name) = &self.name {
-            let cluster = Target::within(self.namespace.clone(), self.context.clone());
-            let pods = cluster.pods(name).await?.into_iter().enumerate();
+            let pods = pods(&self.kubectl, name).await?.into_iter().enumerate();
             let replica = |(number, pod): (usize, Option<String>)| {
-                let (cluster, pod) = (cluster.clone(), pod?);
+                let (cluster, pod) = (self.kubectl.clone(), pod?);
                 Some(Replica::Pod {
                     cluster,
                     number,
@@ -69,6 +64,10 @@ impl ReplicaArguments {
             };
             return Ok(pods.filter_map(replica).collect());
         }
+        if cfg!(not(target_os = "linux")) {
+            return Err(CliError::NeedsLinux);
+        }
+        #[cfg(target_os = "linux")]
         if let Some(config) = self.local.sidecar()? {
             let (admin, data) = (data::admin_of(&config), config.data);
             return Ok(vec![Replica::Local { admin, data }]);
@@ -87,7 +86,7 @@ impl Replica {
     pub(super) async fn approve(&self, request: Position) -> Result<(), CliError> {
         let failed = |why, next| refusal(format!("cannot record the approval in {why}"), next);
         match self {
-            Self::Local { data, .. } => VoidApproval::of(data).give(request).map_err(|error| {
+            Self::Local { data, .. } => approve_in(data, request).map_err(|error| {
                 let next = "run this as the sidecar's user, and check its disk";
                 failed(format!("{}: {error}", data.display()), next)
             }),
@@ -98,7 +97,8 @@ impl Replica {
             } => {
                 let (request, replica) = (request.to_string(), format!("--replica={number}"));
                 let words = ["void", &request, POD_CONFIG, &replica];
-                cluster.run_sidecar(pod, &words).await.map_err(|why| {
+                let ran = cluster.run_sidecar(pod, &words, REQUEST_TIMEOUT).await;
+                ran.map(drop).map_err(|why| {
                     let next = "check that you may create pods/exec, and run this again";
                     failed(format!("pod/{pod}: {why}"), next)
                 })
@@ -119,11 +119,22 @@ impl Replica {
                 status.ok_or_else(|| url.to_string())
             }
             Self::Pod { cluster, pod, .. } => {
-                let status = cluster.forwarded(&pod, PAGE).await;
+                let status = cluster.admin_page(&pod, PAGE).await;
                 status.map_err(|why| format!("pod/{pod}: {why}"))
             }
         }
     }
+}
+
+#[cfg(target_os = "linux")]
+fn approve_in(data: &Path, request: Position) -> Result<(), String> {
+    let approval = byzantine_sidecar::storage::void_approval::VoidApproval::of(data);
+    approval.give(request).map_err(|error| error.to_string())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn approve_in(_: &Path, _: Position) -> Result<(), String> {
+    Err(CliError::NeedsLinux.to_string())
 }
 
 /// Asks all at the same time. It fails if none responds.

@@ -1,0 +1,89 @@
+//! Requests to stop, on any platform.
+
+use std::io;
+
+#[cfg(unix)]
+use tokio::signal::unix::{Signal, SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
+
+use crate::error::CliError;
+use crate::kubectl;
+
+/// The exit codes that shells report for SIGINT and SIGTERM.
+pub(crate) const INTERRUPTED: i32 = 130;
+const TERMINATED: i32 = 143;
+
+/// Ctrl-C and a request to terminate. Once caught, they no longer end the process.
+pub(crate) struct StopRequests(
+    #[cfg(unix)] (Signal, Signal),
+    #[cfg(windows)] (CtrlC, CtrlBreak),
+);
+
+/// Those, and the end of the terminal: they end the work of a command that then has to clean up
+/// the cluster.
+pub(crate) struct Interruptions {
+    requests: StopRequests,
+    #[cfg(unix)]
+    hangup: Signal,
+    #[cfg(windows)]
+    hangup: CtrlClose,
+}
+
+impl StopRequests {
+    pub(crate) fn catch() -> Result<Self, CliError> {
+        #[cfg(unix)]
+        let (first, second) = (
+            signal(SignalKind::interrupt()),
+            signal(SignalKind::terminate()),
+        );
+        #[cfg(windows)]
+        let (first, second) = (ctrl_c(), ctrl_break());
+        Ok(Self((caught(first)?, caught(second)?)))
+    }
+
+    /// Waits for the next one, and returns its exit code.
+    pub(crate) async fn next(&mut self) -> i32 {
+        let (interrupt, terminate) = &mut self.0;
+        tokio::select! {
+            _ = interrupt.recv() => INTERRUPTED,
+            _ = terminate.recv() => TERMINATED,
+        }
+    }
+}
+
+impl Interruptions {
+    pub(crate) fn catch() -> Result<Self, CliError> {
+        Ok(Self {
+            requests: StopRequests::catch()?,
+            #[cfg(unix)]
+            hangup: caught(signal(SignalKind::hangup()))?,
+            #[cfg(windows)]
+            hangup: caught(ctrl_close())?,
+        })
+    }
+
+    pub(crate) async fn guard<T>(
+        &mut self,
+        work: impl Future<Output = Result<T, CliError>>,
+    ) -> Result<T, CliError> {
+        tokio::select! {
+            biased;
+            _ = self.requests.next() => {}
+            _ = self.hangup.recv() => {}
+            done = Box::pin(work) => return done,
+        }
+        Err(kubectl::failure("interrupted", "run the command again"))
+    }
+}
+
+/// Makes a stop request end every `kubectl` before it ends the process.
+pub(crate) fn exit_with_kubectl() -> Result<(), CliError> {
+    let mut requests = StopRequests::catch()?;
+    tokio::spawn(async move { kubectl::exit(requests.next().await).await });
+    Ok(())
+}
+
+fn caught<T>(signal: io::Result<T>) -> Result<T, CliError> {
+    signal.map_err(|source| CliError::Runtime { source })
+}
