@@ -1,19 +1,21 @@
 //! `byz call`: send, fail over, verify, print what was certified.
 
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use byzantine_proof::{ClientSignatureError, IdempotencyKey, Policy};
 use clap::Args;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
 use crate::client::{CallFailure, Client, ClientOptions, Key, SignError};
+use crate::cluster::{self, Cluster};
 use crate::error::CliError;
 use crate::explanation;
 use crate::http_client::{is_readable, parse_url, proxy_note};
-use crate::output;
+use crate::kubectl::{self, Kubectl, is_service_name};
 use crate::request::{RequestOptions, body};
 use crate::spool::{Body, MEMORY_BYTES};
+use crate::{output, signals};
 use curl::CurlOptions;
 use report::ReportOptions;
 
@@ -27,6 +29,9 @@ The request goes to the first URL. If that gateway is down or slow, or its respo
 verify, the request goes to the next one with the same Idempotency-Key, so it runs at most once.
 Only a certified response is printed.
 
+With NAME /path it goes to a service on Kubernetes: kubectl fetches the policy and forwards ports to
+the pods. That trusts the cluster with the policy, and stores no checkpoint, unless you add --policy.
+
 The options below follow curl; others, such as -L and -F, are rejected with an alternative. Unlike
 in curl, --output selects the format and only -o the file. A body that is valid JSON is sent as
 application/json, and any other single -d as application/octet-stream; use --data for a form.
@@ -35,13 +40,15 @@ Examples:
   byz call http://127.0.0.1:15080/balances --policy policy
   byz call -X POST http://127.0.0.1:15080/transfers http://127.0.0.1:15090 \\
       --json '{\"amount\":5}' --policy policy --key order-17
+  kubectl byz call wallet /accounts/alice -n default
   byz call -T large.whl http://127.0.0.1:15080/files/ --policy policy
   byz call -i -o response http://127.0.0.1:15080/ --policy policy
 
 Exit codes: 0 a verified response (with any status), 1 no response verified, 2 usage error,
 3 the gateways were unreachable or refused the request, 22 an error status with --fail.")]
 pub(crate) struct CallArguments {
-    /// An optional method, the URL, and fallback gateways (scheme, host and port are enough)
+    /// An optional method, the URL, and fallback gateways (scheme, host and port are enough); or in
+    /// place of the URLs, the NAME of a service on Kubernetes and a path
     #[arg(value_name = "[METHOD] URL", required = true)]
     words: Vec<String>,
     /// The request method [default: GET, POST with data, or PUT with -T]
@@ -57,6 +64,8 @@ pub(crate) struct CallArguments {
     options: RequestOptions,
     #[command(flatten)]
     client: ClientOptions,
+    #[command(flatten)]
+    kubectl: Kubectl,
     /// The time limit for the whole call, including retries
     #[arg(short, long, value_name = "SECONDS", value_parser = seconds)]
     max_time: Option<Duration>,
@@ -68,30 +77,49 @@ pub(crate) struct CallArguments {
 
 pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliError> {
     arguments.curl.check()?;
-    let (named, urls) = method_and_urls(&arguments.words)?;
-    let method = arguments.method(named)?;
-    let client = Client::new(&arguments.client, &urls)?.with_progress();
+    // As in curl, 0 means no limit.
+    let limit = arguments.max_time.filter(|limit| !limit.is_zero());
+    let limit = limit.unwrap_or(Duration::MAX);
+    let mut left = limit;
+    let (method, client, url, direct) =
+        if let Some((named, name, path)) = in_cluster(&arguments.words) {
+            let method = arguments.method(named.map(parse_method).transpose()?)?;
+            let started = Instant::now();
+            let (client, url) = connect(&arguments, name, path, limit).await?;
+            left = limit.saturating_sub(started.elapsed());
+            (method, client, url, Vec::new())
+        } else {
+            let (named, urls) = method_and_urls(&arguments.words)?;
+            cluster::check_unused(&arguments.kubectl)?;
+            let method = arguments.method(named)?;
+            (
+                method,
+                Client::new(&arguments.client, &urls)?,
+                urls[0].clone(),
+                urls,
+            )
+        };
+    let client = client.with_progress();
     arguments.report.check()?;
-    let mut request = request(&arguments, &urls[0], &client)?;
+    let mut request = request(&arguments, &url, &client)?;
     *request.method_mut() = method;
     let mut key = key(&arguments, request.headers())?;
     client
         .sign(&mut request, &mut key)
         .await
         .map_err(unsigned)?;
-    warn_of_readers(request.headers(), &urls);
-    // As in curl, 0 means no limit.
-    let limit = arguments.max_time.filter(|limit| !limit.is_zero());
-    let limit = limit.unwrap_or(Duration::MAX);
+    warn_of_readers(request.headers(), &direct);
     let call = async {
         client.check_size(request.body().len()).await?;
         client.call(&request, &mut key).await
     };
-    let response = match tokio::time::timeout(limit, call).await {
+    let response = match tokio::time::timeout(left, call).await {
         Ok(Ok(response)) => response,
         Ok(Err(failure)) => return Err(no_answer(&failure, &key.value, &client.epochs.current())),
-        Err(_) => return Err(timed_out(limit, &key.value, &urls[0])),
+        Err(_) => return Err(timed_out(limit, &key.value, &url)),
     };
+    // Printing ends the program at once if the reader has gone.
+    kubectl::end_all().await;
     let report = &arguments.report;
     let code = report.write(&response, &key.value, arguments.head)?;
     if report.is_text() && !arguments.client.quiet {
@@ -101,6 +129,32 @@ pub(crate) async fn execute(arguments: CallArguments) -> Result<ExitCode, CliErr
         output::note(summary + &sender.unwrap_or_default());
     }
     Ok(code)
+}
+
+/// A client of a service on Kubernetes, and the URL of `path` at its first gateway.
+async fn connect(
+    arguments: &CallArguments,
+    name: &str,
+    path: &str,
+    limit: Duration,
+) -> Result<(Client, Uri), CliError> {
+    signals::exit_with_kubectl()?;
+    let connected = Cluster::connect(&arguments.kubectl, name, &arguments.client);
+    let connected = tokio::time::timeout(limit, connected).await;
+    let (_, client) = connected.map_err(|_| CliError::Unreachable {
+        name: name.to_owned(),
+        why: format!(
+            "--max-time of {} exceeded",
+            humantime::format_duration(limit)
+        ),
+        next: "the request was not sent; check the connection to the cluster",
+    })??;
+    let host = client.first_gateway().host().unwrap_or_default();
+    let url = parse_url(&format!("http://{host}{path}")).map_err(|_| CliError::Usage {
+        problem: format!("`{path}` is not the path of a URL"),
+        next: "percent-encode spaces and control characters",
+    })?;
+    Ok((client, url))
 }
 
 impl CallArguments {
@@ -298,20 +352,31 @@ fn next_step(failure: &CallFailure, key: &IdempotencyKey, policy: &Policy) -> St
     }
 }
 
+/// The method, the service and the path, if the words are `[METHOD] NAME /path`.
+fn in_cluster(words: &[String]) -> Option<(Option<&str>, &str, &str)> {
+    let (method, name, path) = match words {
+        [name, path] => (None, name, path),
+        [method, name, path] => (Some(method.as_str()), name, path),
+        _ => return None,
+    };
+    (is_service_name(name) && path.starts_with('/')).then_some((method, name, path))
+}
+
+fn parse_method(text: &str) -> Result<Method, CliError> {
+    let letters = text.bytes().all(|byte| byte.is_ascii_alphabetic());
+    let method = Method::from_bytes(text.to_ascii_uppercase().as_bytes()).ok();
+    method.filter(|_| letters).ok_or_else(|| CliError::Method {
+        method: text.to_owned(),
+    })
+}
+
 /// The method, if the first word is one, and every URL in full.
 fn method_and_urls(words: &[String]) -> Result<(Option<Method>, Vec<Uri>), CliError> {
     let (method, urls) = match words.split_first() {
-        Some((first, rest)) if !first.contains("://") => (Some(first), rest),
+        Some((first, rest)) if !first.contains("://") => (Some(first.as_str()), rest),
         _ => (None, words),
     };
-    let method = method.map(|text| {
-        let letters = text.bytes().all(|byte| byte.is_ascii_alphabetic());
-        let method = Method::from_bytes(text.to_ascii_uppercase().as_bytes()).ok();
-        method.filter(|_| letters).ok_or_else(|| CliError::Method {
-            method: text.clone(),
-        })
-    });
-    let method = method.transpose()?;
+    let method = method.map(parse_method).transpose()?;
     let (first, others) = urls.split_first().ok_or(CliError::NoUrl)?;
     let first = parse_url(first)?;
     let mut all = vec![first.clone()];

@@ -15,6 +15,7 @@ mod proven;
 mod refusal;
 mod signing;
 mod size;
+mod standby;
 
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -56,8 +57,10 @@ const SHUNNED_MS: u64 = 60_000;
 
 /// What a client trusts and demands.
 #[derive(Debug, Clone, Args)]
+#[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(crate) struct ClientOptions {
-    /// The trusted policy, from `byz policy` or the data directory of `byz run`
+    /// The trusted policy, from `byz policy` or the data directory of `byz run` [default for NAME:
+    /// that in the service's ConfigMap]
     #[arg(long, env = "BYZANTINE_POLICY", value_name = "FILE")]
     policy: Option<PathBuf>,
     /// The file that stores the latest checkpoint, to detect forks [default: the policy's path with
@@ -96,6 +99,12 @@ pub(crate) struct ClientOptions {
         overrides_with = "quiet"
     )]
     pub(crate) quiet: bool,
+}
+
+impl ClientOptions {
+    pub(crate) fn names_policy(&self) -> bool {
+        self.policy.is_some()
+    }
 }
 
 /// A verified response with its proof.
@@ -137,7 +146,20 @@ struct Gateway {
 impl Client {
     /// `addresses` are those of the gateways, at least one.
     pub(crate) fn new(options: &ClientOptions, addresses: &[Uri]) -> Result<Self, CliError> {
-        let epochs = KnownEpochs::open(options.policy.as_deref(), options.epochs.as_deref())?;
+        Self::over(HttpClient::of(addresses.iter())?, options, addresses, None)
+    }
+
+    /// `fetched` stands in for a policy file. Nothing is stored then, unless `options` name files.
+    pub(crate) fn over(
+        http: HttpClient,
+        options: &ClientOptions,
+        addresses: &[Uri],
+        fetched: Option<Policy>,
+    ) -> Result<Self, CliError> {
+        let epochs = match fetched {
+            Some(policy) => KnownEpochs::of(policy, options.epochs.clone())?,
+            None => KnownEpochs::open(options.policy.as_deref(), options.epochs.as_deref())?,
+        };
         let file = options.policy.as_ref().filter(|path| path.is_file());
         let beside = file.map(|path| path.with_added_extension("checkpoint"));
         let gateway = |address: &Uri| Gateway {
@@ -156,12 +178,23 @@ impl Client {
             largest: Largest::open(options.checkpoint.clone().or(beside))?,
             epochs,
             options: options.clone(),
-            http: HttpClient::of(addresses.iter())?,
+            http,
             gateways: distinct(addresses).map(gateway).collect(),
             calls: AtomicUsize::new(0),
             quota: Quota::unlimited(),
             shows_progress: false,
         })
+    }
+
+    /// The address of the gateway that gets the first request.
+    pub(crate) fn first_gateway(&self) -> &Uri {
+        &self.gateways[0].address
+    }
+
+    /// How many connections one call at a time may leave open: one to each gateway, or at one
+    /// gateway those of an attempt and its standbys.
+    pub(crate) fn most_connections(&self) -> usize {
+        self.gateways.len().max(self.faults().max(1) + 1)
     }
 
     /// Limits the temporary space for responses.
@@ -197,7 +230,10 @@ impl Client {
             }
             let earlier = std::mem::take(&mut failures);
             for (place, gateway) in gateways.iter().enumerate() {
-                let failure = match self.attempt_under(gateway, request, key).await {
+                let failure = match self
+                    .attempt_with_standbys((&gateways, place), request, key)
+                    .await
+                {
                     Ok(answer) => {
                         self.blame(&failures, earlier.get(place..).unwrap_or_default());
                         return Ok(answer);

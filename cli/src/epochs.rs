@@ -34,10 +34,17 @@ impl KnownEpochs {
     /// Verifies the proofs in `file`, by default beside the policy. A file that exists must be
     /// valid: without it, the client would accept ended epochs again.
     pub(crate) fn open(policy: Option<&Path>, file: Option<&Path>) -> Result<Self, CliError> {
-        let mut epochs = Epochs::new(files::read_policy(policy)?);
         let beside = policy.filter(|path| path.is_file());
         let beside = beside.map(|path| path.with_added_extension("epochs"));
-        let path = file.map(Path::to_owned).or(beside);
+        Self::of(
+            files::read_policy(policy)?,
+            file.map(Path::to_owned).or(beside),
+        )
+    }
+
+    /// The same for a policy that is not in a file.
+    pub(crate) fn of(policy: Policy, path: Option<PathBuf>) -> Result<Self, CliError> {
+        let mut epochs = Epochs::new(policy);
         if let Some(path) = &path {
             load(&mut epochs, path)?;
         }
@@ -46,6 +53,10 @@ impl KnownEpochs {
             path,
             warning: Once::new(),
         })
+    }
+
+    pub(crate) fn path(&self) -> Option<&Path> {
+        self.path.as_deref()
     }
 
     /// What is known now.

@@ -91,11 +91,13 @@ pub(crate) enum CliError {
          fetched again", .path.display()
     )]
     Epochs { path: PathBuf, source: EpochError },
-    #[error("no URL\n  next: byz call [METHOD] http://127.0.0.1:15080/path")]
+    #[error(
+        "no URL\n  next: byz call [METHOD] http://127.0.0.1:15080/path, or on Kubernetes byz call [METHOD] NAME /path"
+    )]
     NoUrl,
     #[error(
         "`{method}` is neither a method nor a URL that starts with http:// or https://\n  next: \
-             byz call [METHOD] http://127.0.0.1:15080/path"
+             byz call [METHOD] http://127.0.0.1:15080/path, or on Kubernetes byz call [METHOD] NAME /path"
     )]
     Method { method: String },
     #[error(
@@ -308,6 +310,12 @@ pub(crate) enum CliError {
     NoStatus { attempts: String },
     #[error("cannot get the status through kubectl: {why}\n  next: {next}")]
     Kubectl { why: String, next: &'static str },
+    #[error("cannot reach {name} through kubectl: {why}\n  next: {next}")]
+    Unreachable {
+        name: String,
+        why: String,
+        next: &'static str,
+    },
     #[error(
         "cannot fetch the policy from {url}: {why}\n  next: check that this is the address of a gateway"
     )]
@@ -386,6 +394,7 @@ impl CliError {
             | Self::NoStatus { .. }
             | Self::NoVoidStatus { .. }
             | Self::Kubectl { .. }
+            | Self::Unreachable { .. }
             | Self::NoConfiguration { .. }
             | Self::Copied { .. }
             | Self::NoPolicy { .. }

@@ -1,8 +1,8 @@
 //! A small HTTP/1.1 client, over TLS where a URL says so. It reads documents whole, within limits of
 //! size and time; `transfer` streams the bodies of calls.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::{Request, Response, Uri};
@@ -10,20 +10,20 @@ use http_body_util::{BodyExt as _, Either, Full, Limited};
 use hyper::body::Incoming;
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioExecutor;
 use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::net::TcpStream;
-use tower::util::MapResponse;
 
 use crate::error::CliError;
+use connector::Connector;
+pub(crate) use connector::Tunnels;
 pub(crate) use proxy_variables::note as proxy_note;
 use transfer::Upload;
 pub(crate) use transfer::{Download, TransferError};
 
+mod connector;
 mod early_response;
 mod proxy_variables;
 mod transfer;
@@ -34,13 +34,34 @@ const MAX_BODY_BYTES: usize = 16 << 20;
 /// The most header fields of a response. Its head may be as long as hyper's buffer, 408 KiB.
 const MAX_FIELDS: usize = 1100;
 
-type Wrap = fn(TokioIo<TcpStream>) -> TokioIo<early_response::Stream>;
-type Connector = HttpsConnector<MapResponse<HttpConnector, Wrap>>;
+/// Many requests may notice the same dead machine, and need only one new pool.
+const SHORTEST_POOL_LIFETIME: Duration = Duration::from_millis(500);
+
 type Outgoing = Either<Full<Bytes>, Upload>;
 
 /// A client that keeps connections.
 #[derive(Debug, Clone)]
-pub(crate) struct HttpClient(Client<Connector, Outgoing>);
+pub(crate) struct HttpClient(Arc<Mutex<Pool>>);
+
+#[derive(Debug)]
+struct Pool {
+    client: Client<HttpsConnector<Connector>, Outgoing>,
+    connector: HttpsConnector<Connector>,
+    created: Instant,
+}
+
+impl Pool {
+    fn new(connector: HttpsConnector<Connector>) -> Self {
+        let mut builder = Client::builder(TokioExecutor::new());
+        Self {
+            client: builder
+                .http1_max_headers(MAX_FIELDS)
+                .build(connector.clone()),
+            connector,
+            created: Instant::now(),
+        }
+    }
+}
 
 /// Why no response came; whether the request arrived is then unknown.
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +85,15 @@ impl TransportError {
 impl HttpClient {
     /// A client for addresses of this machine, which have no certificates.
     pub(crate) fn new() -> Self {
-        Self::trusting(tls().with_root_certificates(RootCertStore::empty()))
+        Self::trusting(tls().with_root_certificates(RootCertStore::empty()), None)
+    }
+
+    /// A client whose connections all go through tunnels.
+    pub(crate) fn through(tunnels: Arc<dyn Tunnels>) -> Self {
+        Self::trusting(
+            tls().with_root_certificates(RootCertStore::empty()),
+            Some(tunnels),
+        )
     }
 
     /// A client for some URLs. For those over TLS it trusts the authorities that this machine does.
@@ -74,21 +103,32 @@ impl HttpClient {
         }
         let trusting = tls().with_native_roots();
         trusting
-            .map(Self::trusting)
+            .map(|tls| Self::trusting(tls, None))
             .map_err(|source| CliError::NoAuthorities { source })
     }
 
-    fn trusting(tls: ConfigBuilder<ClientConfig, WantsClientCert>) -> Self {
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        connector.enforce_http(false);
+    fn trusting(
+        tls: ConfigBuilder<ClientConfig, WantsClientCert>,
+        tunnels: Option<Arc<dyn Tunnels>>,
+    ) -> Self {
         let connector = HttpsConnectorBuilder::new()
             .with_tls_config(tls.with_no_client_auth())
             .https_or_http()
             .enable_http1()
-            .wrap_connector(MapResponse::new(connector, early_response::wrap as Wrap));
-        let mut builder = Client::builder(TokioExecutor::new());
-        Self(builder.http1_max_headers(MAX_FIELDS).build(connector))
+            .wrap_connector(Connector::new(tunnels));
+        Self(Arc::new(Mutex::new(Pool::new(connector))))
+    }
+
+    /// Later requests open new connections. Those in progress keep theirs.
+    pub(crate) fn forget_connections(&self) {
+        let mut pool = self.pool();
+        if pool.created.elapsed() > SHORTEST_POOL_LIFETIME {
+            *pool = Pool::new(pool.connector.clone());
+        }
+    }
+
+    fn pool(&self) -> MutexGuard<'_, Pool> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) async fn get(
@@ -148,7 +188,8 @@ impl HttpClient {
 
     async fn head(&self, request: Request<Outgoing>) -> Result<Response<Incoming>, TransportError> {
         let url = request.uri().clone();
-        self.0.request(request).await.map_err(|error| {
+        let response = self.pool().client.request(request);
+        response.await.map_err(|error| {
             if error.is_connect() {
                 TransportError(format!("{CANNOT_CONNECT}: {}", innermost(&error))).reaching(&url)
             } else {

@@ -16,6 +16,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
 use crate::error::CliError;
+pub(crate) use forward::Forward;
 pub(crate) use process::{Process, end_all, exit};
 
 /// The resource's type.

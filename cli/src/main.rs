@@ -20,6 +20,7 @@ mod bench;
 mod byte_size;
 mod call;
 mod client;
+mod cluster;
 #[cfg(target_os = "linux")]
 mod configurations;
 mod data;

@@ -45,14 +45,15 @@ pub(crate) fn print_certified(bytes: &[u8]) {
 
 /// Prints bytes to standard output as they are: our own, or those of who asked for that.
 pub(crate) fn print_bytes(bytes: &[u8]) {
-    let mut stdout = io::stdout().lock();
-    if stdout
-        .write_all(bytes)
-        .and_then(|()| stdout.flush())
-        .is_err()
-    {
+    if try_print_bytes(bytes).is_err() {
         std::process::exit(0);
     }
+}
+
+/// The same, for a command that has to clean up before it ends.
+pub(crate) fn try_print_bytes(bytes: &[u8]) -> io::Result<()> {
+    let mut stdout = io::stdout().lock();
+    stdout.write_all(bytes).and_then(|()| stdout.flush())
 }
 
 pub(crate) fn print_json(document: &impl Serialize) {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::OptionFuture;
 use http::Uri;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -18,8 +19,10 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::client::{Client, ClientOptions};
+use crate::cluster::{self, Cluster};
 use crate::error::CliError;
 use crate::http_client::{is_readable, parse_url};
+use crate::kubectl::{Kubectl, is_service_name};
 use crate::output;
 use crate::spool::Quota;
 use connection::{Connection, Interim, needs_interim};
@@ -60,11 +63,15 @@ The proxy tries the gateways in turn, with the same Idempotency-Key, until a res
 none does, it returns the error that the gateways agree on, such as 413, or a 502 with the reasons.
 Both have the header Byzantine-Verified: false.
 
-Example:
+With NAME it serves a service on Kubernetes: kubectl fetches the policy and forwards ports to the
+pods. That trusts the cluster with the policy, and stores no checkpoint, unless you add --policy.
+
+Examples:
+  kubectl byz proxy wallet -n default
   byz proxy --policy policy http://127.0.0.1:15080 http://127.0.0.1:15090 &
   curl http://127.0.0.1:15000/balances")]
 pub(crate) struct ProxyArguments {
-    /// The gateways: scheme, host and port
+    /// The gateways: scheme, host and port; or the NAME of a service on Kubernetes
     #[arg(value_name = "GATEWAY", required = true)]
     gateways: Vec<String>,
     /// The loopback address to listen on; port 0 picks a free port
@@ -75,31 +82,56 @@ pub(crate) struct ProxyArguments {
     max_spool_bytes: u64,
     #[command(flatten)]
     client: ClientOptions,
+    #[command(flatten)]
+    kubectl: Kubectl,
 }
 
 pub(crate) async fn execute(arguments: ProxyArguments) -> Result<ExitCode, CliError> {
-    let gateways: Result<Vec<_>, _> = arguments.gateways.iter().map(|it| gateway(it)).collect();
+    let mut stop = std::pin::pin!(signals::stop_requested()?);
+    let (cluster, client) = tokio::select! {
+        biased;
+        () = &mut stop => return Ok(ExitCode::SUCCESS),
+        connected = connect(&arguments) => connected?,
+    };
     let quota = Quota::new(arguments.max_spool_bytes);
-    let client = Client::new(&arguments.client, &gateways?)?.with_quota(quota.clone());
-    let connections = capacity::connections(arguments.gateways.len());
+    let client = client.with_quota(quota.clone());
+    let connections = capacity::connections(client.most_connections());
     let (listener, address) = listen(arguments.listen)?;
     let relay = Arc::new(Relay::new(client, address.port(), quota));
     let (open, mut tasks) = (GracefulShutdown::new(), JoinSet::new());
-    let stop = signals::stop_requested()?;
-    let mut stop = std::pin::pin!(stop);
-    output::print(format_args!("listening on http://{address}"));
-    loop {
+    let mut recreated =
+        std::pin::pin!(OptionFuture::from(cluster.as_ref().map(Cluster::recreated)));
+    if output::try_print_bytes(format!("listening on http://{address}\n").as_bytes()).is_err() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let result = loop {
         tokio::select! {
-            () = &mut stop => break,
+            () = &mut stop => break Ok(ExitCode::SUCCESS),
+            Some(error) = &mut recreated => break Err(error),
             Some(_) = tasks.join_next() => {}
             stream = accept(&listener), if tasks.len() < connections => {
                 tasks.spawn(serve(Arc::clone(&relay), stream, open.watcher()));
             }
         }
-    }
+    };
     drop(listener);
     let _ = tokio::time::timeout(IDLE_TIMEOUT, open.shutdown()).await;
-    Ok(ExitCode::SUCCESS)
+    result
+}
+
+async fn connect(arguments: &ProxyArguments) -> Result<(Option<Cluster>, Client), CliError> {
+    if let [name] = &arguments.gateways[..]
+        && is_service_name(name)
+    {
+        let (cluster, client) =
+            Cluster::connect(&arguments.kubectl, name, &arguments.client).await?;
+        cluster.open_all();
+        return Ok((Some(cluster), client));
+    }
+    let gateways: Result<Vec<_>, _> = arguments.gateways.iter().map(|it| gateway(it)).collect();
+    let gateways = gateways?;
+    cluster::check_unused(&arguments.kubectl)?;
+    Ok((None, Client::new(&arguments.client, &gateways)?))
 }
 
 async fn accept(listener: &TcpListener) -> TcpStream {

@@ -10,9 +10,9 @@ use super::Arguments;
 
 const REGENERATE: &str = "BYZANTINE_REWRITE=1 cargo test -p byz --bin byz reference";
 
-const PLATFORMS: &str = "`call`, `proxy`, `verify`, `policy` and `completions` do not depend on \
-    Linux; the other commands require it. `byz COMMAND --help` prints the same information as this \
-    page.";
+const PLATFORMS: &str = "`call`, `proxy`, `verify`, `evidence`, `policy`, `status`, `backup`, `restore`, \
+    `void NAME`, `keygen --client` and `completions` do not depend on Linux; the other commands \
+    require it. `byz COMMAND --help` prints the same information as this page.";
 
 #[test]
 fn the_reference_matches_the_command_line() {

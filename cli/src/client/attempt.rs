@@ -1,5 +1,6 @@
 //! One try at one gateway.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,9 +9,11 @@ use byzantine_proof::{
     Pending, Policy, READ_PROOF_HEADER, ReceivedResponse, VerifyError, encode_header, verify_head,
     verify_read_head,
 };
+use futures_util::future::OptionFuture;
 use http::{Request, Response, StatusCode};
 
 use super::refusal::{Refusal, is_refusal};
+use super::standby::Traffic;
 use super::{Certified, Client, Failure, Gateway, Hashed, Key, Proven};
 use crate::http_client::{Download, TransferError, document, header};
 use crate::instant::max_age;
@@ -31,6 +34,7 @@ impl Client {
         gateway: &Gateway,
         request: &Hashed<'_>,
         key: &Key,
+        traffic: &Traffic<'_>,
     ) -> Result<Certified, Failure> {
         let mut outgoing = addressed(request.request.clone(), gateway, key);
         let asked = self.ask_for_read(&mut outgoing, key);
@@ -38,7 +42,9 @@ impl Client {
             self.http
                 .transfer(outgoing.clone(), *self.options.timeout, self.shows_progress);
         let (head, mut download) = transfer.await?;
+        traffic.receiving.store(true, Relaxed);
         let start = Bytes::copy_from_slice(download.read_ahead(READ_AHEAD_BYTES).await?);
+        traffic.receiving.store(false, Relaxed);
         let incoming = Response::from_parts(head, start);
         let read = incoming.headers().get(READ_PROOF_HEADER).filter(|_| asked);
         let verify = |policy: &Policy, proof: Option<&str>| {
@@ -70,9 +76,12 @@ impl Client {
         })?;
         let codings = received(&incoming, &borrowed(incoming.headers())).codings();
         drop(incoming);
-        let body = self
-            .download(download, pending.certified().length, &codings)
-            .await?;
+        traffic.receiving.store(true, Relaxed);
+        let length = pending.certified().length;
+        let is_long = length > READ_AHEAD_BYTES as u64;
+        let _storing = OptionFuture::from(is_long.then(|| traffic.storing.lock())).await;
+        let body = self.download(download, length, &codings).await?;
+        traffic.receiving.store(false, Relaxed);
         let (verified, body) = spool::complete(pending, body, &codings, &self.quota)??;
         if let Proven::Logged(logged) = &verified {
             self.follow(gateway, logged).await?;

@@ -6,6 +6,7 @@ use byzantine_proof::{
     Checkpoint, Digest, Origin, SeenCheckpoint, SignedNote, Verified, VerifyError,
 };
 
+use super::failure::after_restore;
 use super::{Client, Failure, Gateway};
 
 /// Milliseconds between attempts while the only gateway does not know the larger tree. Its address
@@ -43,7 +44,7 @@ impl Client {
         let new = &note.checkpoint;
         if seen.size == new.size {
             let same = seen.root == new.root;
-            return same.then_some(()).ok_or_else(|| fork(seen, note));
+            return same.then_some(()).ok_or_else(|| self.fork(seen, note));
         }
         let (small, large) = (seen.size.min(new.size), seen.size.max(new.size));
         let target = format!("/.well-known/byzantine/consistency/{small}/{large}");
@@ -60,14 +61,14 @@ impl Client {
                 }
             }
             if denials > self.faults() {
-                return Err(fork(seen, note));
+                return Err(self.fork(seen, note));
             }
             if denials < gateways.len() {
                 let why = format!("too few gateways responded to {target}");
                 return Err(Failure::unanswered(why));
             }
             let pause = pauses.next().filter(|_| unknown);
-            let pause = pause.ok_or_else(|| fork(seen, note))?;
+            let pause = pause.ok_or_else(|| self.fork(seen, note))?;
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
     }
@@ -78,17 +79,19 @@ impl Client {
         let check = |path| epochs.check_continuity(new, SeenCheckpoint { checkpoint, path });
         path.as_deref().is_ok_and(|path| check(path).is_ok())
     }
-}
 
-/// The report holds the signed note: with the one that is kept, it is the evidence.
-fn fork(seen: &Checkpoint, note: &SignedNote) -> Failure {
-    let (seen, proof) = (seen.size, note.checkpoint.size);
-    let mut failure = Failure::from(VerifyError::Rollback { seen, proof });
-    let note = note.to_string();
-    failure.why = format!(
-        "{}\n  the earlier checkpoint is in the --checkpoint file, and the other is\n{}",
-        failure.why,
-        note.trim_end()
-    );
-    failure
+    /// The report holds the signed note: with the one that is kept, it is the evidence.
+    fn fork(&self, seen: &Checkpoint, note: &SignedNote) -> Failure {
+        let (seen, proof) = (seen.size, note.checkpoint.size);
+        let mut failure = Failure::from(VerifyError::Rollback { seen, proof });
+        let file = self.largest.path();
+        let place = file.map_or("memory", |_| "the --checkpoint file");
+        failure.why = format!(
+            "{}\n  {}\n  the earlier checkpoint is in {place}, and the other is\n{}",
+            failure.why,
+            after_restore(&[file]),
+            note.to_string().trim_end()
+        );
+        failure
+    }
 }

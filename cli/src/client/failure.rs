@@ -1,6 +1,7 @@
 //! Why an attempt, or a whole call, has no verified response.
 
 use std::fmt::{self, Display};
+use std::path::Path;
 use std::time::Duration;
 
 use byzantine_proof::{Origin, VerifyError};
@@ -50,6 +51,20 @@ impl Failure {
             ..Self::unanswered(why)
         }
     }
+}
+
+/// How to accept that a service has gone back in time, which these files contradict.
+pub(super) fn after_restore(files: &[Option<&Path>]) -> String {
+    let files: Vec<_> = files
+        .iter()
+        .flatten()
+        .map(|it| it.to_string_lossy())
+        .collect();
+    let delete = (!files.is_empty()).then(|| format!("delete {}, and ", files.join(" and ")));
+    format!(
+        "only if the operator confirms a restore from a backup: {}start byz again",
+        delete.unwrap_or_default()
+    )
 }
 
 impl From<VerifyError> for Failure {

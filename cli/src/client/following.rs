@@ -2,6 +2,7 @@
 
 use byzantine_proof::{Origin, Policy, VerifyError};
 
+use super::failure::after_restore;
 use super::{Client, Failure, Gateway};
 use crate::epochs::FollowError;
 
@@ -18,7 +19,7 @@ impl Client {
         let (followed, current) = (followed.await, self.epochs.current());
         match followed {
             Ok(()) if claimed != current.origin() && self.epochs.includes(claimed) => {
-                Err(ended(claimed, current.origin()))
+                Err(self.ended(claimed, current.origin()))
             }
             Ok(()) => Ok(current),
             Err(error @ FollowError::Unanswered { .. }) => Err(Failure::unanswered(error)),
@@ -30,11 +31,12 @@ impl Client {
             }
         }
     }
-}
 
-fn ended(claimed: &Origin, current: &Origin) -> Failure {
-    Failure::unverified(format_args!(
-        "E_EPOCH: the response is from {claimed}, which has ended; the service is at {current}, so \
-         this gateway lags or was removed"
-    ))
+    fn ended(&self, claimed: &Origin, current: &Origin) -> Failure {
+        Failure::unverified(format_args!(
+            "E_EPOCH: the response is from {claimed}, which has ended; the service is at {current}, so \
+             this gateway lags or was removed\n  {}",
+            after_restore(&[self.epochs.path(), self.largest.path()])
+        ))
+    }
 }

@@ -3,11 +3,13 @@
 use byzantine_proof::{IdempotencyKey, LeafKind, ProofError, SIGNED_LIFETIME_MS};
 use http::{HeaderValue, Method};
 
+use super::standby::Traffic;
 use super::{Certified, Client, Failure, Gateway, Hashed};
 
 const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
     altered copy of yours; check what it changed before you send yours with a new key";
 
+#[derive(Clone)]
 pub(crate) struct Key {
     pub(crate) value: IdempotencyKey,
     /// It was drawn for this call, so a certified 422 is not the caller's mistake.
@@ -62,14 +64,15 @@ impl Client {
         gateway: &Gateway,
         request: &Hashed<'_>,
         key: &mut Key,
+        traffic: &Traffic<'_>,
     ) -> Result<Certified, Failure> {
         // Nobody else can take the key of a signed request.
         let fresh = key.fresh && self.signer.is_none();
         let taken = |answer: &Certified| fresh && answer.verified.leaf().kind == LeafKind::Reused;
-        let mut answer = self.attempt(gateway, request, key).await?;
+        let mut answer = self.attempt(gateway, request, key, traffic).await?;
         if taken(&answer) && matches!(*request.request.method(), Method::GET | Method::HEAD) {
             *key = Key::fresh();
-            answer = self.attempt(gateway, request, key).await?;
+            answer = self.attempt(gateway, request, key, traffic).await?;
         }
         if taken(&answer) {
             return Err(Failure::unverified(TAKEN));

@@ -38,6 +38,10 @@ impl Largest {
         })
     }
 
+    pub(super) fn path(&self) -> Option<&Path> {
+        self.path.as_deref()
+    }
+
     /// Keeps `note` if the largest is still `compared`, which it extends. Else returns the largest.
     /// One that is not of the `same_log` counts as none: whoever changed the policy chose another.
     pub(super) fn advance(

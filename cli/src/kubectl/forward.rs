@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::time::timeout;
 
 use super::{Kubectl, KubectlError, Process, terminal};
@@ -22,7 +22,7 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(6);
 /// An open forward. Dropping it ends its `kubectl`.
 pub(crate) struct Forward {
     address: SocketAddr,
-    _process: Process,
+    process: Process,
 }
 
 impl Kubectl {
@@ -54,6 +54,12 @@ impl Forward {
         self.address
     }
 
+    /// Waits until its `kubectl` ends. A forward that lasts needs this, or its pipes would fill up.
+    pub(crate) async fn ended(mut self) {
+        let (stdout, stderr) = (self.process.stdout.take(), self.process.stderr.take());
+        tokio::join!(discard(stdout), discard(stderr));
+    }
+
     async fn open(mut process: Process) -> Result<Self, KubectlError> {
         let mut stdout = BufReader::new(process.stdout.take().expect("it is piped"));
         let mut line = String::new();
@@ -64,10 +70,13 @@ impl Forward {
         let address = address.ok_or_else(|| no_address(line.trim()))?;
         // kubectl prints a line for each connection, and ends if the pipe is closed.
         process.stdout = Some(stdout.into_inner());
-        Ok(Self {
-            address,
-            _process: process,
-        })
+        Ok(Self { address, process })
+    }
+}
+
+async fn discard(stream: Option<impl AsyncRead + Unpin>) {
+    if let Some(mut stream) = stream {
+        let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
     }
 }
 

@@ -3,6 +3,7 @@
 use std::io;
 use std::process::{ExitStatus, Output, Stdio};
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _};
@@ -16,6 +17,8 @@ const END_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Whether the program is ending. Each running process has a receiver.
 static ENDING: LazyLock<watch::Sender<bool>> = LazyLock::new(watch::Sender::default);
+
+static EXITING: AtomicBool = AtomicBool::new(false);
 
 pub(crate) struct Process {
     pub(crate) stdin: Option<ChildStdin>,
@@ -75,19 +78,25 @@ impl Process {
     }
 }
 
-/// Kills every `kubectl` that still runs, and lets no other start. If another task has begun to
-/// [`exit`], this never returns: what the command made of its killed processes is no result.
+/// Kills every `kubectl` that still runs, and lets no other start. Once another task has called
+/// [`exit`], this never returns: what a command makes of its killed processes is no result.
 pub(crate) async fn end_all() {
-    if ENDING.send_replace(true) {
+    kill_all().await;
+    if EXITING.load(SeqCst) {
         std::future::pending::<()>().await;
     }
-    let _ = tokio::time::timeout(END_TIMEOUT, ENDING.closed()).await;
 }
 
 /// Ends every `kubectl`, and then the program.
 pub(crate) async fn exit(code: i32) {
-    end_all().await;
+    EXITING.store(true, SeqCst);
+    kill_all().await;
     std::process::exit(code);
+}
+
+async fn kill_all() {
+    ENDING.send_replace(true);
+    let _ = tokio::time::timeout(END_TIMEOUT, ENDING.closed()).await;
 }
 
 async fn rest(stream: Option<impl AsyncRead + Unpin>) -> Vec<u8> {

@@ -10,8 +10,9 @@ pub(super) const REQUESTS: usize = 256;
 const RESERVED: usize = 32;
 
 /// Raises the limit of open files, and returns how many connections of clients it has room for.
-pub(super) fn connections(gateways: usize) -> usize {
-    let other = RESERVED + (gateways + 2) * REQUESTS;
+/// `outgoing` is how many connections to gateways one request may leave open.
+pub(super) fn connections(outgoing: usize) -> usize {
+    let other = RESERVED + (outgoing + 2) * REQUESTS;
     let files = rlimit::increase_nofile_limit((other + CONNECTIONS) as u64).unwrap_or(1024);
     let free = usize::try_from(files).map_or(CONNECTIONS, |files| files.saturating_sub(other));
     free.clamp(REQUESTS, CONNECTIONS)

@@ -1,6 +1,6 @@
 //! `byz call`, `verify` and `policy` follow epochs, whatever a gateway does.
 
-mod gateway;
+pub(crate) mod gateway;
 
 use std::fs;
 use std::process::Command;
@@ -119,8 +119,9 @@ fn a_lying_gateway_neither_moves_nor_stalls_the_client() {
     let scene = Scene::new();
     scene.rotate(1);
     let slow = scene.service.gateway(Behavior::Stalls);
-    let line = format!("call {slow} URL --timeout 2s");
-    scene.byz(&line, 0, "end of epoch 0: no response within 2s");
+    let line = format!("call {slow} --timeout 1s");
+    scene.byz(&line, 3, "end of epoch 0: no response within 1s");
+    scene.byz(&format!("call {slow} URL --timeout 2s"), 0, "epoch 1");
 }
 
 #[test]
@@ -131,6 +132,20 @@ fn a_live_response_of_an_ended_epoch_is_refused() {
     scene.byz("call URL", 0, "epoch 1");
     scene.byz(&format!("call {retired}"), 1, "which has ended");
     scene.byz(&format!("call {retired} URL"), 0, "epoch 1");
+}
+
+#[test]
+fn after_a_restore_to_an_earlier_epoch_the_error_names_the_files_to_delete() {
+    let scene = Scene::new();
+    let restored = scene.service.fork().gateway(Behavior::Correct);
+    scene.rotate(1);
+    scene.byz("call URL", 0, "epoch 1");
+    let line = format!("call {restored}");
+    scene.byz(&line, 1, "delete policy.epochs and policy.checkpoint");
+    for name in ["policy.epochs", "policy.checkpoint"] {
+        fs::remove_file(scene.directory.path().join(name)).unwrap();
+    }
+    scene.byz(&line, 0, "epoch 0");
 }
 
 #[test]

@@ -4,14 +4,22 @@
 mod backups;
 mod command_lines;
 mod curl_options;
+#[cfg(target_os = "linux")]
+mod dead_nodes;
 mod epochs;
 mod evidence;
 #[cfg(target_os = "linux")]
 mod guard;
 mod https;
+#[cfg(target_os = "linux")]
+mod kubernetes;
 mod large_bodies;
 mod proxy_variables;
+#[cfg(target_os = "linux")]
+mod running_proxy;
 mod saved_responses;
+#[cfg(target_os = "linux")]
+mod stand_in;
 mod verify_vectors;
 
 #[allow(dead_code, reason = "the proof crate's tests use the rest")]

@@ -25,6 +25,8 @@ pub(crate) enum Behavior {
     Stalls,
     /// Sends a reconfiguration proof without end.
     Floods,
+    /// Never responds, like a machine that has died.
+    Silent,
     /// Reports a pause to this many requests.
     Paused(usize),
 }
@@ -68,6 +70,7 @@ impl Service {
         let page = path.strip_prefix("/.well-known/byzantine/");
         let is_epoch = page.is_some_and(|it| it.starts_with("epoch/"));
         let response = match (page, how) {
+            (_, Behavior::Silent) => return io::copy(&mut reader, &mut io::sink()).map(drop),
             (_, Behavior::Stalls) if is_epoch => {
                 write!(stream, "HTTP/1.1 200 OK\r\n\r\nc2sp")?;
                 return io::copy(&mut reader, &mut io::sink()).map(drop);
@@ -104,15 +107,17 @@ impl Service {
     }
 
     /// The body names the epoch.
-    fn answer(&self, head: &'static str, path: &'static str) -> String {
+    fn answer(&self, head: &'static str, target: &'static str) -> String {
+        let (path, query) = target.split_once('?').unzip();
         let fields = || head.lines().filter_map(|line| line.split_once(": "));
         let key = fields().find(|it| it.0 == "idempotency-key").unwrap().1;
         let key = IdempotencyKey::parse(key).unwrap();
         let mut history = self.history();
         let body = format!("epoch {}", history.log.membership.epoch());
         let proof = history.answer(&Exchange {
-            method: "GET",
-            path,
+            method: head.split(' ').next().unwrap(),
+            path: path.unwrap_or(target),
+            query,
             key: key.as_str().to_owned().leak(),
             request_headers: fields().map(|(name, value)| (name, value.into())).collect(),
             request_body: Vec::new(),

@@ -146,7 +146,7 @@ fn one_body_leaves_space_for_others() {
 fn only_pip_gets_interim_responses() {
     let scene = Scene::new();
     let waits = |agent: &str| {
-        let gateways = scene.gateways([Behavior::Silent, Behavior::Correct]);
+        let gateways = scene.gateways([Behavior::Stalls, Behavior::Correct]);
         let proxy = Proxy::start(&scene, "--timeout 7s", &gateways);
         (
             proxy.open("GET /make/1", &format!("user-agent: {agent}\r\n")),
