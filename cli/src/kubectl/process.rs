@@ -61,7 +61,9 @@ impl Process {
     pub(crate) async fn finish(self) -> Result<Output, KubectlError> {
         drop(self.stdin);
         let (stdout, stderr) = tokio::join!(rest(self.stdout), rest(self.stderr));
-        let said = match self.ended.await {
+        let ended = self.ended.await;
+        wait_if_exiting().await;
+        let said = match ended {
             Ok(Ok(status)) if status.success() => {
                 return Ok(Output {
                     status,
@@ -78,13 +80,10 @@ impl Process {
     }
 }
 
-/// Kills every `kubectl` that still runs, and lets no other start. Once another task has called
-/// [`exit`], this never returns: what a command makes of its killed processes is no result.
+/// Kills every `kubectl` that still runs, and lets no other start.
 pub(crate) async fn end_all() {
     kill_all().await;
-    if EXITING.load(SeqCst) {
-        std::future::pending::<()>().await;
-    }
+    wait_if_exiting().await;
 }
 
 /// Ends every `kubectl`, and then the program.
@@ -92,6 +91,13 @@ pub(crate) async fn exit(code: i32) {
     EXITING.store(true, SeqCst);
     kill_all().await;
     std::process::exit(code);
+}
+
+/// Never returns once a task has called [`exit`]: a command must not report its killed processes.
+async fn wait_if_exiting() {
+    if EXITING.load(SeqCst) {
+        std::future::pending::<()>().await;
+    }
 }
 
 async fn kill_all() {

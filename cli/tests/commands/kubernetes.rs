@@ -138,10 +138,12 @@ fn a_signal_leaves_no_kubectl() {
     ] {
         let (cluster, _) = deployed();
         (0..4).for_each(|it| lead(&cluster, it, "hang"));
-        let mut child = cluster.byz(line).spawn().unwrap();
+        let mut child = cluster.byz(line).stdout(Stdio::piped()).spawn().unwrap();
         until("a forward", || !forwards(&cluster).is_empty());
         assert_eq!(stop(&mut child, signal), Some(code), "{line}");
         assert_eq!(cluster.running(""), [0; 0], "{line}");
+        let printed = std::io::read_to_string(child.stdout.take().unwrap());
+        assert_eq!(printed.unwrap(), "", "{line}");
     }
 }
 
