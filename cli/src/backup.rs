@@ -3,6 +3,7 @@
 mod catalog;
 mod copy_pods;
 mod original;
+mod preflight;
 mod restore;
 mod save;
 mod source;

@@ -46,6 +46,19 @@ impl<'a> CopyPods<'a> {
         self.image.is_some()
     }
 
+    /// Fails if another command has such pods.
+    pub(super) async fn check_unused(&self) -> Result<(), CliError> {
+        let selector = format!("{COPY_LABEL}={}", self.service);
+        let pods = self.kubectl.list("pods", &selector).await?;
+        let Some(pod) = pods.first() else {
+            return Ok(());
+        };
+        Err(failure(
+            format_args!("pod {} belongs to another backup or restore", name_of(pod)),
+            format_args!("wait for it; if it has died, run kubectl delete pods -l {selector}"),
+        ))
+    }
+
     /// Starts them. Where they decide the nodes of new volumes, they need the replicas' labels, by
     /// which the scheduler spreads them.
     pub(super) async fn start(
@@ -54,12 +67,7 @@ impl<'a> CopyPods<'a> {
         spread: bool,
     ) -> Result<(), CliError> {
         let (kubectl, selector) = (self.kubectl, &format!("{COPY_LABEL}={}", self.service));
-        if let Some(pod) = kubectl.list("pods", selector).await?.first() {
-            return Err(failure(
-                format_args!("pod {} belongs to another backup or restore", name_of(pod)),
-                format_args!("wait for it; if it has died, run kubectl delete pods -l {selector}"),
-            ));
-        }
+        self.check_unused().await?;
         let pods: Vec<_> = replicas.iter().map(|it| self.pod(it, spread)).collect();
         self.created = pods.iter().map(|it| name_of(it).to_owned()).collect();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": pods});

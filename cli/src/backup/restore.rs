@@ -136,18 +136,29 @@ async fn check_empty(kubectl: &Kubectl, name: &str) -> Result<(), CliError> {
         kubectl.get(&secret),
         kubectl.list("persistentvolumeclaims,pods,configmaps", &selector),
     )?;
-    let mut found = [&resource, &secret].into_iter().chain(&others);
-    match found.find(|it| !it.is_null()) {
-        None => Ok(()),
-        Some(object) => Err(failure(
-            format_args!(
-                "namespace {} is not empty: it has {}",
-                kubectl.required_namespace(),
-                reference(object)
-            ),
-            "choose another namespace, or delete the service with its claims and its Secret",
-        )),
+    let named = [&resource, &secret].into_iter().filter(|it| !it.is_null());
+    let mut left: Vec<_> = named.map(reference).collect();
+    let Some(first) = left.first().cloned().or(others.first().map(reference)) else {
+        return Ok(());
+    };
+    if !others.is_empty() {
+        left.push(format!("pvc,pods,configmaps -l {selector}"));
     }
+    let words = kubectl.words();
+    let options = shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default();
+    let delete = |what| format!("\n    kubectl delete {options} {what}");
+    let commands: Vec<_> = left.iter().map(delete).collect();
+    Err(failure(
+        format_args!(
+            "namespace {} is not empty: it has {first}",
+            kubectl.required_namespace()
+        ),
+        format_args!(
+            "choose another namespace, or delete what is left of {name}. The backup has its Secret, \
+             but claims may hold later data:{}",
+            commands.concat()
+        ),
+    ))
 }
 
 struct Restore<'a> {

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::catalog::{Catalog, FORMAT, Folder, POLICY_FILE, RESOURCE_FILE, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
+use super::preflight::has_ended;
 use super::source::{Source, portable};
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
@@ -25,7 +26,8 @@ const SAVED_MARK: &str = ", backed up at ";
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The service is unavailable while its volumes are copied. A service that already has the annotation
-byzantine.dev/stopped stays stopped. Needs kubectl.
+byzantine.dev/stopped stays stopped. Nothing is stopped while a replica's pod, node or volume would
+keep the copy from finishing. Needs kubectl.
 
 The backup holds the private keys of all replicas. Whoever can read it can forge proofs.
 
@@ -164,6 +166,12 @@ impl Backup<'_> {
                 "upgrade them, or name the sidecar image of this release with --image",
             ));
         }
+        self.pods.check_unused().await?;
+        let is_stopping = source.stopped().is_some();
+        source
+            .pods
+            .check(self.kubectl, &source.replicas, is_stopping)
+            .await?;
         Ok(source)
     }
 
@@ -229,10 +237,6 @@ impl Backup<'_> {
 pub(super) async fn activity(kubectl: &Kubectl, name: &str) -> Result<Option<String>, CliError> {
     let selector = format!("{SERVICE_LABEL}={name},{REPLICA_LABEL}");
     let found = kubectl.list("statefulsets,pods", &selector).await?;
-    let has_ended = |it: &Value| {
-        let phase = &it["status"]["phase"];
-        phase == "Succeeded" || phase == "Failed"
-    };
     let active = found.iter().find(|it| !has_ended(it));
     Ok(active.map(|it| format!("{} still exists; is the operator running?", name_of(it))))
 }

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::catalog::{Replica, Role, Volume};
+use super::preflight::Pods;
 use super::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::error::CliError;
 use crate::kubectl::{Kubectl, REPLICA_LABEL, items, name_of};
@@ -30,6 +31,7 @@ pub(super) struct Source {
     pub(super) replicas: Vec<Replica>,
     /// The others.
     pub(super) lost: Vec<u64>,
+    pub(super) pods: Pods,
 }
 
 impl Source {
@@ -48,6 +50,8 @@ impl Source {
             );
             return Err(failure(why, "list the services with kubectl get bzs -A"));
         }
+        let pods = Pods::read(kubectl, name).await?;
+        pods.check_claims(&claims)?;
         check_settled(&resource)?;
         let (mut replicas, mut lost) = (Vec::new(), Vec::new());
         for ordinal in 0..resource["status"]["replicas"].as_u64().unwrap_or_default() {
@@ -60,6 +64,7 @@ impl Source {
             resource,
             replicas,
             lost,
+            pods,
         };
         source.check_volumes().map(|()| source)
     }
@@ -72,9 +77,16 @@ impl Source {
     fn check_volumes(&self) -> Result<(), CliError> {
         let (found, quorum) = (self.replicas.len(), &self.resource["status"]["quorum"]);
         if Some(found as u64) < quorum.as_u64() {
+            let lost: Vec<_> = self.lost.iter().map(u64::to_string).collect();
             return Err(failure(
-                format_args!("only {found} ledger volumes exist, and a restore needs {quorum}"),
-                "bind the missing volumes again",
+                format_args!(
+                    "a backup needs {quorum} ledger volumes to be restorable, and only {found} are \
+                     bound: replicas {} have none",
+                    lost.join(", ")
+                ),
+                "if their volumes still exist, bind them again. Otherwise the quorum is lost for \
+                 good, and replacing replicas cannot bring it back: keep the remaining claims, \
+                 which hold the latest data, and see docs/operations/backup-and-recovery.md",
             ));
         }
         let mut ledgers = self.replicas.iter().map(|it| &it.volumes[0].claim);
@@ -108,6 +120,16 @@ fn check_settled(resource: &Value) -> Result<(), CliError> {
     } else {
         return Ok(());
     };
+    let mut conditions = items(&status["conditions"]);
+    if let Some(stall) = conditions.find(|it| it["type"] == "Stalled" && it["status"] == "True") {
+        let reason = stall["reason"].as_str().unwrap_or_default();
+        let next =
+            format!("waiting does not help; `byz status {name}` shows the cause and what to do");
+        return Err(failure(
+            format_args!("{name} {why}, and is stalled: {reason}"),
+            next,
+        ));
+    }
     let next = "wait until kubectl get bzs shows the phase Ready";
     Err(failure(format_args!("{name} {why}"), next))
 }

@@ -14,7 +14,7 @@ const ACCEPTED: &str = "cannot run kubectl";
 
 const LEDGER: &str = "replica-0-ledger.tar";
 
-fn backup() -> tempfile::TempDir {
+pub(crate) fn backup() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| {
         fs::write(directory.path().join(name), text).unwrap();

@@ -5,6 +5,7 @@ echo "$$ $*" >>runs
 verb='' object=''
 for word; do
     case $word in
+    --selector=byzantine.dev/copy=*) object=copies ;;
     -*) ;;
     *) if [ -z "$verb" ]; then verb=$word; elif [ -z "$object" ]; then object=${word#pod/}; fi ;;
     esac

@@ -1,6 +1,8 @@
 //! The commands of `byz`, run as processes.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[cfg(target_os = "linux")]
+mod backup_checks;
 mod backups;
 mod command_lines;
 mod curl_options;

@@ -1,0 +1,197 @@
+//! `byz backup` stops no service that it could not copy, and `byz restore` says what is in its way.
+
+use serde_json::{Value, json};
+
+use crate::stand_in::{Cluster, pod, resource};
+
+const BACKUP: &str = "backup wallet copy -n bank";
+
+/// The stand-in fails the first change, which a backup makes only after all its checks.
+const PASSED: &str = "unexpected annotate";
+
+/// The objects of a healthy service on local volumes.
+struct Objects {
+    resource: Value,
+    pods: Vec<Value>,
+    claims: Vec<Value>,
+    nodes: Vec<Value>,
+    tolerations: Value,
+    /// What `kubectl exec` does in the pod of replica 2.
+    exec: &'static str,
+}
+
+/// Nothing may depend on how claims are named.
+fn claim(ordinal: u64) -> String {
+    format!("volume-{ordinal}")
+}
+
+fn mounts(ordinal: u64) -> Value {
+    json!([{"name": "ledger", "persistentVolumeClaim": {"claimName": claim(ordinal)}}])
+}
+
+fn each(object: impl Fn(u64) -> Value) -> Vec<Value> {
+    (0..4).map(object).collect()
+}
+
+impl Objects {
+    fn new() -> Self {
+        Self {
+            resource: resource("first", 0),
+            pods: each(|ordinal| {
+                let mut pod = pod(ordinal);
+                pod["spec"]["volumes"] = mounts(ordinal);
+                pod
+            }),
+            claims: each(|ordinal| {
+                let metadata =
+                    json!({"name": claim(ordinal), "annotations": {"byzantine.dev/record": "{}"}});
+                json!({"metadata": metadata, "status": {"phase": "Bound"}})
+            }),
+            nodes: each(|ordinal| {
+                let metadata = json!({"name": format!("node-{ordinal}"), "labels": {"host": ordinal.to_string()}});
+                json!({"metadata": metadata, "status": {"conditions": [{"type": "Ready", "status": "True"}]}})
+            }),
+            tolerations: Value::Null,
+            exec: "",
+        }
+    }
+
+    fn cluster(&self) -> Cluster {
+        let revision = |ordinal: u64| {
+            let sidecar =
+                json!({"name": "sidecar", "image": "i", "volumeMounts": [{"name": "ledger"}]});
+            let spec = json!({"initContainers": [sidecar], "volumes": mounts(ordinal), "tolerations": self.tolerations});
+            json!({"metadata": pod(ordinal)["metadata"], "data": {"template": {"spec": spec}}})
+        };
+        let volume = |ordinal: u64| {
+            let host = json!({"key": "host", "operator": "In", "values": [ordinal.to_string()]});
+            let spec = json!({
+                "claimRef": {"namespace": "bank", "name": claim(ordinal)},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [host]}]}},
+            });
+            json!({"spec": spec, "status": {"phase": "Bound"}})
+        };
+        let cluster = Cluster::new();
+        cluster.set_resource(&self.resource);
+        cluster.set_list("pods", &self.pods);
+        cluster.set_list("persistentvolumeclaims", &self.claims);
+        cluster.set_list("nodes", &self.nodes);
+        cluster.set_list("controllerrevisions", &each(revision));
+        cluster.set_list("persistentvolumes", &each(volume));
+        cluster.write("get-secret", "{}");
+        cluster.write("exec-wallet-2-0", self.exec);
+        cluster
+    }
+
+    fn cordon(&mut self) {
+        let taint = json!({"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"});
+        self.nodes[2]["spec"]["taints"] = json!([taint]);
+    }
+}
+
+#[track_caller]
+fn check(words: &str, change: impl FnOnce(&mut Objects)) {
+    let mut objects = Objects::new();
+    change(&mut objects);
+    let cluster = objects.cluster();
+    cluster.check(BACKUP, 1, words);
+    assert_eq!(cluster.runs().contains("annotate"), words == PASSED);
+    assert!(!cluster.path("copy").exists());
+}
+
+#[test]
+fn a_pod_that_could_not_stop_or_return_is_refused() {
+    check("pod wallet-2-0 is terminating", |it| {
+        it.pods[2]["metadata"]["deletionTimestamp"] = json!("noon");
+    });
+    check("pod wallet-2-0 is not scheduled", |it| {
+        it.pods[2]["spec"]["nodeName"].take();
+    });
+    check("node node-2, which is not ready", |it| {
+        it.nodes[2]["status"]["conditions"][0]["status"] = json!("Unknown");
+    });
+    check("node node-2 of pod wallet-2-0 does not respond", |it| {
+        it.exec = "error: error dialing backend: no route to host";
+    });
+    check("the right to create pods/exec", |it| {
+        it.exec = "error: pods \"wallet-2-0\" is forbidden";
+    });
+}
+
+#[test]
+fn a_volume_that_would_be_lost_or_could_not_be_mounted_is_refused() {
+    check("claim volume-2 is being deleted", |it| {
+        it.claims[2]["metadata"]["deletionTimestamp"] = json!("noon");
+    });
+    check(
+        "node-2 has the taint node.kubernetes.io/unsch",
+        Objects::cordon,
+    );
+    check("claim volume-2: no node of the cluster", |it| {
+        it.nodes.remove(2);
+        it.pods.remove(2);
+    });
+}
+
+#[test]
+fn a_lost_quorum_is_named_and_the_survivors_are_kept() {
+    for words in ["replicas 0, 2 have none", "keep the remaining claims"] {
+        check(words, |it| drop((it.claims.remove(2), it.claims.remove(0))));
+    }
+    check("is stalled: KeyChanged", |it| {
+        let status = &mut it.resource["status"];
+        status["configuration"]["successor"] = json!({});
+        status["conditions"] =
+            json!([{"type": "Stalled", "status": "True", "reason": "KeyChanged"}]);
+    });
+}
+
+#[test]
+fn another_backup_is_noticed_before_the_stop() {
+    let cluster = Objects::new().cluster();
+    cluster.set_list("copies", &[pod(0)]);
+    cluster.check(BACKUP, 1, "belongs to another backup");
+    assert!(!cluster.runs().contains("annotate"));
+}
+
+#[test]
+fn what_does_not_hinder_a_backup_is_accepted() {
+    check(PASSED, |_| {});
+    check(PASSED, |it| it.exec = "error: container not found");
+    check(PASSED, |it| {
+        it.claims.remove(2);
+        it.pods[2]["spec"]["nodeName"].take();
+    });
+    check(PASSED, |it| {
+        it.cordon();
+        it.tolerations = json!([{"operator": "Exists"}]);
+    });
+    check(PASSED, |it| {
+        it.resource["metadata"]["annotations"] = json!({"byzantine.dev/stopped": "moving"});
+        it.pods[2]["metadata"]["deletionTimestamp"] = json!("noon");
+    });
+    let cluster = Objects::new().cluster();
+    cluster.write("get-nodes", "error: forbidden");
+    cluster.check(BACKUP, 1, PASSED);
+}
+
+#[test]
+fn a_restore_names_the_command_that_removes_what_is_left() {
+    let (backup, cluster) = (crate::backups::backup(), Cluster::new());
+    let line = format!(
+        "restore {} -n bank --accept-rollback",
+        backup.path().display()
+    );
+    cluster.write("get-byzantineservices.byzantine.dev", "");
+    cluster.write("get-namespace", "{}");
+    let secret = json!({"kind": "Secret", "metadata": {"name": "wallet-randomness"}});
+    cluster.write("get-secret", &secret.to_string());
+    cluster.check(
+        &line,
+        1,
+        "\n    kubectl delete -n bank secret/wallet-randomness\n",
+    );
+    cluster.set_list("persistentvolumeclaims,pods,configmaps", &[pod(0)]);
+    cluster.check(&line, 1, "configmaps -l byzantine.dev/service=wallet\n");
+    assert!(!cluster.runs().contains("delete"));
+}
