@@ -51,9 +51,15 @@ LABEL org.opencontainers.image.title="Byzantine sidecar for tests" \
 COPY --from=programs /byzantine-sidecar-test /byzantine-sidecar-test
 ENTRYPOINT ["/byzantine-sidecar-test"]
 
+# An empty /tmp, made without a shell.
+FROM scratch AS temporary
+WORKDIR /tmp
+
 FROM base AS byz
 LABEL org.opencontainers.image.title="byz" \
       org.opencontainers.image.description="CLI that calls a Byzantine service and verifies its responses"
+# For large bodies. Users mount their root certificates: those of the build host may be private ones.
+COPY --from=temporary --chmod=1777 / /
 COPY --from=programs /byz /byz
 ENTRYPOINT ["/byz"]
 
