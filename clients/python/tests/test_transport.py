@@ -323,3 +323,21 @@ async def test_of_two_continuations_at_once_only_one_is_accepted():
 
     stage.faults = dict.fromkeys(range(4), two_faced)
     assert sum(await asyncio.gather(is_accepted("/2"), is_accepted("/3"))) == 1
+
+
+@pytest.mark.parametrize("lost", [{0}, {0, 1, 2}])
+async def test_the_only_address_is_asked_again_while_it_leads_to_a_dead_machine(lost):
+    log, keys = Log(), []
+
+    async def balancer(request):
+        keys.append(request.headers["idempotency-key"])
+        if len(keys) - 1 in lost:
+            await anyio.sleep_forever()
+        return await log.serve(request)
+
+    transport = byzantine.AsyncTransport(SERVERS[:1], POLICY, wire=httpx.MockTransport(balancer))
+    client = httpx.AsyncClient(transport=transport, base_url=SERVERS[0], timeout=1)
+    started = anyio.current_time()
+    assert (await client.post("/pay", content=b"1")).content == CONTENT
+    assert anyio.current_time() - started == pytest.approx(len(lost))
+    assert keys == keys[:1] * (len(lost) + 1)

@@ -20,6 +20,9 @@ MAX_REFUSALS = 3
 # Seconds between two tries at one server; they double.
 FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
 
+# Further tries beside a silent one at the only address, which may be a load balancer.
+STANDBYS = 3
+
 
 class Unavailable(Exception):
     """A server cannot answer now. It is asked again until the deadline."""
@@ -40,12 +43,15 @@ class Race(Generic[T]):
         self.failures: dict[str, Exception] = {}
         self._ask = ask
         self._result: T | None = None
+        self._standby_delays: list[float] = []
         self._all_asked = anyio.Event()
         self._scope = anyio.CancelScope()
 
     async def run(self, servers: Sequence[str], patience: float, deadline: float) -> T | None:
         """The first result; without one, `failures` says why."""
         self._scope.deadline = deadline
+        if len(servers) == 1:
+            self._standby_delays = [patience * (number + 1) for number in range(STANDBYS)]
         with self._scope:
             async with anyio.create_task_group() as tasks:
                 for server in servers:
@@ -59,7 +65,7 @@ class Race(Generic[T]):
     async def _persist(self, server: str, failed: anyio.Event) -> None:
         self.failures[server] = Unavailable("no response in time")
         refusals, pause = 0, FIRST_PAUSE
-        while not await self._try(server):
+        while not await self._try_with_standbys(server):
             failed.set()
             refusals += not isinstance(self.failures[server], Unavailable)
             if refusals > 1 and self._is_lost(self.failures):
@@ -71,11 +77,24 @@ class Race(Generic[T]):
             pause = min(2 * pause, LONGEST_PAUSE)
         self._scope.cancel()
 
+    async def _try_with_standbys(self, server: str) -> bool:
+        async with anyio.create_task_group() as standbys:
+            for delay in self._standby_delays:
+                standbys.start_soon(self._stand_by, server, delay)
+            succeeded = await self._try(server)
+            standbys.cancel_scope.cancel()
+        return succeeded
+
+    async def _stand_by(self, server: str, delay: float) -> None:
+        await anyio.sleep(delay)
+        if await self._try(server):
+            self._scope.cancel()
+
     async def _try(self, server: str) -> bool:
         try:
             self._result = await self._ask(server)
         except (Unavailable, Refused, VerificationError) as failure:
             self.failures[server] = failure
             return False
-        del self.failures[server]
+        self.failures.pop(server, None)
         return True
