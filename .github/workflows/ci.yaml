@@ -43,9 +43,15 @@ jobs:
       - name: Start kind, with a route to its pods for Prometheus
         if: ${{ !inputs.nightly-step || startsWith(inputs.nightly-step, 'e2e') }}
         run: |
-          kind create cluster --wait 120s --config kind-config.yaml
+          kind create cluster --wait 120s --config e2e/kind-one-node.yaml
           node=$(docker inspect --format '{{.NetworkSettings.Networks.kind.IPAddress}}' byzantine-control-plane)
           sudo ip route add 10.244.0.0/16 via "$node"
+      - name: Check for Docker and kind, with which these steps create their own clusters
+        if: ${{ startsWith(inputs.nightly-step, 'kind-') }}
+        run: |
+          docker buildx version && kind version && kubectl version --client
+          # The defaults are too low for four nodes.
+          sudo sysctl fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=524288
       - name: Run the checks
         env:
           BYZANTINE_SUDO: "1"

@@ -14,14 +14,13 @@ use std::process::Command;
 use std::{env, fs};
 
 use crate::command::{command, output, run};
+use crate::kind::{self, Kind, Nodes};
 use crate::scratch::Scratch;
-use crate::{Done, images};
+use crate::{Done, tools};
 
 const SCRIPT: &str = "BYZANTINE_CLUSTER_SCRIPT";
 const CONTEXT: &str = "BYZANTINE_E2E_CONTEXT";
 
-/// The name in `kind-config.yaml`.
-const KIND_CLUSTER: &str = "byzantine";
 const KIND_CONTEXT: &str = "kind-byzantine";
 
 /// A cluster that answers, or that can be started.
@@ -38,43 +37,19 @@ pub(crate) struct Cluster {
 
 /// What starts a cluster (`up`), gives it the images of an archive (`load`), and removes it (`down`).
 enum Keeper {
-    Kind(String),
+    Kind(Kind, Nodes),
     Script(String),
 }
 
 impl Keeper {
     fn does(&self, verb: &str, archive: Option<&Path>) -> Done {
-        let (mut keeper, last) = match self {
-            Self::Script(script) => (Command::new(script), verb),
-            Self::Kind(name) => {
-                let line = match verb {
-                    "up" => "kind create cluster --wait 120s --config kind-config.yaml --name",
-                    "load" => "kind load image-archive --name",
-                    _ => "kind delete cluster --name",
-                };
-                (command(line), name.as_str())
-            }
-        };
-        run(keeper.arg(last).args(archive))
+        match (self, archive) {
+            (Self::Script(script), _) => run(Command::new(script).arg(verb).args(archive)),
+            (Self::Kind(kind, _), Some(archive)) => kind.load(archive),
+            (Self::Kind(kind, nodes), None) if verb == "up" => kind.up(*nodes).map(drop),
+            (Self::Kind(kind, _), None) => kind.delete(),
+        }
     }
-}
-
-/// `cargo xtask kind up|load|down`: a cluster on a laptop with Docker.
-pub(crate) fn kind(arguments: &[String]) -> Done {
-    kind_works().map_err(|why| format!("kind cannot work here: {why}\nIt needs Docker."))?;
-    let kind = Keeper::Kind(KIND_CLUSTER.to_owned());
-    match arguments.first().map(String::as_str) {
-        Some(verb @ ("up" | "down")) => kind.does(verb, None),
-        Some("load") => images::run(&arguments[1..])?
-            .iter()
-            .try_for_each(|archive| kind.does("load", Some(archive))),
-        _ => Err("cargo xtask kind up, load or down?".to_owned()),
-    }
-}
-
-fn kind_works() -> Done {
-    output(&mut command("docker info"))?;
-    output(&mut command("kind version")).map(drop)
 }
 
 impl Cluster {
@@ -100,6 +75,21 @@ impl Cluster {
         Ok(cluster)
     }
 
+    /// Selects the kind cluster with four nodes, whatever kubectl's context is.
+    pub(crate) fn with_four_nodes() -> Result<Self, String> {
+        tools::require(&tools::for_kind())?;
+        let kind = Kind::isolated(kind::NAME)?;
+        let kubeconfig = kind.kubeconfig().map(|path| ("KUBECONFIG", path.into()));
+        let mut cluster = Self {
+            keeper: None,
+            ours: false,
+            environment: kubeconfig.into_iter().collect(),
+            selection: Scratch::new("context")?,
+        };
+        cluster.keep_with(kind, Nodes::Four)?;
+        Ok(cluster)
+    }
+
     fn use_given(&mut self, context: &str) -> Done {
         self.select(context)?;
         self.answers().map_err(|why| {
@@ -109,7 +99,7 @@ impl Cluster {
             )
         })?;
         let kind = context.strip_prefix("kind-");
-        self.keeper = kind.map(|name| Keeper::Kind(name.to_owned()));
+        self.keeper = kind.map(|name| Keeper::Kind(Kind::named(name), Nodes::One));
         if self.keeper.is_none() {
             println!("images are not loaded into this cluster; its nodes must have them");
         }
@@ -122,18 +112,25 @@ impl Cluster {
             return Err(format!(
                 "refusing to use the kubectl context {other:?}: the e2e tests replace the operator \
                  and its CRD\nIf that cluster is disposable, pass --context with its name. \
-                 Otherwise run `cargo xtask kind up`, or set {SCRIPT}."
+                 Otherwise run `cargo xtask kind up --one-node`, or set {SCRIPT}."
             ));
         }
-        kind_works().map_err(|why| {
+        tools::require(&[tools::DOCKER, tools::KIND]).map_err(|why| {
             format!(
                 "no Kubernetes cluster was given, and kind cannot start one: {why}\nInstall \
-                 Docker and kind (https://kind.sigs.k8s.io), pass --context, or set {SCRIPT}."
+                 them, pass --context, or set {SCRIPT}."
             )
         })?;
         self.select(KIND_CONTEXT)?;
-        self.keeper = Some(Keeper::Kind(KIND_CLUSTER.to_owned()));
-        self.ours = self.answers().is_err();
+        self.keep_with(Kind::named(kind::NAME), Nodes::One)
+    }
+
+    fn keep_with(&mut self, kind: Kind, nodes: Nodes) -> Done {
+        self.ours = !kind.exists()?;
+        if !self.ours {
+            kind.up(nodes)?;
+        }
+        self.keeper = Some(Keeper::Kind(kind, nodes));
         Ok(())
     }
 

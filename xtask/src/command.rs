@@ -1,7 +1,9 @@
 //! Running other programs, from the root of the workspace.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use crate::Done;
 
@@ -70,11 +72,59 @@ pub(crate) fn run(command: &mut Command) -> Done {
     ))
 }
 
+/// Prints a command and runs it.
+pub(crate) fn shown(command: &mut Command) -> Done {
+    println!("$ {}", typed(command));
+    run(command)
+}
+
+/// Prints a command, runs it, and prints and returns its standard output.
+pub(crate) fn shown_output(command: &mut Command) -> Result<String, String> {
+    let line = typed(command);
+    println!("$ {line}");
+    let ended = command.stderr(Stdio::inherit()).output();
+    let ended = ended.map_err(|error| format!("cannot start `{line}`: {error}"))?;
+    let text = String::from_utf8_lossy(&ended.stdout).trim_end().to_owned();
+    println!("{text}");
+    if ended.status.success() {
+        return Ok(text);
+    }
+    let status = ended.status;
+    Err(format!(
+        "`{line}` failed ({status})\nIts own output is above."
+    ))
+}
+
+/// Repeats a check every second until it succeeds.
+pub(crate) fn eventually(what: &str, limit: Duration, check: impl Fn() -> Done) -> Done {
+    let started = Instant::now();
+    while let Err(last) = check() {
+        if started.elapsed() > limit {
+            let seconds = limit.as_secs();
+            return Err(format!(
+                "waited {seconds} s until {what}; last seen:\n{last}"
+            ));
+        }
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    Ok(())
+}
+
+/// A word as one types it into a POSIX shell.
+pub(crate) fn quoted(word: &OsStr) -> String {
+    let word = word.to_string_lossy();
+    let plain = |it: char| it.is_ascii_alphanumeric() || "._-/:=,@+%".contains(it);
+    if !word.is_empty() && word.chars().all(plain) {
+        return word.into_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
 /// A command as one types it.
 fn typed(command: &Command) -> String {
     let program = Path::new(command.get_program()).file_name();
     let words = program.into_iter().chain(command.get_args());
-    let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
+    let words: Vec<_> = words.map(quoted).collect();
     words.join(" ")
 }
 

@@ -1,5 +1,8 @@
 //! The programs and tests of `testing/acceptance/`, after what they start is built.
 
+mod kind;
+mod monitoring;
+
 use std::env;
 use std::process::Command;
 
@@ -16,6 +19,7 @@ const NAMED: [&str; 2] = ["banks", "index"];
 /// Runs the demo that the first argument names, or else the wallet's.
 pub(crate) fn run(arguments: &[String]) -> Done {
     let (program, arguments) = match arguments {
+        [name, rest @ ..] if name == "kind" => return kind::run(rest),
         [name, rest @ ..] if NAMED.contains(&name.as_str()) => (format!("demo-{name}"), rest),
         _ => ("demo".to_owned(), arguments),
     };

@@ -50,7 +50,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<Vec<PathBuf>, String> {
                 "{option} cannot be passed to a build in a container"
             ));
         }
-        names().map(|name| compiled(name, profile)).collect()
+        self::in_container(&names().collect::<Vec<_>>(), profile)
     } else {
         let programs = compile(profile, &options)?;
         names().map(|name| own(name, &programs)).collect()
@@ -60,9 +60,19 @@ pub(crate) fn run(arguments: &[String]) -> Result<Vec<PathBuf>, String> {
 
 /// Compiles the programs of the images on the host, and returns their directory.
 pub(crate) fn compile(profile: &str, options: &[&str]) -> Result<PathBuf, String> {
+    compile_only(&names().collect::<Vec<_>>(), profile, options)
+}
+
+/// The same for the programs of the named images.
+pub(crate) fn compile_only(
+    names: &[&str],
+    profile: &str,
+    options: &[&str],
+) -> Result<PathBuf, String> {
     let mut build = command("cargo build --locked --workspace --profile");
     build.arg(profile).args(options);
-    build.args(IMAGES.iter().flat_map(|(_, program)| ["--bin", program]));
+    let images = IMAGES.iter().filter(|(name, _)| names.contains(name));
+    build.args(images.flat_map(|(_, program)| ["--bin", program]));
     // With an example among the targets, dependencies get the features that they have in tests, so
     // nothing is compiled twice.
     let shared_with_tests = profile == "dev";
@@ -71,14 +81,19 @@ pub(crate) fn compile(profile: &str, options: &[&str]) -> Result<PathBuf, String
     Ok(target().join(if shared_with_tests { "debug" } else { profile }))
 }
 
+/// Builds the named images through the compile stage, and returns their archives.
+pub(crate) fn in_container(names: &[&str], profile: &str) -> Result<Vec<PathBuf>, String> {
+    names.iter().map(|name| compiled(name, profile)).collect()
+}
+
 /// Fails unless programs that are compiled on this host can run in a pod.
 pub(crate) fn require_linux(task: &str) -> Done {
     if cfg!(target_os = "linux") {
         return Ok(());
     }
     Err(format!(
-        "`cargo xtask {task}` needs Linux\nTo try Byzantine on this host, run `cargo xtask kind up` \
-         and `cargo xtask kind load`, which compiles in a container."
+        "`cargo xtask {task}` needs Linux\nTo try Byzantine on this host, run `cargo xtask demo kind`, \
+         which compiles in a container."
     ))
 }
 

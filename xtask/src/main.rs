@@ -13,7 +13,9 @@ mod demo;
 mod directions;
 mod documents;
 mod fuzz;
+mod helm_test;
 mod images;
+mod kind;
 mod modules;
 mod nightly;
 mod options;
@@ -24,6 +26,7 @@ mod scratch;
 mod steps;
 mod stories;
 mod suite;
+mod tools;
 
 use std::process::ExitCode;
 
@@ -34,6 +37,8 @@ const USAGE: &str = "\
 Usage: cargo xtask TASK
 
   demo [--keep]                  the wallet on four replicas: one is killed, every proof checked
+  demo kind [--keep]             the same on a kind cluster with four nodes, installed with Helm
+                                 (--monitoring: with Prometheus and Grafana; see --help)
   demo banks [--keep]            three banks settle payments; --keep serves their web pages
   demo index [--keep]            a lying provider and a lying index are caught
   acceptance [WORD]              the long tests, with real processes
@@ -58,11 +63,15 @@ Usage: cargo xtask TASK
                                  (all take --programs DIR: use the programs from there, and
                                  --against-release: fail on speed only if the last release is faster)
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
+  e2e --nodes [WORD]             those that need kind with four nodes
+  helm-test --in-container       `helm test` on kind, with images from the Dockerfile's compile stage
+  helm-test --release [FOLDER]   `helm test` on kind, with a new release or the one in FOLDER
   images [--release]             the container images, and an archive of each
                                  (--in-container: compile in the Dockerfile; the default off Linux)
   release [OPTIONS]              a folder with images, chart, programs, checksums and an SBOM
-                                 (--output DIR, --profile NAME, --registry HOST/PATH)
-  kind up|load|down              a kind cluster with the images
+                                 (--output DIR, --profile NAME, --registry HOST/PATH,
+                                 --programs DIR, --glibc VERSION)
+  kind up|load|down              a kind cluster with four nodes (up --one-node: one), and the images
   check                          dependency order; paths in documents, rules and bugs
   api                            the public Rust API, compared with the last release's
   rules                          the functions that implement each rule of the protocol
@@ -91,7 +100,8 @@ fn main() -> ExitCode {
         Some("e2e") => stories::run(&rest),
         Some("images") => images::run(&rest).map(drop),
         Some("release") => release::run(&rest),
-        Some("kind") => cluster::kind(&rest),
+        Some("kind") => kind::run(&rest),
+        Some("helm-test") => helm_test::run(&rest),
         Some("check") => check(),
         Some("rules") => rules::run(),
         Some("models") => command::run(&mut command::command(MODELS)),

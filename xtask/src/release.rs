@@ -1,5 +1,6 @@
 //! `cargo xtask release`: writes everything that is needed to install Byzantine into one folder.
 
+mod glibc;
 mod names;
 mod sbom;
 
@@ -11,8 +12,10 @@ use std::process::Command;
 use crate::checksum::{files_below, sha256};
 use crate::command::{command, files, output, root, target};
 use crate::scratch::Scratch;
-use crate::{Done, images, options};
-use names::{IMAGES, Names};
+use crate::{Done, images, options, tools};
+use glibc::Glibc;
+pub(crate) use names::IMAGES;
+use names::Names;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const CHART: &str = "helm/byzantine-operator";
@@ -45,9 +48,12 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let (profile, rest) = options::take(arguments, "--profile")?;
     let (registry, rest) = options::take(&rest, "--registry")?;
     let (folder, rest) = options::take(&rest, "--output")?;
+    let (programs, rest) = options::take(&rest, "--programs")?;
+    let (glibc, rest) = options::take(&rest, "--glibc")?;
     if let Some(unknown) = rest.first() {
         return Err(format!(
-            "unknown argument {unknown:?}\nThe options are --output, --profile and --registry."
+            "unknown argument {unknown:?}\nThe options are --output, --profile, --registry, \
+             --programs and --glibc."
         ));
     }
     let registry = registry.as_deref().unwrap_or(images::LOCAL);
@@ -56,9 +62,21 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     // Compiling takes long, so everything else that can be wrong is checked first.
     Names::new(registry, VERSION)?;
     require_empty(&folder)?;
-    output(&mut command("helm version"))
-        .map_err(|why| format!("{why}\nInstall Helm, which packages the chart."))?;
-    let programs = &images::compile(profile.as_deref().unwrap_or("dist"), &[])?;
+    let glibc = glibc.map(|it| Glibc::parse(&it).ok_or("--glibc takes a version such as 2.34"));
+    let glibc = glibc.transpose()?;
+    tools::require(&[tools::HELM, tools::READELF])?;
+    let programs = &match (programs, profile) {
+        (Some(_), Some(_)) => return Err("--programs and --profile exclude each other".to_owned()),
+        (Some(given), None) => fs::canonicalize(&given).map_err(at(Path::new(&given)))?,
+        (None, profile) => {
+            images::compile_only(&IMAGES, profile.as_deref().unwrap_or("dist"), &[])?
+        }
+    };
+    if let Some(glibc) = glibc {
+        for (_, program) in PROGRAMS {
+            glibc.must_run(&programs.join(program))?;
+        }
+    }
     let helm = command("helm");
     let release = Release {
         programs,

@@ -18,38 +18,54 @@ const README: &str = "readme";
 /// Includes the long tests, and sets their number of requests.
 const REQUESTS: &str = "BYZANTINE_REQUESTS";
 
+/// The module of the tests that need four nodes. They run only with `--nodes`.
+const ON_NODES: &str = "s24_nodes::";
+
+/// Images that those tests do without.
+const NOT_ON_NODES: [&str; 2] = ["sidecar-test", "e2e"];
+
 /// Images that only some tests need, and parts of those tests' names. All other images of the
 /// project are always loaded.
 const NEEDED_BY: &[(&str, &[&str])] = &[
     ("bank", &["bank"]),
-    ("byz", &["helm_test"]),
-    ("wallet-v2", &["s14_long_"]),
+    ("byz", &["helm_test", "dead_node"]),
+    ("wallet-v2", &["s14_long_", "dead_node_after_a_switch"]),
     ("index", &[]),
     ("json-server", &["json_server", "s15_long_re", "s23_long"]),
     ("httpbin", &["httpbin"]),
     ("pypiserver", &["pypiserver"]),
     ("orders", &["s12_go_", "launcher_that_gives_up"]),
     ("django", &["django"]),
+    ("nginx", &["nginx"]),
 ];
 
 /// Tells the stories, or those whose name has a word in it.
 pub(crate) fn run(arguments: &[String]) -> Done {
     images::require_linux("e2e")?;
     let (context, arguments) = crate::options::take(arguments, "--context")?;
-    let cluster = Cluster::find(context.as_deref())?;
+    let (nodes, arguments): (Vec<_>, Vec<_>) =
+        arguments.into_iter().partition(|it| it == "--nodes");
+    let nodes = !nodes.is_empty();
+    let cluster = match (nodes, context) {
+        (true, Some(_)) => return Err("--nodes always uses kind, so it takes no --context".into()),
+        (true, None) => Cluster::with_four_nodes()?,
+        (false, context) => Cluster::find(context.as_deref())?,
+    };
     images::compile("dev", &["--test=stories"])?;
-    let readme = arguments.is_empty() || arguments == [README];
+    let readme = !nodes && (arguments.is_empty() || arguments == [README]);
     let listed = output(command(TEST).args(&arguments).arg("--list"))?;
     let names = listed
         .lines()
         .filter_map(|line| line.strip_suffix(": test"));
-    let long = std::env::var_os(REQUESTS).is_some_and(|count| !count.is_empty());
+    let long = nodes || std::env::var_os(REQUESTS).is_some_and(|count| !count.is_empty());
     let names: Vec<_> = names
+        .filter(|name| name.starts_with(ON_NODES) == nodes)
         .filter(|name| long || !name.contains("_long_"))
         .collect();
-    if names.is_empty() && arguments != [README] {
+    if names.is_empty() && !readme {
         return Err(format!(
-            "no e2e test has that in its name; see `e2e/tests/stories`. The long tests need {REQUESTS}."
+            "no e2e test has that in its name; see `e2e/tests/stories`. The long tests need \
+             {REQUESTS}, and those for four nodes need --nodes."
         ));
     }
     let told = prepare(&cluster, &names).and_then(|()| {
@@ -63,6 +79,8 @@ pub(crate) fn run(arguments: &[String]) -> Done {
 fn needed(tests: &[&str]) -> (Vec<&'static str>, Vec<&'static str>) {
     let selected = |part: &&str| tests.iter().any(|test| test.contains(part));
     let always = images::names().filter(|name| NEEDED_BY.iter().all(|(image, _)| image != name));
+    let on_nodes = selected(&ON_NODES);
+    let always = always.filter(move |name| !(on_nodes && NOT_ON_NODES.contains(name)));
     let asked = NEEDED_BY.iter().filter(|(_, by)| by.iter().any(selected));
     let all = always.chain(asked.map(|(image, _)| *image));
     all.partition(|image| images::names().any(|own| own == *image))

@@ -3,7 +3,7 @@
 use crate::images::LOCAL;
 
 /// The images that are shipped.
-pub(super) const IMAGES: [&str; 4] = ["operator", "sidecar", "byz", "wallet"];
+pub(crate) const IMAGES: [&str; 4] = ["operator", "sidecar", "byz", "wallet"];
 
 /// Leaves room for an image's name within the 255 characters of a repository.
 const LONGEST_REGISTRY: usize = 200;
