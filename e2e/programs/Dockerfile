@@ -29,3 +29,9 @@ ENTRYPOINT ["/usr/bin/python3", "start_django.py"]
 FROM scratch AS orders
 COPY orders /
 ENTRYPOINT ["/orders"]
+
+# It runs as root, with the configuration of Debian's package.
+FROM scratch AS nginx
+COPY nginx /
+ENV PATH=/usr/sbin:/usr/bin
+ENTRYPOINT ["nginx", "-g", "daemon off;"]

@@ -3,6 +3,7 @@
 //! Everything goes through `kubectl` and `helm` with the context that was given, so the same
 //! stories run on kind and on any other cluster that has the images. What cannot be done from
 //! outside (killing one process in a container without a shell) does a pod of `byzantine-e2e-tool`.
+//! The stories on several nodes need kind, and reach its nodes through Docker.
 //! Nothing here sleeps where it can wait for an event, and whatever is not as it should be ends the
 //! story with a panic that says what was seen.
 
@@ -21,6 +22,7 @@ pub mod customer;
 pub mod dns;
 pub mod door;
 pub mod forward;
+pub mod kind;
 pub mod namespace;
 pub mod node;
 pub mod payer;

@@ -16,6 +16,7 @@ mod s20_release;
 mod s21_accountability;
 mod s22_banks;
 mod s23_app_faults;
+mod s24_nodes;
 mod s2_conditions;
 mod s2_deployment_tools;
 mod s3_faults;
