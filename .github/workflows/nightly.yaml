@@ -1,4 +1,5 @@
 # Runs each step of `cargo xtask nightly` in its own job: together they exceed a job's time limit.
+# ci.yaml provides Docker and kind to the steps whose names start with e2e or kind.
 name: Nightly
 
 on:
