@@ -36,6 +36,9 @@ jobs:
     timeout-minutes: 90
     env:
       ARCHITECTURE: ${{ matrix.architecture }}
+      # The oldest glibc on which the programs must start, and a system that has it.
+      GLIBC: "2.34"
+      OLDEST_SYSTEM: docker.io/library/almalinux:9
     steps:
       - uses: actions/checkout@v5
         with:
@@ -51,10 +54,21 @@ jobs:
             echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has version $version."
             exit 1
           fi
-      - name: Build the release folder
+      - name: Compile the programs against the oldest glibc
+        run: |
+          docker run --rm --volume "$PWD:/source:ro" --workdir /source \
+            --volume "$(rustc --print sysroot):/rust:ro" --volume "$RUNNER_TEMP/build:/build" \
+            --env "BYZANTINE_COMMIT=$(git rev-parse HEAD)" "$OLDEST_SYSTEM" bash -ec '
+              dnf install --assumeyes gcc make git-core
+              PATH=/rust/bin:$PATH cargo build --locked --workspace --profile dist --target-dir /build \
+                --bin byz --bin byzantine-operator --bin byzantine-sidecar --bin wallet'
+      - name: Build the release folder, and call a replicated app with it
         run: |
           folder=byzantine-${GITHUB_REF_NAME#v}-linux-$ARCHITECTURE
-          cargo xtask release --registry "ghcr.io/${GITHUB_REPOSITORY,,}" --output "target/$folder"
+          cargo xtask release --registry "ghcr.io/${GITHUB_REPOSITORY,,}" --output "target/$folder" \
+            --programs "$RUNNER_TEMP/build/dist" --glibc "$GLIBC"
+          docker run --rm --init --volume "$PWD:/source:ro" "$OLDEST_SYSTEM" \
+            bash /source/xtask/try-release "/source/target/$folder"
           tar --create --gzip --file "$folder.tar.gz" --directory target "$folder"
       - uses: actions/upload-artifact@v5
         with:
