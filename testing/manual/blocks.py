@@ -21,7 +21,7 @@ class ManualError(Exception):
 
 class Mark(Enum):
     STEPS = "steps"
-    """Each command is a step of `cargo xtask ci`, and is not run again."""
+    """Each command is a step of `cargo xtask ci` or `nightly`, and is not run again."""
     KUBERNETES = "kubernetes"
     """Needs a cluster, so it runs only with `--kubernetes`."""
     FAILS = "fails"

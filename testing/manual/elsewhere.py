@@ -7,25 +7,27 @@ from pathlib import Path
 from blocks import Block, ManualError
 
 STEPS = "xtask/src/ci.rs"
+NIGHTLY_STEPS = "xtask/src/nightly.rs"
 CLUSTER_TASK = "xtask/src/stories.rs"
 CLUSTER_STEP = ["cargo", "xtask", "e2e"]
 CLUSTER_CALL = "testing/manual/run.py --kubernetes"
 
 
-def step_commands(repository: Path) -> list[list[str]]:
-    """The words of each command in `STEPS`, whose entries are `step("name", limit, "command")`."""
-    table = (repository / STEPS).read_text().replace("\\\n", "")
+def step_commands(repository: Path, file: str = STEPS) -> list[list[str]]:
+    """The words of each command in `file`, whose entries are `step("name", limit, "command")`."""
+    table = (repository / file).read_text().replace("\\\n", "")
     commands = re.findall(r'^ *step\("[^"]+", \d+, "([^"]+)"', table, re.MULTILINE)
     if not commands:
-        raise ManualError(f"{STEPS}: found no step")
+        raise ManualError(f"{file}: found no step")
     return [command.split() for command in commands]
 
 
 def check_steps(block: Block, repository: Path) -> None:
-    steps = step_commands(repository)
+    steps = step_commands(repository) + step_commands(repository, NIGHTLY_STEPS)
     for command in block.commands:
         if shlex.split(command.text, comments=True) not in steps:
-            raise ManualError(f"{command.place}: no step in {STEPS} runs exactly: {command.text}")
+            tables = f"{STEPS} or {NIGHTLY_STEPS}"
+            raise ManualError(f"{command.place}: no step in {tables} runs exactly: {command.text}")
         if command.shown:
             raise ManualError(f"{command.place}: another step's output cannot be checked")
 

@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 from blocks import ManualError, first_missing, read_blocks
-from elsewhere import CLUSTER_CALL, CLUSTER_TASK, STEPS, check_kubernetes, check_steps
+from elsewhere import CLUSTER_CALL, CLUSTER_TASK, NIGHTLY_STEPS, STEPS, check_kubernetes, check_steps
 from run import follow
 
 # Stands in for a server: it is ready after one line, and exits with its argument on Ctrl-C.
@@ -71,6 +71,9 @@ class Runner(unittest.TestCase):
         (self.directory / STEPS).parent.mkdir(parents=True)
         table = 'step("a", 1, "cargo test \\\n --locked"),\n step("b", 1, "cargo xtask e2e"),'
         (self.directory / STEPS).write_text(table)
+        (self.directory / NIGHTLY_STEPS).write_text('step("c", 1, "cargo xtask soak"),')
+        [nightly] = read_blocks("page", console("$ cargo xtask soak"))
+        check_steps(nightly, self.directory)
         [same] = read_blocks("page", console("$ cargo test --locked  # a comment"))
         [shorter] = read_blocks("page", console("$ cargo test"))
         check_steps(same, self.directory)
