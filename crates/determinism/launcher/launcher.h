@@ -37,5 +37,5 @@ void signal_descendants(int signal);
 /// Sends each of them SIGTERM, so that no parent that dies of it hides the exit status of a child.
 void terminate_descendants(void);
 
-/// scratch.c: removes the contents of a directory, except for mount points. Returns 0 or an error.
-long empty_directory(const char *path);
+/// scratch.c: empties each directory in BYZANTINE_SCRATCH, except for mount points, or exits.
+void empty_scratch(void);

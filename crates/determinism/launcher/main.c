@@ -15,5 +15,6 @@ int run(char **arguments) {
     if (!arguments[0] || strcmp(arguments[0], "--") || !arguments[1])
         FAIL(EXIT_USAGE, "usage: byz-launch [--control SOCKET] -- COMMAND [ARGUMENT...]");
     if (socket) return supervise(socket, arguments + 1);
+    empty_scratch();
     launch(arguments + 1, STRICT);
 }

@@ -1,4 +1,4 @@
-// Empties the app's scratch directory, so that no start finds files of an earlier one.
+// Empties the app's scratch directories, so that no start finds files of an earlier one.
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -34,7 +34,7 @@ static long empty(long directory, int depth) {
     return result ? result : listing.length;
 }
 
-long empty_directory(const char *path) {
+static long empty_directory(const char *path) {
     struct stat root, about;
     long result = SYSTEM(newfstatat, AT_FDCWD, path, &about, 0);
     if (result < 0) return result == -ENOENT ? 0 : result;
@@ -42,4 +42,17 @@ long empty_directory(const char *path) {
     if (result < 0) return result;
     if (about.st_dev == root.st_dev && about.st_ino == root.st_ino) return -EPERM;
     return empty(SYSTEM(openat, AT_FDCWD, path, O_RDONLY | O_DIRECTORY), 0);
+}
+
+void empty_scratch(void) {
+    for (const char *list = variable("BYZANTINE_SCRATCH"); list && *list;) {
+        char path[4096];
+        unsigned long length = 0;
+        while (*list && *list != ':' && length < sizeof path - 1) path[length++] = *list++;
+        path[length] = 0;
+        long error = *list && *list++ != ':' ? -ENAMETOOLONG : empty_directory(path);
+        if (error)
+            FAIL(EXIT_SETUP, "cannot empty ", path, ": ", error_text(error),
+                 ". BYZANTINE_SCRATCH must name writable directories for temporary files.");
+    }
 }

@@ -102,11 +102,7 @@ static int await_start(struct supervisor *self, const struct sockaddr_un *addres
 }
 
 static void start(struct supervisor *self, char **command, uint64_t blocked, int is_repeat) {
-    const char *scratch = variable("BYZANTINE_SCRATCH");
-    long error = scratch && *scratch ? empty_directory(scratch) : 0;
-    if (error)
-        FAIL(EXIT_SETUP, "cannot empty ", scratch, ": ", error_text(error),
-             ". BYZANTINE_SCRATCH must name a writable directory for temporary files.");
+    empty_scratch();
     long parent = SYSTEM(getpid);
     self->app = SYSTEM(clone, SIGCHLD);
     if (self->app < 0) FAIL(EXIT_SETUP, "cannot create a process: ", error_text(self->app));

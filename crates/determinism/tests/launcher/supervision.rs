@@ -217,6 +217,20 @@ fn each_start_finds_an_empty_scratch_directory() {
 }
 
 #[test]
+fn an_unsupervised_app_finds_every_scratch_directory_empty() {
+    let directory = tempfile::tempdir().unwrap();
+    for name in ["one", "two", "kept"] {
+        fs::create_dir(directory.path().join(name)).unwrap();
+        fs::write(directory.path().join(name).join("file"), "").unwrap();
+    }
+    let mut command = Command::new(launcher());
+    command.args(["--", "find", ".", "-type", "f"]);
+    command.env("BYZANTINE_SCRATCH", "one::absent:two");
+    let output = command.current_dir(&directory).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "./kept/file\n");
+}
+
+#[test]
 fn bad_command_lines_are_explained() {
     let long = "x".repeat(108);
     let cases: [(&[&str], i32, &str); 6] = [
