@@ -94,7 +94,7 @@ podAnnotations: {}
 podLabels: {}
 # -- Node selector of the operator's pod.
 nodeSelector: {}
-# -- Tolerations of the operator's pod.
+# -- Tolerations of the operator's pod. It leaves an unready or unreachable node after 5 s, unless you list that taint.
 tolerations: []
 # -- Affinity of the operator's pod.
 affinity: {}

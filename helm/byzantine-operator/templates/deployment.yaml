@@ -91,10 +91,20 @@ spec:
       nodeSelector:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
       tolerations:
+        {{- with .Values.tolerations }}
         {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- end }}
+        {{- /* Kubernetes would otherwise leave the pod on a dead node for five minutes. */}}
+        {{- range $key := list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" }}
+        {{- $given := false }}
+        {{- range $.Values.tolerations }}
+        {{- if eq (.key | default "") $key }}{{ $given = true }}{{ end }}
+        {{- end }}
+        {{- if not $given }}
+        - {key: {{ $key }}, operator: Exists, effect: NoExecute, tolerationSeconds: 5}
+        {{- end }}
+        {{- end }}
       {{- with .Values.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
