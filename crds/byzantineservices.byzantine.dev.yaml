@@ -40,6 +40,9 @@ spec:
     - jsonPath: .status.change
       name: Change
       type: string
+    - jsonPath: .status.checkedAt
+      name: Checked
+      type: date
     - jsonPath: .status.view
       name: View
       priority: 1
@@ -299,7 +302,7 @@ spec:
                       readOnlyRootFilesystem:
                         description: |-
                           Whether the root filesystem is read-only. Defaults to true. `/tmp` and the app's volume are
-                          always writable.
+                          always writable, and the annotation `byzantine.dev/writable-paths` names further directories.
                         type: boolean
                       runAsGroup:
                         description: Group ID of the app. Defaults to 65532.
@@ -308,10 +311,11 @@ spec:
                         type: integer
                       runAsUser:
                         description: |-
-                          User ID of the app. Defaults to 65532. Root is not allowed. With `Directory` state the
-                          sidecar runs as the same user, and the value cannot change.
+                          User ID of the app. Defaults to 65532. 0 (root) needs a namespace that allows the `baseline`
+                          Pod Security Standard. With `Directory` state the sidecar runs as the same user, and the
+                          value cannot change.
                         maximum: 2147483647.0
-                        minimum: 1.0
+                        minimum: 0.0
                         type: integer
                     type: object
                   state:
@@ -841,8 +845,8 @@ spec:
                     incarnation:
                       default: 1
                       description: |-
-                        Increase to replace a replica whose ledger volume is lost or deleted. It gets an empty volume
-                        and new keys, which start a new epoch. Cannot be decreased.
+                        Increase to replace a replica. It gets empty volumes and new keys, which start a new epoch.
+                        Its old claims are deleted once it votes. Cannot be decreased.
                       maximum: 1000000.0
                       minimum: 1.0
                       type: integer
@@ -1129,8 +1133,8 @@ spec:
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
-                        - message: 'storage: the size must be at least 64Mi, written as a whole number with the unit k, M, G, T, Ki, Mi, Gi or Ti; for example, write 1.5Gi as 1536Mi'
-                          rule: isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 && self.matches('^[0-9]+(k|M|G|T|Ki|Mi|Gi|Ti)?$')
+                        - message: 'storage: the size must be a quantity of at least 64Mi, such as 500Mi or 2.5Gi'
+                          rule: isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 && quantity(self).compareTo(quantity('16E')) <= 0 && self.matches('^[+]?[0-9.]+([kMGTPE]|[KMGTPE]i|[eE][+]?[0-9]{1,2})?$')
                       storageClassName:
                         description: Storage class of the volume. Defaults to the cluster's default class.
                         maxLength: 253
@@ -1170,8 +1174,8 @@ spec:
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
-                        - message: 'storage: the size must be at least 64Mi, written as a whole number with the unit k, M, G, T, Ki, Mi, Gi or Ti; for example, write 1.5Gi as 1536Mi'
-                          rule: isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 && self.matches('^[0-9]+(k|M|G|T|Ki|Mi|Gi|Ti)?$')
+                        - message: 'storage: the size must be a quantity of at least 64Mi, such as 500Mi or 2.5Gi'
+                          rule: isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 && quantity(self).compareTo(quantity('16E')) <= 0 && self.matches('^[+]?[0-9.]+([kMGTPE]|[KMGTPE]i|[eE][+]?[0-9]{1,2})?$')
                       storageClassName:
                         description: Storage class of the volume. Defaults to the cluster's default class.
                         maxLength: 253
@@ -1194,7 +1198,7 @@ spec:
                 description: 'The replicas'' pods: a pod template in `metadata` and `spec`, or single settings.'
                 properties:
                   affinity:
-                    description: Affinity rules of the pods. A `podAntiAffinity` disables the default topology spread.
+                    description: Affinity rules of the pods. A `podAntiAffinity` disables the default spread over nodes and zones.
                     properties:
                       nodeAffinity:
                         properties:
@@ -1886,6 +1890,10 @@ spec:
                 type: integer
               change:
                 description: The reconfiguration that is under way, or the result of the last one, for display.
+                type: string
+              checkedAt:
+                description: When the operator last found this status to be true. It renews the time about once a minute; after two, the status is stale.
+                format: date-time
                 type: string
               conditions:
                 description: |-

@@ -14,6 +14,7 @@ mod execution;
 mod independence;
 mod interruption;
 mod keys;
+mod losses;
 mod members;
 mod notes;
 mod progress;

@@ -2,8 +2,8 @@
 //!
 //! Reads are consistent: lists and gets without a resource version. The exception is [`Listings`].
 
+mod heartbeat;
 mod listings;
-
 mod references;
 
 use std::collections::BTreeMap;
@@ -17,11 +17,12 @@ use k8s_openapi::api::core::v1::Node;
 use kube::api::{
     DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams, Preconditions,
 };
-use kube::core::DeserializeGuard;
+use kube::core::ApiResource;
 use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 
 use crate::action::Action;
+use crate::claim_names::mounted_ledger;
 use crate::crd::{ByzantineService, Status};
 use crate::error::OperatorError;
 use crate::names;
@@ -76,15 +77,27 @@ impl Cluster {
         name: &str,
         settings: Settings,
     ) -> Result<Option<Observed>, OperatorError> {
-        let services: Api<DeserializeGuard<ByzantineService>> =
-            Api::namespaced(self.client.clone(), namespace);
-        let service = services.get_opt(name).await;
+        let found = self.examine(namespace, name, settings).await?;
+        Ok(found.map(|(observed, _)| observed))
+    }
+
+    /// The same, and whether its status is to be confirmed.
+    pub(crate) async fn examine(
+        &self,
+        namespace: &str,
+        name: &str,
+        settings: Settings,
+    ) -> Result<Option<(Observed, bool)>, OperatorError> {
+        let service = self.services(namespace).get_opt(name).await;
         let service = service.map_err(|source| failed(format!("read {name}"), source))?;
-        let Some(DeserializeGuard(service)) = service else {
+        let Some(service) = service else {
             return Ok(None);
         };
-        let service =
-            service.map_err(|invalid| OperatorError::Unreadable { why: invalid.error })?;
+        let is_due = heartbeat::is_due(&service, Timestamp::now().as_second());
+        let unreadable = |error: serde_json::Error| OperatorError::Unreadable {
+            why: error.to_string(),
+        };
+        let service = serde_json::from_value(json!(service)).map_err(unreadable)?;
         let mut observed = Observed {
             objects: self.objects(namespace, &service).await?,
             service,
@@ -97,7 +110,12 @@ impl Cluster {
         let pods = observed.pods();
         observed.reports = self.reports(&pods).await;
         observed.zones = self.zones(&pods).await;
-        Ok(Some(observed))
+        Ok(Some((observed, is_due)))
+    }
+
+    fn services(&self, namespace: &str) -> Api<DynamicObject> {
+        let resource = ApiResource::erase::<ByzantineService>(&());
+        Api::namespaced_with(self.client.clone(), namespace, &resource)
     }
 
     async fn objects(
@@ -243,10 +261,29 @@ impl Cluster {
             uid: Some(uid.to_owned()),
             resource_version: None,
         };
-        let parameters = DeleteParams::background().preconditions(only);
+        let mut parameters = DeleteParams::background().preconditions(only);
+        if kind == Kind::Pod && self.is_superseded(namespace, name).await? {
+            parameters = parameters.grace_period(0);
+        }
         let deleted = self.api(namespace, kind).delete(name, &parameters).await;
         let what = || format!("delete {kind} {name}");
         deleted.map(drop).map_err(|source| failed(what(), source))
+    }
+
+    /// Whether a pod is terminating already, and its `StatefulSet` would give the next one another
+    /// ledger. Only then may the next one start while this one is perhaps still running.
+    async fn is_superseded(&self, namespace: &str, name: &str) -> Result<bool, OperatorError> {
+        let pod = self.named(namespace, Kind::Pod, name.to_owned()).await?;
+        let pod = pod.map(|(_, it)| it).filter(Existing::is_going);
+        let Some((pod, set)) = pod.zip(name.strip_suffix("-0")) else {
+            return Ok(false);
+        };
+        let set = self
+            .named(namespace, Kind::StatefulSet, set.to_owned())
+            .await?;
+        let next = set.as_ref().map(|(_, it)| &it.body["spec"]["template"]);
+        let ledgers = mounted_ledger(&pod.body).zip(next.and_then(mounted_ledger));
+        Ok(ledgers.is_some_and(|(own, next)| own != next))
     }
 
     /// One service, to write what was decided about it.

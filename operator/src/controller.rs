@@ -230,11 +230,11 @@ async fn observe_and_act(
     let listings = context.cluster.listings();
     let was_listed = listings.has(&namespace, &name);
     let mut planned = observe_and_plan(&namespace, &name, context).await?;
-    if was_listed && planned.as_ref().is_some_and(|plan| !plan.is_idle()) {
+    if was_listed && planned.as_ref().is_some_and(|(plan, _)| !plan.is_idle()) {
         listings.forget(&namespace, &name);
         planned = observe_and_plan(&namespace, &name, context).await?;
     }
-    let Some(plan) = planned.filter(|plan| plan.statement.is_some()) else {
+    let Some((plan, confirmation)) = planned.filter(|(plan, _)| plan.statement.is_some()) else {
         *refusals = Refusals::default();
         context.forget(&namespace, &name);
         return Ok(Again::await_change());
@@ -246,20 +246,23 @@ async fn observe_and_act(
     for note in &carry_out(&target, &plan, refusals).await? {
         context.events.publish(&service.object_ref(&()), note).await;
     }
+    if let Some(time) = confirmation {
+        target.confirm_status(time).await?;
+    }
     Ok(Again::requeue(Duration::from_secs(plan.again)))
 }
 
-/// The plan for a service, if it exists.
+/// The plan for a service if it exists, and the time for `status.checkedAt` if that is due.
 async fn observe_and_plan(
     namespace: &str,
     name: &str,
     context: &Context,
-) -> Result<Option<Plan>, OperatorError> {
-    let observed = context.cluster.observe(namespace, name, context.settings());
-    Ok(observed.await?.map(|observed| {
+) -> Result<Option<(Plan, Option<i64>)>, OperatorError> {
+    let observed = context.cluster.examine(namespace, name, context.settings());
+    Ok(observed.await?.map(|(observed, is_due)| {
         let figures = ServiceFigures::of(&observed);
         context.metrics.set_service(namespace, name, figures);
-        plan(&observed)
+        (plan(&observed), is_due.then_some(observed.now))
     }))
 }
 

@@ -55,6 +55,7 @@ pub use status::Status;
         json_path = ".metadata.creationTimestamp"
     ),
     printcolumn(name = "Change", type_ = "string", json_path = ".status.change"),
+    printcolumn(name = "Checked", type_ = "date", json_path = ".status.checkedAt"),
     printcolumn(
         name = "View",
         type_ = "integer",

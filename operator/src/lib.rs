@@ -7,6 +7,7 @@
 pub mod action;
 mod adoption;
 pub mod assess;
+mod claim_names;
 pub mod cluster;
 pub mod controller;
 mod copies;

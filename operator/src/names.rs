@@ -26,6 +26,11 @@ pub const INCARNATION_ANNOTATION: &str = "byzantine.dev/incarnation";
 /// On a resource, with any value: all its pods are stopped.
 pub const STOPPED_ANNOTATION: &str = "byzantine.dev/stopped";
 
+/// On a resource: the node that a replica's current incarnation must not run on.
+pub(crate) fn avoid_node_annotation(ordinal: u32) -> String {
+    format!("byzantine.dev/avoid-node.{ordinal}")
+}
+
 /// The gateway's port.
 pub const HTTP_PORT: u16 = 15080;
 
@@ -94,12 +99,12 @@ pub fn pod(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-0")
 }
 
-/// The claim of the replica's ledger.
+/// The ledger claim of the replica's first incarnation.
 pub fn ledger_claim(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-ledger")
 }
 
-/// The claim of the replica's app.
+/// The app claim of the replica's first incarnation.
 pub fn app_claim(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-app")
 }

@@ -163,6 +163,8 @@ fn amount(quantity: &Value) -> Option<f64> {
         "M" => 2,
         "G" => 3,
         "T" => 4,
+        "P" => 5,
+        "E" => 6,
         _ => return None,
     };
     Some(digits.parse::<f64>().ok()? * base.powi(power))

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
 use kube::ResourceExt as _;
 
+use crate::claim_names::ClaimNames;
 use crate::crd::{ByzantineService, Status};
 use crate::facts::{Facts, count};
 use crate::names;
@@ -147,9 +149,10 @@ impl Observed {
             names.insert((Kind::Service, replica.clone()));
             names.insert((Kind::StatefulSet, replica));
             let claim = |name| (Kind::PersistentVolumeClaim, name);
-            names.insert(claim(names::ledger_claim(&name, ordinal)));
+            let claims = ClaimNames::new(&name, ordinal, service.spec.incarnation_of(ordinal));
+            names.insert(claim(claims.ledger()));
             if service.spec.app.state.kind.has_volume() {
-                names.insert(claim(names::app_claim(&name, ordinal)));
+                names.insert(claim(claims.app(INITIAL_VERSION)));
             }
         }
         names

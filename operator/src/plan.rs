@@ -1,9 +1,11 @@
 //! From what is observed to what is to be done. Pure: the same observation gives the same plan.
 //!
 //! Invariants: at most one replica is in replacement, and that is in the status before its pod is
-//! touched; a template changes only for that replica, or for a switch that is in the status; what
-//! is not ours stays as it is; a pinned replica's lost ledger volume is not replaced, not even by an old plan.
+//! touched; a template changes only for that replica, for a switch that is in the status, or for a
+//! new incarnation; what is not ours stays as it is; a pinned replica's lost ledger volume is not
+//! replaced, not even by an old plan.
 
+mod abandoned;
 mod adoption;
 mod copying;
 mod headless;
@@ -98,8 +100,14 @@ fn follow(observed: &Observed) -> Plan {
     }
     // Volumes and names come first: a pod that needs them would only wait.
     actions.sort_by_key(Action::kind);
-    actions.extend(objects::replaced_pod(&situation, &course));
-    actions.extend(versions::stale_pods(&situation));
+    let pods = objects::replaced_pod(&situation, &course).into_iter();
+    let pods = pods.chain(versions::stale_pods(&situation));
+    for pod in pods.chain(abandoned::pods(&situation)) {
+        if !actions.contains(&pod) {
+            actions.push(pod);
+        }
+    }
+    actions.extend(abandoned::claims(&situation));
     actions.extend(versions::stale_claims(&situation));
     actions.extend(retired::actions(&situation, &course));
     actions.extend(surplus::actions(&situation));

@@ -1,6 +1,7 @@
 //! A replica's pod as the operator sees it.
 
 mod app;
+mod output;
 mod timeline;
 
 use std::fmt;
@@ -16,6 +17,9 @@ pub use timeline::Timeline;
 
 /// Ends the detail of a [`Trouble::ReplayMismatch`] at a write that the app does not survive.
 const ACKNOWLEDGED: &str = "; that write was acknowledged";
+
+/// Seconds after a pod's grace period in which a working kubelet has removed it.
+const REMOVAL: i64 = 30;
 
 /// A replica's pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -175,9 +179,20 @@ impl Trouble {
                 "correct the image, load it into the cluster, or add imagePullSecrets to \
                  spec.template"
             }
+            Self::Unschedulable { .. } if self.is_tied_to_node() => {
+                "uncordon or bring back the node that has its volumes, or move the replica with \
+                 kubectl byz replace"
+            }
             Self::Unschedulable { .. } => {
                 "add a node, request fewer resources, or change nodeSelector, affinity and \
                  tolerations in spec.template"
+            }
+            Self::Crashing { container, detail }
+                if container == "app" && output::mentions_refused_access(detail) =>
+            {
+                "by default the app runs as user 65532 with a read-only root file system; list the \
+                 directories that it writes in the annotation byzantine.dev/writable-paths, and \
+                 set spec.app.securityContext.runAsUser to the image's user, which may be 0"
             }
             Self::Crashing { .. } => "read its log with kubectl logs --previous",
             Self::Launcher { .. } => {
@@ -209,6 +224,16 @@ impl Trouble {
                  spec.app.state.replay: Report"
             }
         }
+    }
+
+    /// Whether only nodes that cannot take the pod have its volumes.
+    /// The scheduler's wording depends on its version.
+    pub(crate) fn is_tied_to_node(&self) -> bool {
+        let words = [
+            "volume node affinity conflict",
+            "PersistentVolume's node affinity",
+        ];
+        matches!(self, Self::Unschedulable { detail } if words.iter().any(|it| detail.contains(it)))
     }
 
     /// Whether a healthy pod may pass through this while it starts.
@@ -294,6 +319,17 @@ impl PodView {
     }
 }
 
+/// Whether a pod's node has stopped reporting. The control plane then marks the pod as not ready but
+/// not its containers, and nothing completes its deletion.
+pub(crate) fn is_on_lost_node(pod: &Existing, now: i64) -> bool {
+    let is = |kind| condition(&pod.body["status"], kind).map(is_true);
+    let is_marked = is("Ready") == Some(false)
+        && is("ContainersReady") == Some(true)
+        && pod.body["spec"]["readinessGates"].is_null();
+    let deadline = Timeline::of(&pod.body).deadline;
+    is_marked || deadline.is_some_and(|it| now.saturating_sub(it) >= REMOVAL)
+}
+
 fn containers(status: &Value) -> Vec<&Value> {
     let lists = ["initContainerStatuses", "containerStatuses"];
     let lists = lists.iter().filter_map(|key| status.get(key)?.as_array());
@@ -341,11 +377,12 @@ fn last_exit(container: &Value) -> Option<String> {
         (127, _) => ": the image lacks a program or a shared library",
         _ => "",
     };
-    Some(format!("exit code {code}{meaning}"))
+    let error = text(ended, "/message").and_then(output::last_error);
+    let error = error.map_or_else(String::new, |it| format!("; it wrote: {it}"));
+    Some(format!("exit code {code}{meaning}{error}"))
 }
 
-/// The launcher's own error, if that ended the container. The rest of the termination message is
-/// the app's log, which does not belong in the status.
+/// The launcher's own error, if that ended the container.
 fn launcher_failure(container: &Value) -> Option<Trouble> {
     let message = match text(container, "/state/waiting/reason") {
         Some("CrashLoopBackOff") => text(container, "/lastState/terminated/message"),

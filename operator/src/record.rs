@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
 use byzantine_resource::{Http, MAX_REPLICAS, StateType};
-use kube::ResourceExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::claim_names::newest_ledger;
 use crate::crd::{ByzantineService, Status};
 use crate::enrolment::GENESIS;
-use crate::names;
-use crate::object::{Existing, Kind};
+use crate::object::Existing;
 use crate::observed::Observed;
 use crate::render;
 
@@ -186,12 +185,5 @@ pub(crate) fn serving_label(status: &Status) -> String {
 
 /// The ledger claims that the service can use, by ordinal.
 fn ledgers(observed: &Observed) -> impl Iterator<Item = (u32, &Existing)> {
-    let name = observed.service.name_any();
-    (0..MAX_REPLICAS).filter_map(move |ordinal| {
-        let claim = names::ledger_claim(&name, ordinal);
-        let claim = observed.object(Kind::PersistentVolumeClaim, &claim)?;
-        let is_free = claim.controller().is_none() || observed.owns(claim);
-        let is_labelled = claim.label(names::SERVICE_LABEL) == Some(&name);
-        (is_free && is_labelled && !claim.is_going()).then_some((ordinal, claim))
-    })
+    (0..MAX_REPLICAS).filter_map(|ordinal| Some((ordinal, newest_ledger(observed, ordinal)?)))
 }

@@ -3,7 +3,7 @@
 //! Everything here is pure. What a replica runs is one [`Revision`]; the other objects follow from
 //! the spec alone.
 
-mod app_volume;
+mod additions;
 mod claim;
 mod config;
 mod epoch;
@@ -11,6 +11,7 @@ mod hints;
 mod launcher;
 mod parts;
 mod peer_service;
+mod placement;
 mod pod;
 mod policy;
 mod pull_secrets;
@@ -22,6 +23,7 @@ pub(crate) mod seed;
 mod service;
 mod state_directory;
 mod workload;
+mod writable;
 
 use kube::{Resource as _, ResourceExt as _};
 use serde_json::{Value, json};
@@ -30,7 +32,7 @@ use crate::crd::ByzantineService;
 use crate::names;
 use crate::settings::Settings;
 
-pub(crate) use claim::versioned_claim;
+pub(crate) use claim::named_claim;
 pub use claim::{Volume, claim, size_of};
 pub(crate) use config::peer_address;
 pub use config::{config_map, sidecar_config};

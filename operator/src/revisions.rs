@@ -73,12 +73,15 @@ impl Revisions {
         self.named(ordinal, digest)?.failed.as_deref()
     }
 
-    /// The newest one, other than `digest`, that has not failed and has the assigned label.
+    /// The newest one, other than `digest`, that has not failed and has the assigned label and claims.
     pub fn before(&self, ordinal: u32, digest: &str) -> Option<&Kept> {
         let mut history = self.history(ordinal).iter();
-        let label = self.assigned(ordinal)?.revision.label();
+        let assigned = &self.assigned(ordinal)?.revision;
         history.find(|kept| {
-            kept.digest != digest && kept.failed.is_none() && kept.revision.label() == label
+            kept.digest != digest
+                && kept.failed.is_none()
+                && kept.revision.label() == assigned.label()
+                && kept.revision.ledger() == assigned.ledger()
         })
     }
 

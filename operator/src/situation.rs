@@ -4,6 +4,7 @@
 mod claims;
 mod desired;
 mod fingerprints;
+mod incarnations;
 mod recording;
 mod remote;
 mod replacement;
@@ -18,15 +19,16 @@ use byzantine_proof::Configuration;
 use byzantine_resource::MAX_REPLICAS;
 use serde_json::Value;
 
+use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::crd::switch::SwitchStatus;
 use crate::crd::upgrade::UpgradeStatus;
 use crate::facts::count;
 use crate::membership::Pinned;
 use crate::names;
-use crate::object::Kind;
+use crate::object::{Existing, Kind};
 use crate::observed::Observed;
 use crate::pod::{PodView, Trouble};
-use crate::render::Subject;
+use crate::render::{Revision, Subject};
 use crate::report::Report;
 use crate::revisions::Revisions;
 use crate::sizes::Sizes;
@@ -34,6 +36,7 @@ use crate::sizes::Sizes;
 pub use claims::{ClaimTrouble, Claims};
 pub use desired::{Desired, HeldBack};
 pub(crate) use fingerprints::{Difference, Fingerprints};
+pub(crate) use incarnations::Incarnations;
 pub(crate) use recording::identify;
 pub(crate) use remote::Unfounded;
 pub(crate) use replacement::course;
@@ -120,6 +123,41 @@ impl<'a> Situation<'a> {
         let wanted = self.observed.service.spec.incarnation_of(ordinal);
         let is_member = self.pinned.membership.is_some() && ordinal < self.sizes.replicas;
         is_member && wanted > self.pinned.incarnation(ordinal).unwrap_or(1)
+    }
+
+    /// Which claims the replicas are to run on.
+    pub(crate) fn incarnations(&self) -> &Incarnations {
+        &self.desired.incarnations
+    }
+
+    /// The names of the claims that a replica is to run on.
+    pub(crate) fn claim_names(&self, ordinal: u32) -> ClaimNames {
+        let own = self.incarnations().get(ordinal).map(|it| it.claims.clone());
+        own.unwrap_or_else(|| ClaimNames::new(&self.subject().name(), ordinal, 1))
+    }
+
+    /// A replica's pod as the API server has it.
+    pub(crate) fn pod_object(&self, ordinal: u32) -> Option<&'a Existing> {
+        self.observed
+            .object(Kind::Pod, &self.pods.get(&ordinal)?.name)
+    }
+
+    /// Whether a replica is assigned other claims than it should run on.
+    pub(crate) fn has_other_claims(&self, ordinal: u32) -> bool {
+        let assigned = self.revisions.assigned(ordinal);
+        self.is_other_ledger(ordinal, assigned.and_then(|it| it.revision.ledger()))
+    }
+
+    /// Whether a replica's pod mounts other claims than it should.
+    pub(crate) fn runs_on_other_claims(&self, ordinal: u32) -> bool {
+        let pod = self.pod_object(ordinal);
+        self.is_other_ledger(ordinal, pod.and_then(|it| mounted_ledger(&it.body)))
+    }
+
+    fn is_other_ledger(&self, ordinal: u32, ledger: Option<&str>) -> bool {
+        let desired = self.desired.revision(ordinal).map(|(_, it)| it);
+        let both = ledger.zip(desired.and_then(Revision::ledger));
+        both.is_some_and(|(has, should)| has != should)
     }
 
     /// Whether a replica's sidecar says that it only follows the members.

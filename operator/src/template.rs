@@ -157,8 +157,9 @@ impl Folding<'_> {
         let own = &mut self.spec.app.security_context;
         default_to(&mut own.run_as_group, group);
         if own.run_as_user.is_none() && user == Some(0) {
-            let next = "run it as a user other than root, who owns its files";
-            let why = "replicas do not run as root";
+            let next = "run it as a user who owns its files, or set \
+                        spec.app.securityContext.runAsUser to 0";
+            let why = "replicas do not run as root by default";
             self.refuse(&format!("{place}.runAsUser"), 0, why, next);
         } else {
             default_to(&mut own.run_as_user, user);

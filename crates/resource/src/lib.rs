@@ -32,6 +32,7 @@ mod template;
 mod text;
 mod validation;
 mod workload;
+mod writable_paths;
 mod write_ahead_logs;
 
 pub use application::{
@@ -60,3 +61,4 @@ pub use storage::{LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};
 pub use workload::WorkloadRef;
+pub use writable_paths::{WRITABLE_PATHS_ANNOTATION, writable_paths};

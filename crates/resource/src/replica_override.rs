@@ -34,8 +34,8 @@ pub struct ReplicaOverride {
     /// Added to `template.nodeSelector`, replacing entries of the same key.
     #[serde(default)]
     pub node_selector: BTreeMap<String, String>,
-    /// Increase to replace a replica whose ledger volume is lost or deleted. It gets an empty volume
-    /// and new keys, which start a new epoch. Cannot be decreased.
+    /// Increase to replace a replica. It gets empty volumes and new keys, which start a new epoch.
+    /// Its old claims are deleted once it votes. Cannot be decreased.
     #[serde(default = "first_incarnation")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub incarnation: u64,

@@ -10,17 +10,18 @@ const MAX_ID: u32 = i32::MAX.unsigned_abs();
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct SecurityContext {
-    /// User ID of the app. Defaults to 65532. Root is not allowed. With `Directory` state the
-    /// sidecar runs as the same user, and the value cannot change.
+    /// User ID of the app. Defaults to 65532. 0 (root) needs a namespace that allows the `baseline`
+    /// Pod Security Standard. With `Directory` state the sidecar runs as the same user, and the
+    /// value cannot change.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = MAX_ID))]
+    #[schemars(range(min = 0, max = MAX_ID))]
     pub run_as_user: Option<u32>,
     /// Group ID of the app. Defaults to 65532.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = MAX_ID))]
     pub run_as_group: Option<u32>,
     /// Whether the root filesystem is read-only. Defaults to true. `/tmp` and the app's volume are
-    /// always writable.
+    /// always writable, and the annotation `byzantine.dev/writable-paths` names further directories.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_only_root_filesystem: Option<bool>,
 }

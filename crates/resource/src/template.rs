@@ -36,7 +36,7 @@ pub struct Template {
     /// Tolerations of the pods.
     #[schemars(schema_with = "crate::text::kubernetes_objects")]
     pub tolerations: Vec<Value>,
-    /// Affinity rules of the pods. A `podAntiAffinity` disables the default topology spread.
+    /// Affinity rules of the pods. A `podAntiAffinity` disables the default spread over nodes and zones.
     #[schemars(schema_with = "crate::text::kubernetes_object")]
     pub affinity: BTreeMap<String, Value>,
     /// Topology spread constraints of the pods. By default, replicas are spread over nodes and

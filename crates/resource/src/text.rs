@@ -44,7 +44,7 @@ impl fmt::Display for DurationText {
     }
 }
 
-/// An amount of bytes as Kubernetes writes it, such as `1Gi`, `500M` or `1073741824`.
+/// An amount of bytes as Kubernetes writes it, such as `2.5Gi`, `500M` or `1073741824`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(extend("format" = "size"))]
@@ -56,32 +56,34 @@ impl Quantity {
         Self(text.into())
     }
 
-    /// The number of bytes, if the text is a whole number with a known unit and fits.
+    /// The number of bytes, rounded up, if the text is a quantity and fits.
     pub fn bytes(&self) -> Option<u64> {
-        let digits = self
-            .0
-            .trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-        let unit: u64 = match &self.0[digits.len()..] {
-            "" => 1,
-            "k" => 1000,
-            "M" => 1000_u64.pow(2),
-            "G" => 1000_u64.pow(3),
-            "T" => 1000_u64.pow(4),
-            "Ki" => 1 << 10,
-            "Mi" => 1 << 20,
-            "Gi" => 1 << 30,
-            "Ti" => 1 << 40,
-            _ => return None,
-        };
-        let plain = digits.bytes().all(|byte| byte.is_ascii_digit());
-        let number: u64 = digits.parse().ok().filter(|_| plain)?;
-        number.checked_mul(unit)
+        let text = self.0.strip_prefix('+').unwrap_or(&self.0);
+        let end = text.find(|it: char| !it.is_ascii_digit() && it != '.');
+        let (number, unit) = text.split_at(end.unwrap_or(text.len()));
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let digits: u128 = [whole, fraction].concat().parse().ok()?;
+        let divisor = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
+        let bytes = digits.checked_mul(factor(unit)?)?.div_ceil(divisor);
+        bytes.try_into().ok()
     }
 
     /// The text as it was written.
     pub fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+/// What a unit or an exponent multiplies by.
+fn factor(unit: &str) -> Option<u128> {
+    let place = |units: [&'static str; 7]| (0..).zip(units).find(|(_, it)| *it == unit);
+    if let Some((power, _)) = place(["", "k", "M", "G", "T", "P", "E"]) {
+        return Some(1000_u128.pow(power));
+    }
+    if let Some((power, _)) = place(["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]) {
+        return Some(1024_u128.pow(power));
+    }
+    10_u128.checked_pow(unit.strip_prefix(['e', 'E'])?.parse().ok()?)
 }
 
 impl fmt::Display for Quantity {
@@ -101,11 +103,30 @@ mod tests {
             Some(Duration::from_secs(90))
         );
         assert_eq!(DurationText::new("30").duration(), None);
-        let sizes = [("1Gi", 1 << 30), ("500M", 500_000_000), ("7", 7)];
+        let sizes = [
+            ("1Gi", 1 << 30),
+            ("500M", 500_000_000),
+            ("7", 7),
+            ("2.5Gi", 5 << 29),
+            (".5Ki", 512),
+            ("+1e9", 1_000_000_000),
+            ("1E", 10_u64.pow(18)),
+            ("0.1Ki", 103),
+        ];
         for (text, bytes) in sizes {
             assert_eq!(Quantity::new(text).bytes(), Some(bytes), "{text}");
         }
-        for bad in ["", "Gi", "1.5Gi", "+1Gi", "1gb", "99999999999Ti", "-1Mi"] {
+        for bad in [
+            "",
+            "Gi",
+            ".Gi",
+            "1.2.3",
+            "1e",
+            "1e99",
+            "1gb",
+            "99999999999Ti",
+            "-1Mi",
+        ] {
             assert_eq!(Quantity::new(bad).bytes(), None, "{bad}");
         }
     }

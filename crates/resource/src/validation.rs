@@ -12,7 +12,7 @@ mod volumes;
 use crate::format::{DurationRange, Format};
 use crate::problem::Problem;
 use crate::service::{API_VERSION, ByzantineService, KIND};
-use crate::{state_logs, stopping};
+use crate::{state_logs, stopping, writable_paths};
 
 /// Collects broken rules and warnings.
 #[derive(Default)]
@@ -75,6 +75,8 @@ pub(crate) fn problems(service: &ByzantineService) -> Vec<Problem> {
 pub(crate) fn pod_problems(service: &ByzantineService) -> Vec<Problem> {
     let mut findings = Findings::default();
     pods::check(&mut findings, &service.spec);
+    let paths = writable_paths::problem(&service.metadata.annotations, &service.spec.app);
+    findings.problems.extend(paths);
     findings.problems
 }
 

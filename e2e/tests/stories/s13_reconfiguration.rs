@@ -63,8 +63,19 @@ impl Bank {
 
     /// Deletes a replica's pod with one of its claims.
     fn lose(&self, replica: u64, volume: &str) {
-        let claim = format!("bank-{replica}-{volume}");
-        self.kubectl(&["delete", "pvc", &claim, "--wait=false"]);
+        let pod = self
+            .service
+            .find_pod(replica)
+            .expect("the replica has a pod");
+        let mut volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+        let mounted = volumes.find(|it| it["name"] == volume);
+        let claim = mounted.and_then(|it| it["persistentVolumeClaim"]["claimName"].as_str());
+        self.kubectl(&[
+            "delete",
+            "pvc",
+            claim.expect("it has that volume"),
+            "--wait=false",
+        ]);
         self.service.delete_pod(replica);
     }
 

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use super::Picture;
 use super::reconfiguration::is_reconnecting;
 use crate::crd::status::{Member, MemberState};
-use crate::pod::{PodView, Trouble};
+use crate::pod::{PodView, Trouble, is_on_lost_node};
 
 /// Seconds for an error that the kubelet reports: it retries twice in this time.
 const KUBELET_ERROR: i64 = 30;
@@ -74,6 +74,11 @@ impl Picture<'_> {
         let Some(pod) = self.situation.pods.get(&member.ordinal) else {
             return self.had_pod(member) || self.duration_of("Degraded", "True") < TURNOVER;
         };
+        let (situation, ordinal) = (self.situation, member.ordinal);
+        let object = situation.pod_object(ordinal);
+        if object.is_some_and(|it| is_on_lost_node(it, situation.observed.now)) {
+            return false;
+        }
         if pod.going {
             return self.since(pod.timeline.deadline) < TURNOVER;
         }

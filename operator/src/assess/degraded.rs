@@ -2,6 +2,7 @@
 
 use super::{Picture, Reason, Verdict, execution, readiness, replay};
 use crate::crd::status::{Member, MemberState};
+use crate::situation::ClaimTrouble;
 
 /// Whether a replica is not as it should be.
 pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
@@ -50,6 +51,9 @@ fn replicas(picture: &Picture<'_>) -> Verdict {
     if let Some(outage) = execution::outage(picture) {
         return Verdict::yes(Reason::AppUnhealthy, outage);
     }
+    if let Some(deleted) = deleted_ledger(picture) {
+        return Verdict::yes(Reason::KeyChanged, deleted);
+    }
     if let Some(reason) = replay::reason(picture, &starting) {
         return Verdict::yes(reason, listed(&starting));
     }
@@ -81,6 +85,15 @@ fn listed(members: &[&Member]) -> String {
         format!("replica {ordinal} is {state:?}: {cause}")
     });
     each.collect::<Vec<_>>().join("; ")
+}
+
+/// A replica that still serves, and loses its keys as soon as its pod stops.
+fn deleted_ledger(picture: &Picture<'_>) -> Option<String> {
+    let is_deleted = |member: &&Member| {
+        picture.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
+    };
+    let member = picture.members.iter().find(is_deleted)?;
+    Some(format!("replica {}: {}", member.ordinal, member.message))
 }
 
 /// A sidecar that says its disk is full says so about itself only.

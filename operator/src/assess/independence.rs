@@ -12,7 +12,8 @@ pub(super) fn independent(picture: &Picture<'_>) -> Verdict {
     }
     if let Some((node, count)) = most_shared(&nodes(picture)).filter(|(_, count)| *count > f) {
         let message = format!(
-            "{count} replicas run on node {node}, but only {f} may fail at a time. Next: add nodes"
+            "{count} replicas run on node {node}, but only {f} may fail at a time. Next: add nodes \
+             if there are too few, and move a replica with kubectl byz replace"
         );
         return Verdict::no(Reason::SharedNode, message);
     }

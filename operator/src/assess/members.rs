@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::convictions::{Convictions, convictions};
-use super::{Reason, Verdict};
+use super::{Reason, Verdict, losses};
 use crate::crd::status::{Member, MemberState};
-use crate::names;
 use crate::pod::{PodView, Trouble};
 use crate::report::quoted;
-use crate::situation::{ClaimTrouble, Claims, Situation};
+use crate::situation::{Claims, Situation};
 
 /// All replicas, by ordinal.
 pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member> {
@@ -16,9 +15,7 @@ pub(super) fn members(situation: &Situation<'_>, claims: &Claims) -> Vec<Member>
     let (convicted, diverged) = (convictions(situation), facts.diverged());
     let member = |ordinal| {
         let (state, judged) = judged(situation, ordinal, &convicted, &diverged);
-        let trouble = claims.troubles.get(&ordinal);
-        let lost = trouble.map(|trouble| volume_message(situation, ordinal, *trouble));
-        let lost = lost.or_else(|| abandoned(situation, claims, ordinal));
+        let lost = losses::message(situation, ordinal, claims.troubles.get(&ordinal).copied());
         let pod = situation.pods.get(&ordinal);
         let assigned = situation.revisions.assigned(ordinal);
         let incarnation = claims.incarnations.get(&ordinal).copied();
@@ -71,24 +68,11 @@ fn judged(
     running(situation, ordinal, pod)
 }
 
-/// What to do about an abandoned volume that still exists. The operator never deletes a member's.
-fn abandoned(situation: &Situation<'_>, claims: &Claims, ordinal: u32) -> Option<String> {
-    let wanted = situation.observed.service.spec.incarnation_of(ordinal);
-    let claim = names::ledger_claim(&situation.subject().name(), ordinal);
-    let remains = claims.incarnations.get(&ordinal)? < &wanted;
-    (remains && situation.is_abandoned(ordinal)).then(|| {
-        format!(
-            "its incarnation was increased, but its old volume still exists. Next: delete the \
-             PersistentVolumeClaim {claim}"
-        )
-    })
-}
-
 const GUEST: &str = "the membership that it knows does not list its keys. It votes once it has \
     caught up and the members have admitted it";
 
-const CONVICTED: &str = "Next: treat its node as compromised, preserve its volume as evidence, \
-    and replace the replica";
+const CONVICTED: &str = "Next: treat its node as compromised, set the reclaim policy of its \
+    volume to Retain to preserve the evidence, and replace the replica";
 
 const DIVERGED: &str = "its app responded differently from the others. Next: run byz status -n \
     NAMESPACE NAME to see the differences, then restart its pod to rebuild the app from the ledger";
@@ -233,32 +217,5 @@ fn reason_of(trouble: &Trouble) -> Reason {
         Trouble::Launcher { .. } => Reason::LauncherFailed,
         Trouble::Replaying { .. } => Reason::Replaying,
         Trouble::ReplayMismatch { .. } => Reason::ReplayMismatch,
-    }
-}
-
-fn volume_message(situation: &Situation<'_>, ordinal: u32, trouble: ClaimTrouble) -> String {
-    let claim = names::ledger_claim(&situation.subject().name(), ordinal);
-    match trouble {
-        ClaimTrouble::LedgerLost => format!(
-            "its volume {claim} is missing, and its keys with it. The volume is not recreated \
-             automatically; do not restore an old copy, which could make the replica sign \
-             conflicting messages. Next: bind the same volume again if it still exists, or replace \
-             the replica with \
-             spec.overrides [{{ordinal: {ordinal}, incarnation: N}}], where N is the previous \
-             incarnation plus 1"
-        ),
-        ClaimTrouble::LedgerGoing => format!(
-            "its volume {claim} is being deleted and will be removed when its pod stops. Next: set \
-             the reclaim policy of its PersistentVolume to Retain before that happens"
-        ),
-        ClaimTrouble::VolumeLost => format!(
-            "the volume behind {claim} is lost. Next: reattach the same volume if it still exists, \
-             or delete the claim and replace the replica with spec.overrides [{{ordinal: \
-             {ordinal}, incarnation: N}}], where N is the previous incarnation plus 1"
-        ),
-        ClaimTrouble::Foreign => format!(
-            "a PersistentVolumeClaim that it needs has another owner. Next: delete that claim, or \
-             rename the service ({claim})"
-        ),
     }
 }

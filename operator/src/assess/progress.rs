@@ -1,6 +1,6 @@
 //! Condition Progressing: whether the replicas run what the spec asks for.
 
-use super::{Picture, Reason, Verdict, reconfiguration, switch};
+use super::{Picture, Reason, Verdict, losses, reconfiguration, switch};
 use crate::names;
 use crate::object::Kind;
 use crate::render::Volume;
@@ -8,6 +8,9 @@ use crate::situation::Step;
 
 /// Whether a change is coming in, and what keeps it.
 pub(super) fn progressing(picture: &Picture<'_>) -> Verdict {
+    if let Some(lost) = losses::quorum(picture.situation) {
+        return Verdict::no(Reason::Stalled, lost.message);
+    }
     if let Some(verdict) = switch::under_way(picture) {
         return verdict;
     }

@@ -1,7 +1,7 @@
 //! Conditions Ready and `QuorumAvailable`.
 
 use super::reconfiguration::is_reconnecting;
-use super::{Picture, Reason, Verdict, execution, members, stalls};
+use super::{Picture, Reason, Verdict, execution, losses, members, stalls};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
 use crate::pod::Trouble;
@@ -14,6 +14,9 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
             return Verdict::no(Reason::Starting, message);
         }
         return conflict(picture.conflicts);
+    }
+    if let Some(lost) = losses::quorum(picture.situation) {
+        return lost;
     }
     if let Some(outage) = execution::outage(picture) {
         return Verdict::no(Reason::QuorumLost, outage);
@@ -35,8 +38,10 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
     if let Some(unknown) = no_reports(picture).filter(|_| is_distributed) {
         return unknown;
     }
+    let way_back = losses::way_back(picture.situation).unwrap_or_default();
     if let Some(verdict) = obstacle(picture).or_else(|| super::remote::obstacle(picture)) {
-        return verdict;
+        let message = verdict.message + &way_back;
+        return Verdict { message, ..verdict };
     }
     if !picture.is_member() {
         return Verdict::no(Reason::Enrolling, enrolling(picture));
@@ -52,7 +57,7 @@ pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
         let cause = cause.map_or_else(String::new, |it| format!("; {}", it.message));
         return Verdict::no(Reason::Starting, state + &cause);
     }
-    let message = format!("{state}. Next: see status.members for the cause");
+    let message = format!("{state}. Next: see status.members for the cause{way_back}");
     Verdict::no(Reason::QuorumLost, message)
 }
 

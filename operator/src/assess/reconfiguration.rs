@@ -3,7 +3,7 @@
 
 use byzantine_proof::Configuration;
 
-use super::{Picture, Reason, Verdict};
+use super::{Picture, Reason, Verdict, losses};
 use crate::crd::status::{ConfigurationStatus, SuccessorStatus};
 use crate::report::quoted;
 use crate::situation::{Hindrance, Intent};
@@ -62,6 +62,7 @@ pub(super) fn summary(picture: &Picture<'_>) -> String {
         return current.map(reached).unwrap_or_default();
     };
     match (intent, next) {
+        _ if losses::quorum(picture.situation).is_some() => "Held back".to_owned(),
         (_, Err(Hindrance::Keys(missing))) => format!("Waiting for keys of {}", named(missing)),
         (_, Err(Hindrance::OldSidecar(_))) => "Waiting for a sidecar upgrade".to_owned(),
         (_, Err(_)) => "Held back".to_owned(),

@@ -3,13 +3,14 @@
 use kube::ResourceExt as _;
 
 use super::deadlines::TURNOVER;
-use super::{Picture, Reason, Verdict, execution, keys, members, readiness};
+use super::{Picture, Reason, Verdict, execution, keys, losses, members, readiness};
 use crate::pod::Trouble;
-use crate::situation::Step;
+use crate::situation::{ClaimTrouble, Step};
 
 /// Each returns a cause that waiting will not remove. The first one is reported.
 const CAUSES: &[fn(&Picture<'_>) -> Option<Verdict>] = &[
     name_conflict,
+    lost_quorum,
     super::remote::stall,
     lost_keys,
     stuck_pods,
@@ -19,6 +20,9 @@ const CAUSES: &[fn(&Picture<'_>) -> Option<Verdict>] = &[
 
 /// Seconds in which the garbage collector removes the objects of a deleted service.
 const GARBAGE_COLLECTION: i64 = 60;
+
+const AS_ROOT: &str = "; the app runs as root, which a namespace that enforces the restricted Pod \
+    Security Standard refuses";
 
 /// The condition `Stalled`, given `Ready` and, if a change is pending, `Progressing`.
 pub(super) fn stall(
@@ -54,12 +58,21 @@ pub(super) fn awaits_collection(picture: &Picture<'_>) -> bool {
     age < GARBAGE_COLLECTION && picture.conflicts.iter().all(is_left_over)
 }
 
+fn lost_quorum(picture: &Picture<'_>) -> Option<Verdict> {
+    losses::quorum(picture.situation)
+}
+
 /// A replica has lost its keys, and the spec does not replace it.
 fn lost_keys(picture: &Picture<'_>) -> Option<Verdict> {
     let pinned = keys::pinned(picture);
     let is_lost = matches!(pinned.reason, Reason::KeyChanged | Reason::ForeignVolume);
     let mut all = 0..picture.situation.replicas();
-    (is_lost && !all.any(|it| picture.situation.is_abandoned(it))).then_some(pinned)
+    let is_replacing = all.any(|it| picture.situation.is_abandoned(it));
+    let mut troubles = picture.claims.troubles.iter();
+    let is_left = troubles.any(|(ordinal, trouble)| {
+        *trouble != ClaimTrouble::LedgerGoing && !picture.situation.is_abandoned(*ordinal)
+    });
+    (is_lost && (is_left || !is_replacing)).then_some(pinned)
 }
 
 /// Only pods with the desired revision count: the others say nothing about the current spec.
@@ -92,12 +105,17 @@ fn missing_pods(picture: &Picture<'_>) -> Option<Verdict> {
         .iter()
         .find(|it| picture.is_local(it.ordinal) && it.pod.is_none() && !picture.had_pod(it))?;
     let set = crate::names::replica(&picture.situation.subject().name(), missing.ordinal);
+    let app = &picture.situation.observed.service.spec.app;
+    let (limit, root) = match app.security_context.run_as_user {
+        Some(0) => (picture.timeout().min(TURNOVER), AS_ROOT),
+        _ => (picture.timeout(), ""),
+    };
     let message = format!(
         "replica {} has no pod. Next: kubectl describe statefulset {set} shows why it was not \
-         created",
+         created{root}",
         missing.ordinal
     );
-    (is_known || waited >= picture.timeout()).then(|| Verdict::yes(Reason::PodNotStarted, message))
+    (is_known || waited >= limit).then(|| Verdict::yes(Reason::PodNotStarted, message))
 }
 
 /// A rollout continues only when the sidecars report that all replicas have caught up.

@@ -19,6 +19,9 @@ use super::ByzantineService;
 /// Where the root schema is in the definition.
 const SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema";
 
+/// A field of the status that no plan depends on, and that is written apart from the others.
+pub(crate) const CHECKED_AT: &str = "checkedAt";
+
 /// The definition as it is applied.
 pub fn definition() -> Value {
     let derived = ByzantineService::crd();
@@ -31,6 +34,12 @@ pub fn definition() -> Value {
     rules::apply(schema);
     // kstatus, and so `helm --wait`, takes a resource without a status for ready.
     path::at(schema, "status")["default"] = serde_json::json!({"observedGeneration": -1});
+    path::at(schema, "status")["properties"][CHECKED_AT] = serde_json::json!({
+        "type": "string",
+        "format": "date-time",
+        "description": "When the operator last found this status to be true. It renews the time \
+            about once a minute; after two, the status is stale.",
+    });
     definition
 }
 

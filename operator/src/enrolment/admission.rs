@@ -13,6 +13,7 @@ pub(super) fn admit(
     service: &ByzantineService,
     genesis: &Membership,
     application: &Application,
+    is_outdated: bool,
     pins: &mut Pins,
 ) -> Result<Pinned, Refusal> {
     let status = service.status.clone().unwrap_or_default();
@@ -35,6 +36,8 @@ pub(super) fn admit(
             check_fresh(current, next)?;
             return pins.offer(Candidate::Next, next, current.epoch(), incarnation);
         }
+        // Its keys would be admitted in place of those on the claims that are about to be made.
+        Some(_) if is_outdated => false,
         Some(_) => {
             incarnation
                 > pins

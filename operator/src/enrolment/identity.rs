@@ -2,13 +2,14 @@
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt as _};
 
 use super::application::Application;
 use super::refusal::{Reason, Refusal};
+use crate::claim_names::mounted_ledger;
 use crate::crd::ByzantineService;
 use crate::names;
 
@@ -24,6 +25,8 @@ pub(super) struct Identity {
     pub(super) service: ByzantineService,
     /// The pod's UID.
     pub(super) pod: String,
+    /// Whether its ledger claim was made for an earlier incarnation than the spec has.
+    pub(super) is_outdated: bool,
 }
 
 /// The pod to which a token is bound.
@@ -53,15 +56,43 @@ pub(super) async fn identify(
              {replica} of {name}"
         )));
     }
-    let set = owner_of_pod(client, &holder, &names::replica(name, replica)).await?;
+    let pod = live_pod(client, &holder).await?;
+    let set = owner_of_pod(client, &holder, &pod, &names::replica(name, replica)).await?;
     let service = owner_of_set(client, namespace, &set, name).await?;
     if replica >= service.spec.replica_count() {
         let count = service.spec.replica_count();
         let detail = format!("{name} has {count} replicas, so there is no replica {replica}");
         return Err(Refusal::new(Reason::UnknownReplica, detail));
     }
-    let pod = holder.uid;
-    Ok(Identity { service, pod })
+    let made_for = incarnation_of(client, &holder, &pod).await?;
+    Ok(Identity {
+        is_outdated: made_for.is_some_and(|it| it < service.spec.incarnation_of(replica)),
+        service,
+        pod: holder.uid,
+    })
+}
+
+/// The incarnation for which a pod's ledger claim was made.
+async fn incarnation_of(
+    client: &Client,
+    holder: &TokenHolder,
+    pod: &Pod,
+) -> Result<Option<u64>, Refusal> {
+    let pod = serde_json::json!(pod);
+    let Some(name) = mounted_ledger(&pod) else {
+        return Ok(None);
+    };
+    let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &holder.namespace);
+    let claim = claims.get_opt(name).await?;
+    let annotations = claim.as_ref().map(PersistentVolumeClaim::annotations);
+    Ok(annotations.and_then(|it| it.get(names::INCARNATION_ANNOTATION)?.parse().ok()))
+}
+
+async fn live_pod(client: &Client, holder: &TokenHolder) -> Result<Pod, Refusal> {
+    let pods: Api<Pod> = Api::namespaced(client.clone(), &holder.namespace);
+    let pod = pods.get_opt(&holder.pod).await?;
+    let pod = pod.filter(|pod| pod.uid().as_deref() == Some(&holder.uid));
+    pod.ok_or_else(|| foreign(format!("pod {} no longer exists", holder.pod)))
 }
 
 async fn review(client: &Client, token: &str) -> Result<TokenHolder, Refusal> {
@@ -102,13 +133,9 @@ fn holder(user: &UserInfo) -> Option<TokenHolder> {
 async fn owner_of_pod(
     client: &Client,
     holder: &TokenHolder,
+    pod: &Pod,
     name: &str,
 ) -> Result<StatefulSet, Refusal> {
-    let pods: Api<Pod> = Api::namespaced(client.clone(), &holder.namespace);
-    let pod = pods.get_opt(&holder.pod).await?;
-    let pod = pod.filter(|pod| pod.uid().as_deref() == Some(&holder.uid));
-    let gone = || foreign(format!("pod {} no longer exists", holder.pod));
-    let pod = pod.ok_or_else(gone)?;
     let sets: Api<StatefulSet> = Api::namespaced(client.clone(), &holder.namespace);
     let set = sets.get_opt(name).await?;
     set.filter(|set| controls(set.uid(), pod.owner_references()))

@@ -84,7 +84,11 @@ impl Register {
     ) -> Result<Receipt, Refusal> {
         let missing = "send the pod's projected token as Authorization: Bearer";
         let token = token.ok_or_else(|| Refusal::new(Reason::TokenRefused, missing))?;
-        let Identity { service, pod } = identify(&self.context.client, token, application).await?;
+        let Identity {
+            service,
+            pod,
+            is_outdated,
+        } = identify(&self.context.client, token, application).await?;
         let name = membership::service_name(&service)?;
         if name != application.service {
             let asked = &application.service;
@@ -92,7 +96,7 @@ impl Register {
             return Err(Refusal::new(Reason::UnknownReplica, detail));
         }
         application.check_possession(&pod)?;
-        if let Some(text) = self.settled(&service, application).await? {
+        if let Some(text) = self.settled(&service, application, is_outdated).await? {
             return Ok(Receipt::Complete(text));
         }
         if let Some(genesis) = &application.genesis {
@@ -170,13 +174,15 @@ impl Register {
         &self,
         service: &ByzantineService,
         application: &Application,
+        is_outdated: bool,
     ) -> Result<Option<String>, Refusal> {
         let name = names::epoch_config_map(&service.name_any(), GENESIS);
         let map = self.maps(&service.namespace_name()).get_opt(&name).await?;
         let Some(map) = map else { return Ok(None) };
         check_owner(service, &map)?;
         let membership = membership_of(&map)?;
-        let admit = |pins: &mut Pins| admit(service, &membership, application, pins).map(drop);
+        let admit =
+            |pins: &mut Pins| admit(service, &membership, application, is_outdated, pins).map(drop);
         self.update(service, admit).await?;
         Ok(Some(membership.to_text()))
     }
@@ -248,7 +254,7 @@ impl Register {
             enrolment",
             )
         };
-        let settled = self.settled(service, application).await?;
+        let settled = self.settled(service, application, true).await?;
         Ok(Receipt::Complete(settled.ok_or_else(gone)?))
     }
 

@@ -48,7 +48,8 @@ pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> 
 }
 
 /// What a replica is assigned, and the object that keeps it. The replica in replacement gets its new
-/// revision; others keep theirs. New ones, and those of another app version, get the desired one.
+/// revision; others keep theirs. New ones, and those with another app version or other claims,
+/// get the desired one.
 fn assignment<'a>(
     situation: &'a Situation<'_>,
     course: &Course,
@@ -57,6 +58,7 @@ fn assignment<'a>(
     let assigned = situation.revisions.assigned(ordinal);
     let turn = turn(situation, course).filter(|turn| turn.ordinal == ordinal);
     let digest = match (turn, assigned) {
+        _ if situation.has_other_claims(ordinal) => situation.desired.digest(ordinal),
         (Some(turn), _) => turn.revision.as_str(),
         (None, _) if situation.replaces_all_at_once() => situation.desired.digest(ordinal),
         (None, Some(kept)) if !situation.has_other_version(ordinal) => kept.digest.as_str(),

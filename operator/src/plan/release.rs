@@ -23,6 +23,7 @@ use crate::object::Kind;
 use crate::observed::Observed;
 use crate::render::seed;
 use crate::report::{VersionPhase, quoted};
+use crate::revisions::Revisions;
 
 /// Seconds for which the snapshots of more replicas than necessary are awaited.
 const PATIENCE: i64 = 30;
@@ -154,8 +155,12 @@ impl Adoption<'_> {
             agree: snapshot.agree,
         };
         actions.extend(copying::network(observed, record));
+        let revisions = Revisions::of(observed);
         for ordinal in &snapshot.sources {
-            let set = seed::exporter(self.subject(), *ordinal, export);
+            let first = names::ledger_claim(&observed.service.name_any(), *ordinal);
+            let assigned = revisions.assigned(*ordinal);
+            let ledger = assigned.and_then(|it| it.revision.ledger());
+            let set = seed::exporter(self.subject(), *ordinal, ledger.unwrap_or(&first), export);
             actions.extend(copying::keep(observed, set));
         }
         if let Some(news) = self.writer() {

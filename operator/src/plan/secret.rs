@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::{copying, objects};
 use crate::action::Action;
+use crate::claim_names::newest_ledger;
 use crate::names;
 use crate::object::{Existing, Kind, Object};
 use crate::observed::Observed;
@@ -63,9 +64,8 @@ pub(super) fn retention(observed: &Observed) -> Option<Action> {
 
 /// Only the ledger claims of members are sure to lose their owner.
 fn is_in_use(observed: &Observed, claim: &Existing) -> bool {
-    let name = observed.service.name_any();
     let mut members = 0..observed.status().replicas;
-    !claim.is_going() && members.any(|it| names::ledger_claim(&name, it) == claim.name())
+    members.any(|it| newest_ledger(observed, it).is_some_and(|it| it.name() == claim.name()))
 }
 
 fn is_retained(observed: &Observed) -> bool {

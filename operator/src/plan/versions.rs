@@ -1,8 +1,9 @@
 //! Pods and volumes of app versions that their replica is not to run.
 
+use byzantine_proof::INITIAL_VERSION;
+
 use super::objects::delete;
 use crate::action::Action;
-use crate::names;
 use crate::object::Kind;
 use crate::pod::PodView;
 use crate::situation::Situation;
@@ -32,12 +33,13 @@ pub(super) fn stale_claims(situation: &Situation<'_>) -> Vec<Action> {
     let mut kept = vec![current.app(), &attempt.from];
     kept.extend(app.previous_version.as_deref());
     kept.extend(attempt.is_active().then_some(attempt.version.as_str()));
-    let (name, mut actions) = (situation.subject().name(), Vec::new());
+    let mut actions = Vec::new();
     for ordinal in 0..situation.replicas() {
-        let first = names::app_claim(&name, ordinal);
+        let names = situation.claim_names(ordinal);
+        let first = names.app(INITIAL_VERSION);
         let needed = |claim: &str| {
             let mut kept = kept.iter();
-            kept.any(|version| names::versioned_claim(&name, ordinal, version) == claim)
+            kept.any(|version| names.app(version) == claim)
         };
         let claims = situation.observed.all(Kind::PersistentVolumeClaim);
         let stale = claims.filter(|claim| {

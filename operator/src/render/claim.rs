@@ -1,8 +1,7 @@
 //! Volumes. They are plain claims: claim templates would silently recreate a lost one, and could
 //! not grow.
 
-use byzantine_proof::INITIAL_VERSION;
-use byzantine_resource::Retention;
+use byzantine_resource::{Quantity, Retention};
 use serde_json::{Value, json};
 
 use super::Subject;
@@ -21,27 +20,29 @@ pub enum Volume {
 /// The claim of a replica's volume, made for that incarnation. With `Retain` nothing owns it, so
 /// that it outlives the resource.
 pub fn claim(subject: Subject<'_>, ordinal: u32, volume: Volume, incarnation: u64) -> Object {
-    versioned_claim(subject, ordinal, volume, incarnation, INITIAL_VERSION)
+    let name = match volume {
+        Volume::Ledger => names::ledger_claim(&subject.name(), ordinal),
+        Volume::App => names::app_claim(&subject.name(), ordinal),
+    };
+    named_claim(subject, ordinal, volume, incarnation, name)
 }
 
-/// The same for the app version with that label. Only the app's volume depends on it.
-pub(crate) fn versioned_claim(
+/// The same under that name.
+pub(crate) fn named_claim(
     subject: Subject<'_>,
     ordinal: u32,
     volume: Volume,
     incarnation: u64,
-    version: &str,
+    name: String,
 ) -> Object {
-    let (name, storage) = (subject.name(), &subject.service.spec.storage);
-    let (name, size, class, mode) = match volume {
+    let storage = &subject.service.spec.storage;
+    let (size, class, mode) = match volume {
         Volume::Ledger => (
-            names::ledger_claim(&name, ordinal),
             &storage.ledger.size,
             &storage.ledger.storage_class_name,
             &storage.ledger.access_mode,
         ),
         Volume::App => (
-            names::versioned_claim(&name, ordinal, version),
             &storage.app.size,
             &storage.app.storage_class_name,
             &storage.app.access_mode,
@@ -50,11 +51,20 @@ pub(crate) fn versioned_claim(
     let spec = compact(json!({
         "accessModes": [mode],
         "storageClassName": class,
-        "resources": {"requests": {"storage": size}},
+        "resources": {"requests": {"storage": in_whole_bytes(size)}},
     }));
     let metadata = metadata(subject, ordinal, incarnation);
     let body = json!({"metadata": metadata, "spec": spec});
     Object::new(Kind::PersistentVolumeClaim, name, body)
+}
+
+/// The API server would store a fraction such as `0.1Gi` in thousandths of a byte, and warn.
+fn in_whole_bytes(size: &Quantity) -> String {
+    let number = size.as_str().trim_end_matches(char::is_alphabetic);
+    match size.bytes() {
+        Some(bytes) if number.contains(|it: char| !it.is_ascii_digit()) => bytes.to_string(),
+        _ => size.to_string(),
+    }
 }
 
 fn metadata(subject: Subject<'_>, ordinal: u32, incarnation: u64) -> Value {

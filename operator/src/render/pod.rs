@@ -1,6 +1,7 @@
 //! The pod of a replica: a native sidecar, and the app beside it.
 //!
-//! It passes the restricted Pod Security Standard. The app sees none of the sidecar's volumes.
+//! It passes the restricted Pod Security Standard, unless the app runs as root. The app sees none of
+//! the sidecar's volumes.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use byzantine_resource::{Determinism, EnvironmentVariable, FileMount, Spec, Stat
 use serde_json::{Value, json};
 
 use super::revision::AppVersion;
-use super::{Parts, Subject, config, launcher, secret, seed, state_directory};
+use super::{Parts, Subject, config, launcher, placement, secret, seed, state_directory, writable};
 use crate::names;
 use crate::object::{compact, is_empty};
 
@@ -52,7 +53,9 @@ pub(super) fn template(
     if wanted.state.kind == StateType::Directory {
         state_directory::add(&mut spec, wanted);
     }
-    place(&mut spec, subject, ordinal);
+    writable::add_paths(&mut spec, subject);
+    writable::allow_root(&mut spec, wanted);
+    placement::add(&mut spec, subject, ordinal);
     super::pull_secrets::add(&mut spec, subject.settings);
     let parts = Parts::of(&subject.service.spec);
     app.extras.add_to(&mut spec);
@@ -79,61 +82,6 @@ fn annotations(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         annotations.entry(key.to_owned()).or_insert(value);
     }
     annotations
-}
-
-/// On which nodes it may run, and next to whom.
-fn place(spec: &mut Value, subject: Subject<'_>, ordinal: u32) {
-    let wanted = &subject.service.spec;
-    let template = &wanted.template;
-    let mut nodes = template.node_selector.clone();
-    let own = wanted.override_of(ordinal);
-    nodes.extend(own.map(|own| own.node_selector.clone()).unwrap_or_default());
-    let fields = [
-        ("nodeSelector", json!(nodes)),
-        ("tolerations", json!(template.tolerations)),
-        ("imagePullSecrets", json!(template.image_pull_secrets)),
-        ("priorityClassName", json!(template.priority_class_name)),
-        ("runtimeClassName", json!(template.runtime_class_name)),
-        ("topologySpreadConstraints", spread(subject)),
-        ("affinity", json!(template.affinity)),
-    ];
-    for (key, value) in fields {
-        if !is_empty(&value) {
-            spec[key] = value;
-        }
-    }
-}
-
-/// What the user wrote, else one replica a node and spread over zones as far as there are any.
-fn spread(subject: Subject<'_>) -> Value {
-    let template = &subject.service.spec.template;
-    let replicas = json!({"matchLabels": names::selector(&subject.name())});
-    let mut own = template.topology_spread_constraints.clone();
-    // Without a selector, a constraint counts no pods. A strict one stays so: it could otherwise
-    // keep a running replica from being scheduled again.
-    let lenient = own
-        .iter_mut()
-        .filter(|it| it["whenUnsatisfiable"] != "DoNotSchedule");
-    for constraint in lenient.filter_map(Value::as_object_mut) {
-        constraint
-            .entry("labelSelector")
-            .or_insert(replicas.clone());
-    }
-    if !own.is_empty() || template.affinity.contains_key("podAntiAffinity") {
-        return json!(own);
-    }
-    let over = |key: &str| {
-        json!({
-            "maxSkew": 1,
-            "topologyKey": key,
-            "whenUnsatisfiable": "ScheduleAnyway",
-            "labelSelector": replicas,
-        })
-    };
-    json!([
-        over("kubernetes.io/hostname"),
-        over("topology.kubernetes.io/zone")
-    ])
 }
 
 /// A cluster that assigns the IDs refuses a pod that names others.

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Extras, Parts, Subject, config, pod, references};
+use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::digest;
 use crate::names;
 use crate::object::{Existing, Kind, Object};
@@ -200,6 +201,26 @@ impl Revision {
             config,
             template,
         }
+    }
+
+    /// The same on those claims.
+    pub(crate) fn on(mut self, claims: &ClaimNames) -> Self {
+        let app = claims.app(self.label());
+        let volumes = self.template["spec"]["volumes"].as_array_mut();
+        for volume in volumes.into_iter().flatten() {
+            let claim = match volume["name"].as_str() {
+                Some("ledger") => claims.ledger(),
+                Some("app") => app.clone(),
+                _ => continue,
+            };
+            volume["persistentVolumeClaim"]["claimName"] = json!(claim);
+        }
+        self
+    }
+
+    /// The name of its ledger claim.
+    pub(crate) fn ledger(&self) -> Option<&str> {
+        mounted_ledger(&self.template)
     }
 
     /// Its name among the revisions of its replica.

@@ -128,7 +128,12 @@ pub(crate) fn writer(
 }
 
 /// A replica's `StatefulSet` with a pod that only serves the snapshot.
-pub(crate) fn exporter(subject: Subject<'_>, ordinal: u32, export: Export<'_>) -> Object {
+pub(crate) fn exporter(
+    subject: Subject<'_>,
+    ordinal: u32,
+    ledger: &str,
+    export: Export<'_>,
+) -> Object {
     let mut words = linked(subject, &["export", HOME, "--seed", export.seed]);
     let data = format!("{LEDGER}/data");
     words.extend(["--snapshot", export.snapshot, "--data", &data].map(str::to_owned));
@@ -136,7 +141,7 @@ pub(crate) fn exporter(subject: Subject<'_>, ordinal: u32, export: Export<'_>) -
     let mut pod = replica_pod(subject, ordinal);
     pod["containers"] = json!([container(&pod, "export", &words, &ledger_mount())]);
     pod["initContainers"] = Value::Null;
-    let claim = json!({"claimName": names::ledger_claim(&subject.name(), ordinal)});
+    let claim = json!({"claimName": ledger});
     let ledger = json!({"name": "ledger", "persistentVolumeClaim": claim});
     let labels = json!(names::replica_labels(&subject.name(), ordinal));
     workload::stateful_set(subject, ordinal, &template(subject, labels, pod, &ledger))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use byzantine_resource::Quantity;
 
+use super::incarnations::is_volume_lost;
 use super::{Situation, recording};
 use crate::action::Action;
 use crate::names;
@@ -53,32 +54,22 @@ impl Claims {
     }
 
     fn ledger(&mut self, situation: &Situation<'_>, ordinal: u32, record: Option<&str>) {
-        let name = names::ledger_claim(&situation.subject().name(), ordinal);
-        let wanted = situation.observed.service.spec.incarnation_of(ordinal);
-        let pinned = situation.pinned.incarnation(ordinal);
-        let last = last_incarnation(situation, ordinal).max(pinned.unwrap_or(1));
-        // The status names a new incarnation before its volume is made.
-        let is_new = wanted > pinned.unwrap_or(last);
-        let existing = existing(situation, &name);
-        let incarnation = match existing {
-            Some(existing) => made_for(existing).unwrap_or(last),
-            None if !situation.pinned.keys.contains_key(&ordinal) || is_new => wanted,
-            None => {
-                self.troubles.insert(ordinal, ClaimTrouble::LedgerLost);
-                self.incarnations.insert(ordinal, last);
-                return;
-            }
+        let Some(incarnation) = situation.incarnations().get(ordinal) else {
+            return;
         };
-        self.incarnations.insert(ordinal, incarnation);
-        if let Some(trouble) = existing.and_then(|existing| trouble(situation, existing, ordinal)) {
-            self.troubles.insert(ordinal, trouble);
-            if trouble == ClaimTrouble::LedgerGoing && wanted > incarnation {
-                self.actions.extend(release(situation, ordinal));
-            }
+        let (name, number) = (incarnation.claims.ledger(), incarnation.number);
+        self.incarnations.insert(ordinal, number);
+        let trouble = match existing(situation, &name) {
+            Some(existing) => trouble(situation, existing, ordinal),
+            None => incarnation.is_lost.then_some(ClaimTrouble::LedgerLost),
+        };
+        self.troubles.extend(trouble.map(|it| (ordinal, it)));
+        if !incarnation.is_lost {
+            let subject = situation.subject();
+            let object = render::named_claim(subject, ordinal, Volume::Ledger, number, name);
+            let object = recording::annotated(object, record);
+            self.claim(situation, ordinal, Volume::Ledger, object);
         }
-        let object = render::claim(situation.subject(), ordinal, Volume::Ledger, incarnation);
-        let object = recording::annotated(object, record);
-        self.claim(situation, ordinal, Volume::Ledger, object);
     }
 
     /// The app's volume holds nothing that the ledger does not: it may be made again.
@@ -91,8 +82,8 @@ impl Claims {
             .into_iter()
             .chain(next.as_ref().map(|it| &*it.version))
         {
-            let object =
-                render::versioned_claim(situation.subject(), ordinal, Volume::App, 1, version);
+            let name = situation.claim_names(ordinal).app(version);
+            let object = render::named_claim(situation.subject(), ordinal, Volume::App, 1, name);
             let existing = existing(situation, &object.name);
             if existing.is_some_and(|existing| !is_ours(situation, existing, ordinal)) {
                 self.troubles.insert(ordinal, ClaimTrouble::Foreign);
@@ -141,19 +132,9 @@ impl Situation<'_> {
 
 /// Whether no pod of the replica can start, for lack of its ledger volume.
 pub(super) fn ledger_is_lost(situation: &Situation<'_>, ordinal: u32) -> bool {
-    let name = names::ledger_claim(&situation.subject().name(), ordinal);
+    let name = situation.claim_names(ordinal).ledger();
     existing(situation, &name)
         .is_none_or(|claim| trouble(situation, claim, ordinal) == Some(ClaimTrouble::VolumeLost))
-}
-
-/// Deletes the pod that keeps an abandoned claim from being deleted.
-fn release(situation: &Situation<'_>, ordinal: u32) -> Option<Action> {
-    let pod = situation.pods.get(&ordinal)?;
-    (pod.node.is_some() && !pod.going).then(|| Action::Delete {
-        kind: Kind::Pod,
-        name: pod.name.clone(),
-        uid: pod.uid.clone(),
-    })
 }
 
 fn existing<'a>(situation: &'a Situation<'_>, name: &str) -> Option<&'a Existing> {
@@ -180,15 +161,11 @@ fn capacity(existing: &Existing) -> Option<&str> {
 }
 
 fn trouble(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> Option<ClaimTrouble> {
-    let phase = existing
-        .body
-        .pointer("/status/phase")
-        .and_then(|phase| phase.as_str());
     if !is_ours(situation, existing, ordinal) {
         Some(ClaimTrouble::Foreign)
     } else if existing.is_going() {
         Some(ClaimTrouble::LedgerGoing)
-    } else if phase == Some("Lost") {
+    } else if is_volume_lost(existing) {
         Some(ClaimTrouble::VolumeLost)
     } else {
         None
@@ -203,18 +180,4 @@ fn is_ours(situation: &Situation<'_>, existing: &Existing, ordinal: u32) -> bool
         .all(|(key, value)| existing.label(key) == Some(value));
     let free = existing.controller().is_none() || situation.observed.owns(existing);
     labelled && free
-}
-
-fn made_for(existing: &Existing) -> Option<u64> {
-    existing
-        .annotation(names::INCARNATION_ANNOTATION)?
-        .parse()
-        .ok()
-}
-
-fn last_incarnation(situation: &Situation<'_>, ordinal: u32) -> u64 {
-    let status = situation.observed.service.status.as_ref();
-    let mut members = status.into_iter().flat_map(|status| &status.members);
-    let member = members.find(|member| member.ordinal == ordinal);
-    member.map_or(1, |member| member.incarnation.max(1))
 }

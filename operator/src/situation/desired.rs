@@ -7,8 +7,11 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::{Configuration, INITIAL_VERSION};
 use byzantine_resource::{AppRollout, Http};
+use kube::ResourceExt as _;
 
+use super::incarnations::Incarnations;
 use crate::membership::Pinned;
+use crate::names;
 use crate::observed::Observed;
 use crate::render::{self, AppVersion, Origins, Revision, Subject};
 use crate::revisions::Revisions;
@@ -28,6 +31,7 @@ pub struct HeldBack {
 pub struct Desired {
     /// By ordinal, with its name.
     revisions: BTreeMap<u32, (String, Revision)>,
+    pub(super) incarnations: Incarnations,
     /// What of the spec is held back.
     pub held_back: HeldBack,
 }
@@ -71,6 +75,7 @@ impl Desired {
         } else {
             first.replicas
         };
+        let incarnations = Incarnations::of(observed, revisions, pinned, replicas);
         let wanted = spec.local(replicas).map(|ordinal| {
             let assigned = revisions.assigned(ordinal).map(|it| it.revision.label());
             let serving = pinned.configuration.as_ref().map(Configuration::app);
@@ -95,15 +100,24 @@ impl Desired {
                 start: record.map_or_else(|| render::created(subject), |it| it.start),
             };
             let mut revision = Revision::of(subject, ordinal, kept.unwrap_or(app), origins);
-            // No pod of an earlier release is replaced only for this.
+            if let Some(incarnation) = incarnations.get(ordinal) {
+                revision = revision.on(&incarnation.claims);
+                let annotations = observed.service.annotations();
+                let avoided = annotations.get(&names::avoid_node_annotation(ordinal));
+                // The claims that it is to leave may be on that node.
+                if let Some(node) = avoided.filter(|it| !incarnation.waits && !it.is_empty()) {
+                    revision = revision.avoiding(node);
+                }
+            }
             if revisions.named(ordinal, &revision.digest()).is_none() {
-                revision = revision.watching_volume_of(&spec.app);
+                revision = revision.with_additions(subject);
             }
             (ordinal, (revision.digest(), revision))
         });
         let revisions = wanted.collect();
         Self {
             revisions,
+            incarnations,
             held_back,
         }
     }

@@ -177,6 +177,7 @@ fn is_down(situation: &Situation<'_>, ordinal: u32) -> bool {
         return !situation.observed.facts().participates(ordinal);
     }
     !situation.pods.get(&ordinal).is_some_and(|pod| pod.ready)
+        || situation.runs_on_other_claims(ordinal)
 }
 
 /// Whether the replica can be taken without spending the fault budget.
@@ -279,7 +280,7 @@ fn overdue(situation: &Situation<'_>, turn: &mut Replacement, course: &mut Cours
     course.step = Step::Overdue(ordinal);
     let rollback = situation.observed.service.spec.rollout.on_failure == OnFailure::Rollback;
     let new = turn.revision == situation.desired.digest(ordinal);
-    if !rollback || turn.was_down || turn.restart || !new {
+    if !rollback || turn.was_down || turn.restart || !new || situation.has_other_claims(ordinal) {
         return;
     }
     let Some(previous) = situation.revisions.before(ordinal, &turn.revision) else {

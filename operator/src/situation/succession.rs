@@ -202,6 +202,11 @@ impl<'a> Draft<'a> {
     }
 
     fn replace(mut self, ordinal: u32) -> Result<Change, Hindrance> {
+        // Keys that it has enrolled on a volume that is gone would hold up every other change.
+        let own = self.situation.incarnations().get(ordinal);
+        if own.is_some_and(|it| it.waits) {
+            return Err(Hindrance::Keys(vec![ordinal]));
+        }
         for member in self.enrolled(Candidate::Joining, ordinal..ordinal + 1)? {
             let place = usize::from(member.id.0);
             self.seats[place].incarnation = self.incarnation(member.id);

@@ -240,6 +240,15 @@ data:
         byzantine.dev/replica: '0'
         byzantine.dev/service: packages
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: packages
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -431,14 +440,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: ccecc16a67
+    byzantine.dev/applied: dab10c2668
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: packages
-  name: packages-0-d3e37c6b39
+  name: packages-0-9207e3e72a
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -540,6 +549,15 @@ data:
         byzantine.dev/replica: '3'
         byzantine.dev/service: packages
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: packages
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -731,14 +749,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 48dc434d3d
+    byzantine.dev/applied: f286342975
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: packages
-  name: packages-3-109795806d
+  name: packages-3-3ed6c8f526
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -927,7 +945,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 335a2cd23d
+    byzantine.dev/applied: e531e19fcd
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -953,7 +971,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: d3e37c6b39
+        byzantine.dev/revision: 9207e3e72a
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp,launcher
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -969,6 +987,15 @@ spec:
         byzantine.dev/replica: '0'
         byzantine.dev/service: packages
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: packages
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -1164,7 +1191,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 6cadadd78e
+    byzantine.dev/applied: 726011eefb
   labels:
     app.kubernetes.io/instance: packages
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1190,7 +1217,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 109795806d
+        byzantine.dev/revision: 3ed6c8f526
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp,launcher
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1206,6 +1233,15 @@ spec:
         byzantine.dev/replica: '3'
         byzantine.dev/service: packages
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: packages
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:

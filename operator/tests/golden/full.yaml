@@ -314,6 +314,15 @@ data:
         byzantine.dev/replica: '0'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -362,6 +371,7 @@ data:
           readOnlyRootFilesystem: false
           runAsGroup: 1000
           runAsUser: 1000
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp
@@ -503,14 +513,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 5e456a82d1
+    byzantine.dev/applied: c9d885f185
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-3c2d0319ad
+  name: wallet-0-e67e8981f0
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -640,6 +650,15 @@ data:
         byzantine.dev/replica: '3'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -690,6 +709,7 @@ data:
           readOnlyRootFilesystem: false
           runAsGroup: 1000
           runAsUser: 1000
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp
@@ -831,14 +851,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: bcad5ce90d
+    byzantine.dev/applied: 7ef7b30c16
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-0fe0607932
+  name: wallet-3-ea68abe284
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -1170,7 +1190,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: c6d1d60851
+    byzantine.dev/applied: 32565d653d
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1196,7 +1216,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 3c2d0319ad
+        byzantine.dev/revision: e67e8981f0
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1213,6 +1233,15 @@ spec:
         byzantine.dev/replica: '0'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -1261,6 +1290,7 @@ spec:
           readOnlyRootFilesystem: false
           runAsGroup: 1000
           runAsUser: 1000
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp
@@ -1406,7 +1436,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 457d7f6d86
+    byzantine.dev/applied: 35be6d06a3
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1432,7 +1462,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 0fe0607932
+        byzantine.dev/revision: ea68abe284
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1449,6 +1479,15 @@ spec:
         byzantine.dev/replica: '3'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - args:
@@ -1499,6 +1538,7 @@ spec:
           readOnlyRootFilesystem: false
           runAsGroup: 1000
           runAsUser: 1000
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp

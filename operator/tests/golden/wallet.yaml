@@ -206,6 +206,15 @@ data:
         byzantine.dev/replica: '0'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - env:
@@ -238,6 +247,7 @@ data:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp
@@ -370,14 +380,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: 12f7b26f50
+    byzantine.dev/applied: f11bd477d8
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '0'
     byzantine.dev/service: wallet
-  name: wallet-0-5c38d5b4be
+  name: wallet-0-447505d4c0
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -461,6 +471,15 @@ data:
         byzantine.dev/replica: '3'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - env:
@@ -493,6 +512,7 @@ data:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp
@@ -625,14 +645,14 @@ data:
 kind: ControllerRevision
 metadata:
   annotations:
-    byzantine.dev/applied: e50a555a29
+    byzantine.dev/applied: 0493085f44
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
     byzantine.dev/replica: '3'
     byzantine.dev/service: wallet
-  name: wallet-3-8b11d3d2df
+  name: wallet-3-c97ddedcc8
   ownerReferences:
   - apiVersion: byzantine.dev/v1alpha1
     controller: true
@@ -821,7 +841,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: 9295d42953
+    byzantine.dev/applied: 5e332294f9
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -847,7 +867,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 5c38d5b4be
+        byzantine.dev/revision: 447505d4c0
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -863,6 +883,15 @@ spec:
         byzantine.dev/replica: '0'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - env:
@@ -895,6 +924,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp
@@ -1031,7 +1061,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    byzantine.dev/applied: ddb715ed90
+    byzantine.dev/applied: c41d22b7d4
   labels:
     app.kubernetes.io/instance: wallet
     app.kubernetes.io/managed-by: byzantine-operator
@@ -1057,7 +1087,7 @@ spec:
   template:
     metadata:
       annotations:
-        byzantine.dev/revision: 8b11d3d2df
+        byzantine.dev/revision: c97ddedcc8
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: inputs,tmp
         config.linkerd.io/skip-inbound-ports: 15081,15082
         config.linkerd.io/skip-outbound-ports: '15081'
@@ -1073,6 +1103,15 @@ spec:
         byzantine.dev/replica: '3'
         byzantine.dev/service: wallet
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  byzantine.dev/service: wallet
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       automountServiceAccountToken: false
       containers:
       - env:
@@ -1105,6 +1144,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /tmp
           name: tmp

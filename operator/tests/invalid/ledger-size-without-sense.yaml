@@ -1,4 +1,4 @@
-# the size must be at least 64Mi, written as a whole number
+# the size must be a quantity of at least 64Mi
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

@@ -1,4 +1,4 @@
-//! Volume sizes: the subset of Kubernetes quantities that the CRD accepts.
+//! Volume sizes, which are Kubernetes quantities.
 
 use super::Findings;
 use crate::text::Quantity;
@@ -16,7 +16,7 @@ pub(super) fn check(findings: &mut Findings, path: &str, text: &str) {
             "write a larger size with its unit, such as 1Gi".to_owned(),
         ),
         None => (
-            format!("a size must be a whole number with the unit {UNITS}"),
+            format!("a size must be a number with a unit such as {UNITS}"),
             advice(text),
         ),
     };

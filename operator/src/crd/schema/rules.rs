@@ -353,10 +353,11 @@ const FIXED_VOLUME_MESSAGE: &str = "storage: storageClassName and accessMode are
     restore the previous values, or create a new service";
 
 const SIZE: &str = "isQuantity(self) && quantity(self).compareTo(quantity('64Mi')) >= 0 \
-    && self.matches('^[0-9]+(k|M|G|T|Ki|Mi|Gi|Ti)?$')";
+    && quantity(self).compareTo(quantity('16E')) <= 0 \
+    && self.matches('^[+]?[0-9.]+([kMGTPE]|[KMGTPE]i|[eE][+]?[0-9]{1,2})?$')";
 
-const SIZE_MESSAGE: &str = "storage: the size must be at least 64Mi, written as a whole number with the unit k, M, G, T, \
-     Ki, Mi, Gi or Ti; for example, write 1.5Gi as 1536Mi";
+const SIZE_MESSAGE: &str = "storage: the size must be a quantity of at least 64Mi, such as 500Mi \
+    or 2.5Gi";
 
 /// Writes all of them into the schema.
 pub(super) fn apply(root: &mut Value) {

@@ -56,6 +56,29 @@ async fn a_new_incarnation_gets_the_first_membership_and_its_keys_are_pinned() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keys_on_the_volume_of_an_earlier_incarnation_do_not_take_the_place_of_the_next() {
+    let (service, replicas, _) = started().await;
+    std::fs::remove_dir_all(&replicas[2].volume).unwrap();
+    service.edit(
+        "spec",
+        json!({"app": {"image": "x"}, "overrides": [{"ordinal": 2, "incarnation": 3}]}),
+    );
+    service.mount_ledger(2, 2);
+    let refused = byzantine_sidecar::status::EnrolmentState::Refused;
+    let mut earlier =
+        std::pin::pin!(async { Replica::new(&service, 2).enrol_until(refused).await });
+    tokio::select! {
+        why = &mut earlier => assert!(why.contains("KeyChanged"), "{why}"),
+        () = eventually(|| pinned(&service, "joining-2").is_some()) => panic!("they were pinned"),
+    }
+
+    std::fs::remove_dir_all(&replicas[2].volume).unwrap();
+    service.mount_ledger(2, 3);
+    Replica::new(&service, 2).enrol().await;
+    assert_eq!(pinned(&service, "joining-2").unwrap()["incarnation"], 3);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_sidecar_stores_the_successor_and_enrols_next_keys_when_asked() {
     let (service, replicas, genesis) = started().await;
     let http = |max_body_bytes| HttpSettings {

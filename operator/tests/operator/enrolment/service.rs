@@ -74,6 +74,20 @@ impl Service {
         self.api.put(&self.pod_path(replica), pod);
     }
 
+    /// Gives a replica's pod a ledger claim that was made for that incarnation.
+    pub(crate) fn mount_ledger(&self, replica: u8, incarnation: u64) {
+        let name = format!("{NAME}-{replica}-ledger.i{incarnation}");
+        let annotations = json!({"byzantine.dev/incarnation": incarnation.to_string()});
+        let path = Self::path("api/v1", "persistentvolumeclaims", &name);
+        let claim = json!({"metadata": {"annotations": annotations}});
+        self.api.put(&path, claim);
+        let volume = json!({"name": "ledger", "persistentVolumeClaim": {"claimName": name}});
+        let mount = |pod: &mut serde_json::Value| {
+            pod["spec"] = json!({"containers": [], "volumes": [volume]});
+        };
+        self.api.edit(&self.pod_path(replica), mount);
+    }
+
     /// The pod's successor; its UID is another.
     pub(crate) fn restart_pod(&self, replica: u8) {
         let set = format!("{NAME}-{replica}");

@@ -160,7 +160,7 @@ impl Inner {
         let ordinal = ordinal.and_then(|ordinal| ordinal.parse::<u32>().ok());
         let lost = ordinal.and_then(|ordinal| self.lost.get(&ordinal));
         let of_ledger =
-            object.kind == Kind::PersistentVolumeClaim && object.name.ends_with("-ledger");
+            object.kind == Kind::PersistentVolumeClaim && object.name.contains("-ledger");
         let made_for = &object.body["metadata"]["annotations"][names::INCARNATION_ANNOTATION];
         let made_for = made_for.as_str().and_then(|text| text.parse::<u64>().ok());
         let silent = lost.is_some_and(|lost| made_for <= Some(*lost));

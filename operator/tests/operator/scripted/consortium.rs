@@ -200,9 +200,13 @@ impl Site {
     }
 
     fn has_ledger(&self, ordinal: u32) -> bool {
-        let name = names::ledger_claim(NAME, ordinal);
-        let claim = self.observed.object(Kind::PersistentVolumeClaim, &name);
-        claim.is_some()
+        let pod = self.observed.object(Kind::Pod, &names::pod(NAME, ordinal));
+        let name = pod.and_then(|it| super::kubelet::ledger_of(&it.body));
+        name.is_some_and(|it| {
+            self.observed
+                .object(Kind::PersistentVolumeClaim, &it)
+                .is_some()
+        })
     }
 
     fn running(&self) -> Vec<u32> {

@@ -67,6 +67,41 @@ fn a_wrong_image_stalls_after_the_kubelets_retries() {
 }
 
 #[test]
+fn a_crashing_app_is_quoted_by_its_last_error() {
+    let read_only = "2026/01/01 [emerg] 1#1: mkdir() \"/var/lib/nginx/body\" failed (30: Read-only \
+        file system)";
+    let node =
+        "throw err;\n^\nError: Cannot find module 'x'\n    at fail (main.js:1)\n\nNode.js v22";
+    for (log, quoted, advice) in [
+        (
+            format!("starting\n{read_only}\n"),
+            read_only,
+            "writable-paths",
+        ),
+        (
+            node.to_owned(),
+            "Error: Cannot find module 'x'",
+            "kubectl logs",
+        ),
+        (
+            "a\n\x1b[2Jgood bye\n\n".to_owned(),
+            "[2Jgood bye",
+            "kubectl logs",
+        ),
+    ] {
+        let mut scene = Scene::new_service();
+        let mut app = waiting("CrashLoopBackOff");
+        app["lastState"] = json!({"terminated": {"exitCode": 1, "message": log}});
+        scene.restart(&ALL, &app);
+        let (reason, message) = scene.stall_after(30).unwrap();
+        assert_eq!(reason, "AppUnhealthy");
+        assert!(message.contains(quoted), "{message}");
+        assert!(message.contains(advice), "{message}");
+        assert!(!message.contains(char::is_control), "{message}");
+    }
+}
+
+#[test]
 fn a_wrong_port_stalls_with_both_addresses() {
     let mut scene = Scene::new_service();
     scene.silent_apps(&["0.0.0.0:15080", "127.0.0.1:9000"]);

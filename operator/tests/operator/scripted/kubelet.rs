@@ -108,10 +108,6 @@ pub(crate) fn has_membership(inner: &Inner) -> bool {
 
 /// The `StatefulSet`'s pod, perhaps from a template that is not the newest any more.
 fn make(inner: &mut Inner, random: &mut Random, ordinal: u32) {
-    let claim = names::ledger_claim(NAME, ordinal);
-    if inner.object(Kind::PersistentVolumeClaim, &claim).is_none() {
-        return;
-    }
     let age = if random.one_in(6) {
         1 + random.below(3)
     } else {
@@ -123,11 +119,26 @@ fn make(inner: &mut Inner, random: &mut Random, ordinal: u32) {
     };
     let template =
         inner.aged(age).objects.get(&key).unwrap_or(set).body["spec"]["template"].clone();
+    let claim = ledger_of(&template).unwrap();
+    if inner.object(Kind::PersistentVolumeClaim, &claim).is_none() {
+        return;
+    }
     let owner = json!([{"controller": true, "uid": set.uid()}]);
     let mut body = template;
     body["metadata"]["ownerReferences"] = owner;
     body["age"] = json!(0);
     inner.put(Kind::Pod, &names::pod(NAME, ordinal), body);
+}
+
+/// The ledger claim that a pod or its template names.
+pub(crate) fn ledger_of(pod: &Value) -> Option<String> {
+    let mut volumes = pod["spec"]["volumes"].as_array()?.iter();
+    let ledger = volumes.find(|it| it["name"] == "ledger")?;
+    Some(
+        ledger["persistentVolumeClaim"]["claimName"]
+            .as_str()?
+            .to_owned(),
+    )
 }
 
 fn grow_older(inner: &mut Inner, ordinal: u32, pod: &Existing) {

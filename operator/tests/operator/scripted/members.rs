@@ -37,6 +37,10 @@ pub(crate) struct World {
     pub(crate) changes: Vec<String>,
     /// The names of the pods that the operator deleted.
     pub(crate) deleted_pods: Vec<String>,
+    /// The UIDs of pods whose node has died. They end only when they are deleted by force.
+    stranded: BTreeSet<String>,
+    /// Whether the members admit a replica that has enrolled.
+    pub(crate) admits: bool,
     random: Random,
     made: u64,
 }
@@ -104,6 +108,8 @@ impl World {
             observed,
             changes: Vec::new(),
             deleted_pods: Vec::new(),
+            stranded: BTreeSet::new(),
+            admits: true,
             random: Random::new(7),
             made: 0,
         }
@@ -139,9 +145,39 @@ impl World {
     }
 
     pub(crate) fn lose_volume(&mut self, ordinal: u32) {
-        let claim = names::ledger_claim(NAME, ordinal);
+        let plain = || names::ledger_claim(NAME, ordinal);
+        let claim = self.mounted_ledger(ordinal).unwrap_or_else(plain);
         self.remove(Kind::PersistentVolumeClaim, &claim);
         self.remove(Kind::Pod, &names::pod(NAME, ordinal));
+    }
+
+    /// Stops the node of a replica's pod, which the node controller then marks as not ready.
+    pub(crate) fn kill_node(&mut self, ordinal: u32) {
+        let key = (Kind::Pod, names::pod(NAME, ordinal));
+        let pod = self.observed.objects.get_mut(&key).unwrap();
+        pod.body["spec"]["nodeName"] = json!(format!("node-{ordinal}"));
+        pod.body["status"]["conditions"] = json!([
+            {"type": "Ready", "status": "False"},
+            {"type": "ContainersReady", "status": "True"},
+        ]);
+        self.stranded.insert(pod.uid().to_owned());
+    }
+
+    pub(crate) fn revive_nodes(&mut self) {
+        self.stranded.clear();
+    }
+
+    fn is_stranded(&self, pod: &str) -> bool {
+        let pod = self.observed.object(Kind::Pod, pod);
+        pod.is_some_and(|it| self.stranded.contains(it.uid()))
+    }
+
+    /// The ledger claim that the replica's pod names.
+    pub(crate) fn mounted_ledger(&self, ordinal: u32) -> Option<String> {
+        let pod = self
+            .observed
+            .object(Kind::Pod, &names::pod(NAME, ordinal))?;
+        kubelet::ledger_of(&pod.body)
     }
 
     /// Runs until several reconciles in a row change nothing.
@@ -182,6 +218,12 @@ impl World {
                     self.put(object.kind, &object.name, object.body);
                 }
                 Action::Delete { kind, name, .. } => {
+                    let is_stranded = kind == Kind::Pod && self.is_stranded(&name);
+                    let object = self.observed.objects.get_mut(&(kind, name.clone()));
+                    if let Some(pod) = object.filter(|it| is_stranded && !it.is_going()) {
+                        pod.body["metadata"]["deletionTimestamp"] = json!("2999-01-01T00:00:00Z");
+                        continue;
+                    }
                     self.remove(kind, &name);
                     self.deleted_pods
                         .extend((kind == Kind::Pod).then_some(name));
@@ -204,8 +246,9 @@ impl World {
     }
 
     fn ledger(&self, ordinal: u32) -> Option<&Existing> {
-        let name = names::ledger_claim(NAME, ordinal);
-        self.observed.object(Kind::PersistentVolumeClaim, &name)
+        let name = self.mounted_ledger(ordinal)?;
+        let claim = self.observed.object(Kind::PersistentVolumeClaim, &name);
+        claim.filter(|_| !self.is_stranded(&names::pod(NAME, ordinal)))
     }
 
     fn run_pods(&mut self) {
@@ -215,11 +258,15 @@ impl World {
                 self.remove(Kind::Pod, &name);
                 continue;
             };
+            if self.is_stranded(&name) {
+                continue;
+            }
             let pod = self.observed.object(Kind::Pod, &name);
             let mut body = pod
                 .map_or(&set.body["spec"]["template"], |it| &it.body)
                 .clone();
             body["metadata"]["ownerReferences"] = json!([{"controller": true, "uid": set.uid()}]);
+            self.put(Kind::Pod, &name, body.clone());
             let ready = if self.votes(ordinal) { "True" } else { "False" };
             let running = json!([{"state": {"running": {}}}, {"state": {"running": {}}}]);
             body["status"] = json!({
@@ -233,9 +280,13 @@ impl World {
     /// Whether the replica's volume is the one that its seat was given for.
     fn votes(&self, ordinal: u32) -> bool {
         let seat = self.current().seats().get(ordinal as usize);
-        let made_for = self.ledger(ordinal);
-        let made_for = made_for.and_then(|it| it.annotation(names::INCARNATION_ANNOTATION));
-        seat.is_some_and(|it| made_for == Some(&it.incarnation.max(1).to_string()))
+        seat.is_some_and(|it| self.made_for(ordinal) == Some(it.incarnation.max(1)))
+    }
+
+    fn made_for(&self, ordinal: u32) -> Option<u64> {
+        let claim = self.ledger(ordinal)?;
+        let incarnation = claim.annotation(names::INCARNATION_ANNOTATION);
+        incarnation?.parse().ok()
     }
 
     fn run_sidecars(&mut self) {
@@ -245,12 +296,14 @@ impl World {
             ("next", asked.awaited_next_keys),
         ] {
             for ordinal in ordinals {
-                if self.ledger(ordinal).is_some() && self.votes(ordinal) == (kind == "next") {
+                let wanted = self.observed.service.spec.incarnation_of(ordinal);
+                let is_current = self.made_for(ordinal) == Some(wanted);
+                if is_current && self.votes(ordinal) == (kind == "next") {
                     self.enrol(kind, ordinal);
                 }
             }
         }
-        if let Some(successor) = asked.successor.filter(|it| it.approved) {
+        if let Some(successor) = asked.successor.filter(|it| it.approved && self.admits) {
             let next = Configuration::parse(&successor.text).unwrap();
             if next.number() > self.current().number() {
                 self.current().change_to(&next).unwrap();
@@ -267,7 +320,9 @@ impl World {
     fn enrol(&mut self, kind: &str, ordinal: u32) {
         let epoch = self.status().membership.unwrap().epoch;
         let key = |purpose: &str| {
-            let seed = Digest::of(format!("{kind} {ordinal} {epoch} {purpose}").as_bytes());
+            let made_for = self.made_for(ordinal);
+            let seed = format!("{kind} {ordinal} {epoch} {purpose} {made_for:?}");
+            let seed = Digest::of(seed.as_bytes());
             SecretKey::from_seed(seed.as_bytes())
                 .public_key()
                 .to_base64()

@@ -1,6 +1,5 @@
 //! Edits of the spec that the members have to order.
 
-use byzantine_operator::action::Action;
 use byzantine_operator::names;
 use byzantine_operator::object::Kind;
 use byzantine_operator::plan::plan;
@@ -51,29 +50,8 @@ fn a_lost_replica_is_replaced_only_when_the_spec_says_so() {
         let policy = Policy::of(world.current().membership()).to_string();
         assert_eq!(map.body["data"]["policy"], policy);
     }
-    assert_eq!(world.deleted_pods, [""; 0]);
-}
-
-#[test]
-fn the_volume_of_an_abandoned_member_is_left_to_the_user() {
-    let mut world = world();
-    abandon(&mut world, 1);
-    world.settle();
-    assert_eq!(world.current().number(), 0);
-    let message = &world.status().members[1].message;
-    assert!(message.ends_with("wallet-1-ledger"), "{message}");
-
-    // The pod keeps a deleted claim alive.
-    let claim = (Kind::PersistentVolumeClaim, names::ledger_claim(NAME, 1));
-    let objects = &mut world.observed.objects;
-    objects.get_mut(&claim).unwrap().body["metadata"]["deletionTimestamp"] = json!("now");
-    let pod = (Kind::Pod, names::pod(NAME, 1));
-    objects.get_mut(&pod).unwrap().body["spec"]["nodeName"] = json!("node");
-    let actions = plan(&world.observed).actions;
-    assert_eq!(
-        actions.iter().map(Action::name).collect::<Vec<_>>(),
-        [pod.1]
-    );
+    // They were waiting for the lost claims.
+    assert_eq!(world.deleted_pods, ["wallet-2-0", "wallet-0-0"]);
 }
 
 #[test]
@@ -120,7 +98,7 @@ fn several_edits_at_once_become_one_configuration_each() {
     world.spec().http.behavior = None;
     world.settle();
     assert_eq!(world.current().number(), 3);
-    assert_eq!(world.deleted_pods, [""; 0]);
+    assert_eq!(world.deleted_pods, ["wallet-3-0"]);
 }
 
 #[test]

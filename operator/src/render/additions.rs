@@ -1,0 +1,32 @@
+//! Parts of a pod that earlier releases lack, and for which alone no pod is replaced.
+
+use byzantine_resource::{Application, StateType};
+use serde_json::json;
+
+use super::{Revision, Subject, append};
+
+const APP_VOLUME: &str = "/var/lib/byzantine-app";
+
+impl Revision {
+    /// The same with all of them.
+    pub(crate) fn with_additions(mut self, subject: Subject<'_>) -> Self {
+        // The status of the resource quotes the last error of an app that keeps failing.
+        let app = &mut self.template["spec"]["containers"][0];
+        app["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
+        self.watching_volume_of(&subject.service.spec.app)
+            .preferring_own_node(subject)
+    }
+
+    /// Lets the sidecar of a `Durable` app see how full the app's volume is. Sidecars of earlier
+    /// releases ignore the mount and the variable.
+    fn watching_volume_of(mut self, app: &Application) -> Self {
+        if app.state.kind == StateType::Durable {
+            let sidecar = &mut self.template["spec"]["initContainers"][0];
+            let mount = json!({"name": "app", "mountPath": APP_VOLUME, "readOnly": true});
+            append(&mut sidecar["volumeMounts"], mount);
+            let variable = json!({"name": "BYZANTINE_APP_VOLUME", "value": APP_VOLUME});
+            append(&mut sidecar["env"], variable);
+        }
+        self
+    }
+}

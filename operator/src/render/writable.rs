@@ -1,0 +1,77 @@
+//! What an ordinary image expects: directories that it may write, and perhaps to be root.
+
+use byzantine_resource::{Application, StateType, writable_paths};
+use kube::ResourceExt as _;
+use serde_json::{Value, json};
+
+use super::{Subject, append};
+
+/// Where the launcher finds the volumes that it empties. At the app's own path, a symbolic link of
+/// the image could lead it into the state directory.
+const EMPTIED: &str = "/byzantine/writable";
+
+/// With these, root can hand files and processes to other users. The `baseline` Pod Security
+/// Standard allows them.
+const USER_CAPABILITIES: [&str; 7] = [
+    "CHOWN",
+    "DAC_OVERRIDE",
+    "FOWNER",
+    "FSETID",
+    "KILL",
+    "SETGID",
+    "SETUID",
+];
+
+/// Makes the listed paths writable, so that a replay finds nothing there that it is about to write.
+pub(super) fn add_paths(pod: &mut Value, subject: Subject<'_>) {
+    let app = &subject.service.spec.app;
+    let paths = writable_paths(subject.service.annotations());
+    let is_emptied = app.scratch_directory().is_some();
+    if !is_emptied && app.state.kind != StateType::None {
+        // An `emptyDir` would survive a restart of the container. Its own files do not.
+        if !paths.is_empty() {
+            pod["containers"][0]["securityContext"]["readOnlyRootFilesystem"] = json!(false);
+        }
+        return;
+    }
+    for (index, path) in paths.into_iter().enumerate() {
+        let name = format!("writable-{index}");
+        append(&mut pod["volumes"], json!({"name": name, "emptyDir": {}}));
+        let container = &mut pod["containers"][0];
+        append(
+            &mut container["volumeMounts"],
+            json!({"name": name, "mountPath": path}),
+        );
+        if is_emptied {
+            let second = format!("{EMPTIED}/{index}");
+            append(
+                &mut container["volumeMounts"],
+                json!({"name": name, "mountPath": second}),
+            );
+            let mut variables = container["env"].as_array_mut().into_iter().flatten();
+            if let Some(scratch) = variables.find(|it| it["name"] == "BYZANTINE_SCRATCH") {
+                let before = scratch["value"].as_str().unwrap_or_default();
+                scratch["value"] = json!(format!("{before}:{second}"));
+            }
+        }
+    }
+}
+
+/// Lets an app whose user is 0 start, with the capabilities that common entrypoints need.
+pub(super) fn allow_root(pod: &mut Value, app: &Application) {
+    if app.security_context.run_as_user != Some(0) {
+        return;
+    }
+    let mut capabilities = vec!["NET_BIND_SERVICE"];
+    // Snapshots and backups record no owners, so all files on a volume must have the same one.
+    if !app.state.kind.has_volume() {
+        capabilities.extend(USER_CAPABILITIES);
+    }
+    let security = &mut pod["containers"][0]["securityContext"];
+    security["runAsNonRoot"] = json!(false);
+    security["runAsGroup"] = json!(app.security_context.run_as_group.unwrap_or(0));
+    security["capabilities"]["add"] = json!(capabilities);
+    if app.state.kind == StateType::Directory {
+        pod["initContainers"][0]["securityContext"]["runAsNonRoot"] = json!(false);
+    }
+}

@@ -1,7 +1,0 @@
-# spec.app.securityContext.runAsUser
-apiVersion: byzantine.dev/v1alpha1
-kind: ByzantineService
-metadata:
-  name: refused
-spec:
-  app: {image: wallet:1, securityContext: {runAsUser: 0}}
