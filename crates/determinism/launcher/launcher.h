@@ -27,7 +27,7 @@ const char *provide(struct bytes file, const struct program *program, struct pag
 const char *shortfall(struct bytes file, const struct program *program);
 
 /// supervise.c: starts and stops the command as the sidecar at `socket` directs. Returns the exit code.
-int supervise(const char *socket, char **command);
+int supervise(const char *socket, char **options, char **command);
 
 /// descendants.c: whether /proc shows this process's PID namespace, which the next function needs.
 int can_list_processes(void);
@@ -37,5 +37,6 @@ void signal_descendants(int signal);
 /// Sends each of them SIGTERM, so that no parent that dies of it hides the exit status of a child.
 void terminate_descendants(void);
 
-/// scratch.c: empties each directory in BYZANTINE_SCRATCH, except for mount points, or exits.
-void empty_scratch(void);
+/// scratch.c: empties BYZANTINE_SCRATCH and the directory of each leading `--empty` option, except
+/// for mount points, or exits.
+void empty_scratch(char **options);

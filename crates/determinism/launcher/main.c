@@ -7,14 +7,17 @@ int run(char **arguments) {
         if (!strcmp(arguments[0], "--check")) return check(arguments[1]);
         if (!strcmp(arguments[0], "--exec") && arguments[2]) execute(arguments[1], arguments + 2, LENIENT);
     }
+    char **options = arguments;
+    while (arguments[0] && arguments[1] && !strcmp(arguments[0], "--empty")) arguments += 2;
     const char *socket = NULL;
     if (arguments[0] && arguments[1] && !strcmp(arguments[0], "--control")) {
         socket = arguments[1];
         arguments += 2;
     }
     if (!arguments[0] || strcmp(arguments[0], "--") || !arguments[1])
-        FAIL(EXIT_USAGE, "usage: byz-launch [--control SOCKET] -- COMMAND [ARGUMENT...]");
-    if (socket) return supervise(socket, arguments + 1);
-    empty_scratch();
+        FAIL(EXIT_USAGE,
+             "usage: byz-launch [--empty DIRECTORY]... [--control SOCKET] -- COMMAND [ARGUMENT...]");
+    if (socket) return supervise(socket, options, arguments + 1);
+    empty_scratch(options);
     launch(arguments + 1, STRICT);
 }

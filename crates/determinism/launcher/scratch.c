@@ -16,8 +16,10 @@ static long remove_entry(long parent, const char *name, int depth) {
         return result == -EBUSY || result == -ENOENT ? 0 : result;
     if (depth == MAX_DEPTH) return -ELOOP;
     // Some programs make their directories read-only.
-    SYSTEM(fchmodat, parent, name, S_IRWXU);
+    int is_foreign = SYSTEM(fchmodat, parent, name, S_IRWXU) == -EPERM;
     result = empty(SYSTEM(openat, parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW), depth + 1);
+    // The container runtime made it for a mount point, and the app cannot write there either.
+    if (is_foreign && result == -EACCES) return 0;
     // The directory remains if it contains a mount point.
     if (!result) SYSTEM(unlinkat, parent, name, AT_REMOVEDIR);
     return result;
@@ -44,15 +46,15 @@ static long empty_directory(const char *path) {
     return empty(SYSTEM(openat, AT_FDCWD, path, O_RDONLY | O_DIRECTORY), 0);
 }
 
-void empty_scratch(void) {
-    for (const char *list = variable("BYZANTINE_SCRATCH"); list && *list;) {
-        char path[4096];
-        unsigned long length = 0;
-        while (*list && *list != ':' && length < sizeof path - 1) path[length++] = *list++;
-        path[length] = 0;
-        long error = *list && *list++ != ':' ? -ENAMETOOLONG : empty_directory(path);
-        if (error)
-            FAIL(EXIT_SETUP, "cannot empty ", path, ": ", error_text(error),
-                 ". BYZANTINE_SCRATCH must name writable directories for temporary files.");
-    }
+static void empty_or_fail(const char *path) {
+    long error = empty_directory(path);
+    if (error)
+        FAIL(EXIT_SETUP, "cannot empty ", path, ": ", error_text(error),
+             ". It must be a writable directory for temporary files.");
+}
+
+void empty_scratch(char **options) {
+    const char *scratch = variable("BYZANTINE_SCRATCH");
+    if (scratch) empty_or_fail(scratch);
+    for (; !strcmp(options[0], "--empty"); options += 2) empty_or_fail(options[1]);
 }

@@ -102,7 +102,6 @@ static int await_start(struct supervisor *self, const struct sockaddr_un *addres
 }
 
 static void start(struct supervisor *self, char **command, uint64_t blocked, int is_repeat) {
-    empty_scratch();
     long parent = SYSTEM(getpid);
     self->app = SYSTEM(clone, SIGCHLD);
     if (self->app < 0) FAIL(EXIT_SETUP, "cannot create a process: ", error_text(self->app));
@@ -159,7 +158,7 @@ static int watch(struct supervisor *self) {
     return was_stopped;
 }
 
-int supervise(const char *socket, char **command) {
+int supervise(const char *socket, char **options, char **command) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (!*socket || !JOIN(address.sun_path, socket))
         FAIL(EXIT_USAGE, "the path after --control must have 1 to 107 bytes: ", socket);
@@ -177,6 +176,7 @@ int supervise(const char *socket, char **command) {
     if (!error && SYSTEM(getpid) != 1) error = SYSTEM(prctl, PR_SET_CHILD_SUBREAPER, 1);
     if (error) FAIL(EXIT_SETUP, "cannot supervise processes: ", error_text(error));
     for (int is_repeat = 0; await_start(&self, &address); is_repeat = 1) {
+        empty_scratch(options);
         start(&self, command, blocked, is_repeat);
         if (!watch(&self) || self.is_ending) return self.code;
     }

@@ -24,7 +24,9 @@ impl Pod {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("control.sock");
         let mut command = Command::new(launcher());
-        command.arg("--control").arg(&socket);
+        command
+            .args(["--empty", "writable", "--control"])
+            .arg(&socket);
         command.args(["--", "sh", "-c", script]);
         command.env("BYZANTINE_SCRATCH", directory.path().join("scratch"));
         // The supervisor comes first, and has to retry.
@@ -202,7 +204,8 @@ fn orphans_are_reaped_while_the_app_runs() {
 #[test]
 fn each_start_finds_an_empty_scratch_directory() {
     let pod = Pod::new(
-        "found=$(ls -A scratch); mkdir -p scratch/a/b kept; touch scratch/a/b/c kept/file; \
+        "mkdir -p writable; found=$(ls -A scratch; ls -A writable); touch writable/file; \
+         mkdir -p scratch/a/b kept; touch scratch/a/b/c kept/file; \
          seq 300 | (cd scratch; xargs touch); chmod 500 scratch/a/b; ln -s ../kept scratch/link; \
          echo \"[$found]\" > found; exec sleep 600",
     );
@@ -224,8 +227,9 @@ fn an_unsupervised_app_finds_every_scratch_directory_empty() {
         fs::write(directory.path().join(name).join("file"), "").unwrap();
     }
     let mut command = Command::new(launcher());
+    command.args(["--empty", "absent", "--empty", "two"]);
     command.args(["--", "find", ".", "-type", "f"]);
-    command.env("BYZANTINE_SCRATCH", "one::absent:two");
+    command.env("BYZANTINE_SCRATCH", "one");
     let output = command.current_dir(&directory).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stdout), "./kept/file\n");
 }
