@@ -9,7 +9,8 @@ spec:
   # One instance is enough, because services run without the operator. A stale instance on a lost
   # node is harmless, because writes have preconditions.
   replicas: 1
-  strategy: {type: Recreate}
+  # Recreate would wait for ever for a pod on a dead node.
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   revisionHistoryLimit: 3
   selector:
     matchLabels:
