@@ -281,7 +281,11 @@ impl Cluster {
         let set = self
             .named(namespace, Kind::StatefulSet, set.to_owned())
             .await?;
-        let next = set.as_ref().map(|(_, it)| &it.body["spec"]["template"]);
+        // Its controller could otherwise make the next pod from the template before.
+        let set = set.map(|(_, it)| it.body);
+        let set =
+            set.filter(|it| it["status"]["observedGeneration"] == it["metadata"]["generation"]);
+        let next = set.as_ref().map(|it| &it["spec"]["template"]);
         let ledgers = mounted_ledger(&pod.body).zip(next.and_then(mounted_ledger));
         Ok(ledgers.is_some_and(|(own, next)| own != next))
     }

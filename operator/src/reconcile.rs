@@ -4,6 +4,7 @@ use crate::action::{Action, Note, Plan, Statement};
 use crate::assess;
 use crate::crd::Status;
 use crate::error::OperatorError;
+use crate::object::Kind;
 use crate::refusals::{Refusal, Refusals};
 
 /// Where actions are done.
@@ -78,7 +79,9 @@ async fn perform(
 ) -> Result<(), OperatorError> {
     let before = std::mem::take(refusals);
     for action in &plan.actions {
-        if refusals.stop(action) || !announced && action.makes_volume() {
+        // The next pod may need a volume that is not made.
+        let needs_volume = action.makes_volume() || action.kind() == Kind::Pod;
+        if refusals.stop(action) || !announced && needs_volume {
             continue;
         }
         let known = before.of(action);

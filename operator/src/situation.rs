@@ -36,7 +36,7 @@ use crate::sizes::Sizes;
 pub use claims::{ClaimTrouble, Claims};
 pub use desired::{Desired, HeldBack};
 pub(crate) use fingerprints::{Difference, Fingerprints};
-pub(crate) use incarnations::Incarnations;
+pub(crate) use incarnations::{Incarnations, is_volume_lost};
 pub(crate) use recording::identify;
 pub(crate) use remote::Unfounded;
 pub(crate) use replacement::course;

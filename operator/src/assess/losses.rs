@@ -4,7 +4,7 @@ use super::{Reason, Verdict};
 use crate::claim_names::ledgers;
 use crate::object::Kind;
 use crate::pod::{Trouble, is_on_lost_node};
-use crate::situation::{ClaimTrouble, Situation};
+use crate::situation::{ClaimTrouble, Situation, is_volume_lost};
 
 /// The node for which the scheduler had a claim's volume made.
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -49,10 +49,10 @@ pub(super) fn way_back(situation: &Situation<'_>) -> Option<String> {
         let current = situation.claim_names(ordinal);
         let all = ledgers(situation.observed, ordinal);
         let mut earlier = all.iter().filter(|(it, _)| it.number() < current.number());
-        (situation.is_abandoned(ordinal) && earlier.any(|(_, it)| !it.is_going())).then(|| {
+        (situation.is_abandoned(ordinal) && earlier.any(|(_, it)| !it.is_going() && !is_volume_lost(it))).then(|| {
             format!(
-                "; replica {ordinal} cannot be admitted without a quorum, and returns to its old \
-                 volumes after kubectl delete pvc {}",
+                "; replica {ordinal} cannot be admitted without a quorum, and if its old volumes \
+                 work and its old pod no longer runs, it returns to them after kubectl delete pvc {}",
                 current.ledger()
             )
         })
@@ -83,11 +83,46 @@ pub(super) fn message(
             replace(situation, ordinal)
         ));
     }
+    let is_retired = situation.pinned.incarnation(ordinal) > Some(incarnation.number);
+    if is_retired && !incarnation.waits && situation.is_guest(ordinal) {
+        let replace = replace(situation, ordinal);
+        return Some(format!(
+            "its volume has the keys of an earlier incarnation. Next: run {replace}"
+        ));
+    }
+    if situation.sizes.replicas == 1 {
+        return single(situation, trouble, incarnation.waits);
+    }
     if incarnation.waits && trouble.is_none() {
         return Some(waiting(situation, ordinal));
     }
     let volume = trouble.map(|it| volume(situation, ordinal, it));
     volume.or_else(|| node(situation, ordinal))
+}
+
+/// A single provider has the only copy of its data, and nobody who could admit another.
+fn single(
+    situation: &Situation<'_>,
+    trouble: Option<ClaimTrouble>,
+    is_raised: bool,
+) -> Option<String> {
+    let claim = situation.claim_names(0).ledger();
+    let pod = situation.pod_object(0);
+    let what = match trouble {
+        Some(ClaimTrouble::LedgerGoing) => {
+            return Some(format!(
+                "its volume {claim}, the only copy of its data, is being deleted. Next: set the \
+                 reclaim policy of its PersistentVolume to Retain before its pod stops"
+            ));
+        }
+        Some(trouble) => return Some(volume(situation, 0, trouble)),
+        None if pod.is_some_and(|it| is_on_lost_node(it, situation.observed.now)) => {
+            "its node does not respond. Next: bring the node back or move the volume"
+        }
+        None if is_raised => "its incarnation was increased. Next: keep its claims",
+        None => return None,
+    };
+    Some(format!("{what}; a single provider cannot be replaced"))
 }
 
 fn waiting(situation: &Situation<'_>, ordinal: u32) -> String {
@@ -101,7 +136,7 @@ fn waiting(situation: &Situation<'_>, ordinal: u32) -> String {
     format!(
         "its incarnation was increased, but it keeps its volumes until the other replicas are a \
          quorum that can admit a new one. Next: restore them, and see the Progressing condition; \
-         if its volume is lost for good, delete the PersistentVolumeClaim {claim}"
+         only if its volume is lost for good, delete the PersistentVolumeClaim {claim}"
     )
 }
 

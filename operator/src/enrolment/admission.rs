@@ -37,7 +37,7 @@ pub(super) fn admit(
             return pins.offer(Candidate::Next, next, current.epoch(), incarnation);
         }
         // Its keys would be admitted in place of those on the claims that are about to be made.
-        Some(_) if is_outdated => false,
+        _ if is_outdated => false,
         Some(_) => {
             incarnation
                 > pins

@@ -48,10 +48,9 @@ pub(super) fn add_paths(pod: &mut Value, subject: Subject<'_>) {
                 &mut container["volumeMounts"],
                 json!({"name": name, "mountPath": second}),
             );
-            let mut variables = container["env"].as_array_mut().into_iter().flatten();
-            if let Some(scratch) = variables.find(|it| it["name"] == "BYZANTINE_SCRATCH") {
-                let before = scratch["value"].as_str().unwrap_or_default();
-                scratch["value"] = json!(format!("{before}:{second}"));
+            // A launcher of an earlier release refuses the option, where it would ignore a variable.
+            if let Some(command) = container["command"].as_array_mut() {
+                command.splice(1..1, [json!("--empty"), json!(second)]);
             }
         }
     }

@@ -50,10 +50,7 @@ impl Desired {
         pinned: &Pinned,
         replicas: u32,
     ) -> Self {
-        let subject = Subject {
-            service: &observed.service,
-            settings: &observed.settings,
-        };
+        let subject = observed.subject();
         let history = History {
             subject,
             revisions,
@@ -99,16 +96,8 @@ impl Desired {
                 version,
                 start: record.map_or_else(|| render::created(subject), |it| it.start),
             };
-            let mut revision = Revision::of(subject, ordinal, kept.unwrap_or(app), origins);
-            if let Some(incarnation) = incarnations.get(ordinal) {
-                revision = revision.on(&incarnation.claims);
-                let annotations = observed.service.annotations();
-                let avoided = annotations.get(&names::avoid_node_annotation(ordinal));
-                // The claims that it is to leave may be on that node.
-                if let Some(node) = avoided.filter(|it| !incarnation.waits && !it.is_empty()) {
-                    revision = revision.avoiding(node);
-                }
-            }
+            let revision = Revision::of(subject, ordinal, kept.unwrap_or(app), origins);
+            let mut revision = placed(revision, observed, ordinal, &incarnations);
             if revisions.named(ordinal, &revision.digest()).is_none() {
                 revision = revision.with_additions(subject);
             }
@@ -148,6 +137,27 @@ impl Desired {
     pub fn revision(&self, ordinal: u32) -> Option<(&str, &Revision)> {
         let (digest, revision) = self.revisions.get(&ordinal)?;
         Some((digest, revision))
+    }
+}
+
+/// The revision on the replica's current claims, and away from the node that it is to avoid.
+fn placed(
+    revision: Revision,
+    observed: &Observed,
+    ordinal: u32,
+    incarnations: &Incarnations,
+) -> Revision {
+    let Some(incarnation) = incarnations.get(ordinal) else {
+        return revision;
+    };
+    let (revision, annotations) = (
+        revision.on(&incarnation.claims),
+        observed.service.annotations(),
+    );
+    match annotations.get(&names::avoid_node_annotation(ordinal)) {
+        // The claims that it is waiting to leave may be on that node.
+        Some(node) if !incarnation.waits && !node.is_empty() => revision.avoiding(node),
+        _ => revision,
     }
 }
 

@@ -8,14 +8,15 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::ReplicaId;
 
-use crate::claim_names::{ClaimNames, ledgers};
+use crate::claim_names::{ClaimNames, ledgers, mounted_ledger};
 use crate::crd::switch::SwitchStatus;
 use crate::enrolment::Candidate;
 use crate::facts::count;
 use crate::membership::Pinned;
 use crate::names;
-use crate::object::Existing;
+use crate::object::{Existing, Kind};
 use crate::observed::Observed;
+use crate::pod::is_on_lost_node;
 use crate::revisions::Revisions;
 
 /// The claims that a replica is to run on.
@@ -47,8 +48,20 @@ struct Found<'a> {
     number: u64,
     /// The incarnation whose keys count.
     pinned: Option<u64>,
-    /// Whether a volume with those keys exists.
+    /// Whether a pod can still vote with its ledger claim.
+    is_usable: bool,
+    /// Whether a usable claim has the keys that count.
     has_keys: bool,
+}
+
+/// Whether the members can do without one of them.
+struct Budget {
+    /// The members that vote, and that no rollout or replacement is about to stop.
+    voters: Vec<u32>,
+    needed: u32,
+    can_admit: bool,
+    /// Whether a voter must stay: another replica is being replaced, or the spec has failed.
+    is_busy: bool,
 }
 
 impl Incarnations {
@@ -71,9 +84,7 @@ impl Incarnations {
             beyond_quorum.clear();
         }
 
-        let mut voters = voters(observed, &found, sizes.replicas);
-        let can_admit = can_admit(observed, pinned);
-        let mut all = BTreeMap::new();
+        let (mut budget, mut all) = (Budget::of(observed, pinned, &found), BTreeMap::new());
         for (ordinal, own) in found {
             let wanted = spec.incarnation_of(ordinal);
             let is_raised = match own.ledger {
@@ -84,16 +95,15 @@ impl Incarnations {
             let is_new = own.ledger.is_none() && !pinned.keys.contains_key(&ordinal);
             // An incarnation enrols once in an epoch, so a second volume could not be admitted.
             let is_withdrawn = is_raised && has_enrolled(pinned, ordinal, wanted);
-            let others = count(voters.iter().filter(|it| **it != ordinal));
-            let may_leave = if own.is_unusable(is_up(observed, ordinal)) {
+            let may_leave = if !own.is_usable {
                 beyond_quorum.is_empty()
             } else if is_member(ordinal) {
-                can_admit && !is_withdrawn && others >= sizes.quorum()
+                !is_withdrawn && budget.spares(ordinal)
             } else {
                 own.ledger.is_some_and(Existing::is_going)
             };
             let incarnation = if is_new || is_raised && may_leave {
-                voters.retain(|it| *it != ordinal);
+                budget.spend(ordinal);
                 Incarnation {
                     claims: ClaimNames::new(&service, ordinal, wanted),
                     number: wanted,
@@ -139,31 +149,80 @@ impl<'a> Found<'a> {
         let oldest = admitted.filter(|it| Some(*it) <= seated).unwrap_or(1);
         let mut all = ledgers(observed, ordinal);
         all.retain(|(names, _)| names.number() >= oldest);
-        let number_of = |claim: &Existing| made_for(claim).unwrap_or(last);
-        let has_keys = all.iter().any(|(_, claim)| {
-            !is_volume_lost(claim) && seated.is_none_or(|it| number_of(claim) <= it)
-        });
+        // A claim that was bound by hand has no annotation.
+        let number_of = |(names, claim): &(ClaimNames, &Existing)| {
+            let named = Some(names.number()).filter(|it| *it > 1);
+            made_for(claim).or(named).or(seated).unwrap_or(last)
+        };
+        // A deleted claim lasts as long as its pod.
+        let pod = observed.object(Kind::Pod, &names::pod(&service, ordinal));
+        let pod = pod.filter(|it| !it.is_going() && !is_on_lost_node(it, observed.now));
+        let is_usable = |(_, claim): &(ClaimNames, &Existing)| {
+            let is_held = pod.and_then(|it| mounted_ledger(&it.body)) == Some(claim.name());
+            !is_volume_lost(claim) && (!claim.is_going() || is_held)
+        };
+        let mut usable = all.iter().filter(|it| is_usable(it));
+        let has_keys = usable.any(|own| seated.is_none_or(|it| number_of(own) <= it));
         // A resource that was applied again may lack the override of a replacement under way.
-        let newest = last.max(observed.service.spec.incarnation_of(ordinal));
+        let wanted = observed.service.spec.incarnation_of(ordinal);
+        let newest = seated.unwrap_or(last).max(wanted);
         let current = all
-            .into_iter()
+            .iter()
             .max_by_key(|(names, claim)| (!claim.is_going(), names.number() <= newest));
-        let (claims, ledger) = current.unzip();
+        let claims = current.map(|(names, _)| names.clone()).or(assigned);
         Self {
-            claims: claims
-                .or(assigned)
-                .unwrap_or_else(|| ClaimNames::new(&service, ordinal, last)),
-            ledger,
-            number: ledger.map_or(last, number_of),
+            claims: claims.unwrap_or_else(|| ClaimNames::new(&service, ordinal, last)),
+            ledger: current.map(|(_, claim)| *claim),
+            number: current.map_or(last, number_of),
             pinned: seated,
+            is_usable: current.is_some_and(is_usable),
             has_keys,
         }
     }
 
-    /// Whether no pod can vote with this volume again. A deleted claim lasts as long as its pod.
-    fn is_unusable(&self, is_up: bool) -> bool {
-        self.ledger
-            .is_none_or(|it| is_volume_lost(it) || it.is_going() && !is_up)
+    fn awaits_admission(&self) -> bool {
+        self.pinned.is_some_and(|it| self.number > it)
+    }
+}
+
+impl Budget {
+    fn of(observed: &Observed, pinned: &Pinned, found: &BTreeMap<u32, Found<'_>>) -> Self {
+        let (facts, pods, status) = (observed.facts(), observed.pods(), observed.status());
+        let (sizes, turn) = (pinned.sizes(observed), status.replacing.as_ref());
+        let is_steady = |ordinal: &u32| {
+            found.get(ordinal).is_none_or(|own| {
+                pods.get(ordinal).is_some_and(|it| it.ready)
+                    && !own.awaits_admission()
+                    && turn.is_none_or(|it| it.ordinal != *ordinal)
+            })
+        };
+        let faulty = &facts.diverged() | &facts.convicted();
+        let voting =
+            (0..sizes.replicas).filter(|it| facts.participates(*it) && !faulty.contains(it));
+        let has_failed = status
+            .condition("Stalled")
+            .is_some_and(|it| it.reason == "RolloutFailed");
+        let (current, attempt) = (pinned.configuration.as_ref(), status.app.switch.as_ref());
+        Self {
+            voters: voting.filter(is_steady).collect(),
+            needed: sizes.quorum().max(sizes.reply_quorum),
+            can_admit: current.is_some_and(|it| it.switch().is_none())
+                && !attempt.is_some_and(SwitchStatus::is_active)
+                && !observed.service.spec.paused
+                && super::old_sidecar(observed).is_none(),
+            is_busy: has_failed || found.values().any(Found::awaits_admission),
+        }
+    }
+
+    /// Whether a member may leave a volume that works.
+    fn spares(&self, ordinal: u32) -> bool {
+        let others = count(self.voters.iter().filter(|it| **it != ordinal));
+        self.can_admit && others >= self.needed && !(self.is_busy && self.voters.contains(&ordinal))
+    }
+
+    fn spend(&mut self, ordinal: u32) {
+        self.voters.retain(|it| *it != ordinal);
+        self.is_busy = true;
     }
 }
 
@@ -176,37 +235,8 @@ fn has_enrolled(pinned: &Pinned, ordinal: u32, incarnation: u64) -> bool {
     })
 }
 
-fn is_up(observed: &Observed, ordinal: u32) -> bool {
-    observed.reports.contains_key(&ordinal) || observed.facts().participates(ordinal)
-}
-
-/// The members that vote, and that no rollout or replacement is about to stop.
-fn voters(observed: &Observed, found: &BTreeMap<u32, Found<'_>>, members: u32) -> Vec<u32> {
-    let (facts, pods) = (observed.facts(), observed.pods());
-    let turn = observed.status().replacing.map(|it| it.ordinal);
-    let is_steady = |ordinal: &u32| {
-        found.get(ordinal).is_none_or(|own| {
-            pods.get(ordinal).is_some_and(|it| it.ready)
-                && own.pinned.is_none_or(|it| own.number <= it)
-                && turn != Some(*ordinal)
-        })
-    };
-    let voting = (0..members).filter(|it| facts.participates(*it));
-    voting.filter(is_steady).collect()
-}
-
-/// Whether the members can be asked to admit a replica now.
-fn can_admit(observed: &Observed, pinned: &Pinned) -> bool {
-    let attempt = observed.status().app.switch;
-    let current = pinned.configuration.as_ref();
-    current.is_some_and(|it| it.switch().is_none())
-        && !attempt.as_ref().is_some_and(SwitchStatus::is_active)
-        && !observed.service.spec.paused
-        && super::old_sidecar(observed).is_none()
-}
-
 /// Whether the volume behind a claim is gone.
-pub(super) fn is_volume_lost(claim: &Existing) -> bool {
+pub(crate) fn is_volume_lost(claim: &Existing) -> bool {
     claim.body["status"]["phase"] == "Lost"
 }
 

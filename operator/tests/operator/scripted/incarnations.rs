@@ -1,8 +1,9 @@
 //! Replicas that are replaced with new volumes, nodes that die, and quorums that are lost.
 
 use byzantine_operator::names;
-use byzantine_operator::object::Kind;
-use serde_json::json;
+use byzantine_operator::object::{Existing, Kind};
+use byzantine_operator::plan::plan;
+use serde_json::{Value, json};
 
 use super::kubelet::NAME;
 use super::members::{RELEASED, World};
@@ -31,6 +32,15 @@ fn claims(world: &World, ordinal: u32) -> Vec<String> {
     let all = world.observed.all(Kind::PersistentVolumeClaim);
     let own = all.filter_map(|it| it.name().strip_prefix(&prefix));
     own.map(str::to_owned).collect()
+}
+
+/// The ledger claim of a replica's first incarnation.
+fn claim(world: &mut World, ordinal: u32) -> &mut Value {
+    let key = (
+        Kind::PersistentVolumeClaim,
+        names::ledger_claim(NAME, ordinal),
+    );
+    &mut world.observed.objects.get_mut(&key).unwrap().body
 }
 
 fn assert_full_strength(world: &World, epoch: u64) {
@@ -120,12 +130,7 @@ fn all_replicas_that_are_raised_at_once_are_replaced_one_by_one() {
         for ordinal in 0..4 {
             raise(&mut world, ordinal);
             if deletes_claims {
-                let key = (
-                    Kind::PersistentVolumeClaim,
-                    names::ledger_claim(NAME, ordinal),
-                );
-                let claim = world.observed.objects.get_mut(&key).unwrap();
-                claim.body["metadata"]["deletionTimestamp"] = json!("now");
+                claim(&mut world, ordinal)["metadata"]["deletionTimestamp"] = json!("now");
             }
         }
         world.spec().sidecar.log_level = "debug".to_owned();
@@ -146,7 +151,9 @@ fn no_working_volume_is_given_up_while_the_others_are_no_quorum() {
     // The replica that is raised runs, or may return with its node.
     for dead in [&[3][..], &[1, 3]] {
         let mut world = world();
-        dead.iter().for_each(|it| world.kill_node(*it));
+        for ordinal in dead {
+            world.kill_node(*ordinal);
+        }
         raise(&mut world, 1);
         world.settle();
         assert_eq!(claims(&world, 1), ["app", "ledger"]);
@@ -158,6 +165,69 @@ fn no_working_volume_is_given_up_while_the_others_are_no_quorum() {
         world.settle();
         assert_full_strength(&world, 1);
     }
+}
+
+#[test]
+fn a_round_without_reports_frees_no_deleted_claim() {
+    let mut world = world();
+    for ordinal in 0..4 {
+        raise(&mut world, ordinal);
+        claim(&mut world, ordinal)["metadata"]["deletionTimestamp"] = json!("now");
+    }
+    world.observed.reports.clear();
+    assert_eq!(plan(&world.observed).actions, []);
+}
+
+#[test]
+fn no_voter_is_given_up_for_a_failed_spec_or_beside_a_faulty_replica() {
+    let mut failed = world();
+    let mut status = failed.status();
+    let mut stalled = status.conditions[0].clone();
+    (stalled.type_, stalled.reason) = ("Stalled".to_owned(), "RolloutFailed".to_owned());
+    status.conditions.push(stalled);
+    failed.observed.service.status = Some(status);
+
+    let mut diverged = world();
+    for report in diverged.observed.reports.values_mut() {
+        let found = json!({"replica": 3, "sequence": 100, "settled": true});
+        report.divergences = vec![serde_json::from_value(found).unwrap()];
+    }
+    for mut world in [failed, diverged] {
+        raise(&mut world, 1);
+        assert!(!plan(&world.observed).makes_volumes());
+    }
+}
+
+#[test]
+fn a_lost_volume_that_is_bound_again_by_hand_brings_the_quorum_back() {
+    let mut world = world();
+    let mut saved = claim(&mut world, 0).clone();
+    saved["metadata"]["annotations"] = json!({});
+    world.admits = false;
+    world.lose_volume(0);
+    raise(&mut world, 0);
+    world.settle();
+    world.lose_volume(2);
+    world.settle();
+    assert_eq!(condition(&world, "Stalled").0, "QuorumLost");
+
+    let key = (Kind::PersistentVolumeClaim, names::ledger_claim(NAME, 0));
+    world.observed.objects.insert(key, Existing { body: saved });
+    world.remove(Kind::PersistentVolumeClaim, "wallet-0-ledger.i2");
+    world.settle();
+    assert_eq!(world.status().ready_replicas, 3);
+}
+
+#[test]
+fn a_resource_that_is_applied_again_without_its_override_ends_the_replacement() {
+    let mut world = world();
+    world.admits = false;
+    raise(&mut world, 2);
+    world.settle();
+    world.spec().overrides.clear();
+    delete_and_apply(&mut world);
+    world.settle();
+    assert_full_strength(&world, 0);
 }
 
 #[test]
@@ -246,7 +316,8 @@ fn a_replica_that_an_earlier_release_replaced_keeps_its_claims() {
 #[test]
 fn a_lost_quorum_is_called_lost_and_raised_incarnations_do_not_hide_it() {
     let mut world = world();
-    [0, 2].into_iter().for_each(|it| world.lose_volume(it));
+    world.lose_volume(0);
+    world.lose_volume(2);
     for _ in 0..2 {
         world.settle();
         for kind in ["Ready", "Stalled"] {
@@ -269,16 +340,15 @@ fn a_lost_quorum_is_called_lost_and_raised_incarnations_do_not_hide_it() {
             assert!(!status.contains(wrong), "{wrong}: {status}");
         }
         assert_eq!(claims(&world, 0), ["app"]);
-        [0, 2].into_iter().for_each(|it| raise(&mut world, it));
+        raise(&mut world, 0);
+        raise(&mut world, 2);
     }
 }
 
 #[test]
 fn a_deleted_claim_that_its_pod_still_holds_is_reported() {
     let mut world = world();
-    let key = (Kind::PersistentVolumeClaim, names::ledger_claim(NAME, 3));
-    let claim = world.observed.objects.get_mut(&key).unwrap();
-    claim.body["metadata"]["deletionTimestamp"] = json!("now");
+    claim(&mut world, 3)["metadata"]["deletionTimestamp"] = json!("now");
     world.settle();
     let degraded = world.status().condition("Degraded").cloned().unwrap();
     assert_eq!(degraded.status, "True");

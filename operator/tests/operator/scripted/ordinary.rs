@@ -53,11 +53,11 @@ fn writable_paths_of_a_replayed_app_never_outlive_its_process() {
             app(&world)["securityContext"]["readOnlyRootFilesystem"],
             true
         );
-        let mut variables = app(&world)["env"].as_array().unwrap().iter();
-        let scratch = variables.find(|it| it["name"] == "BYZANTINE_SCRATCH");
-        let emptied = scratch.unwrap()["value"].as_str().unwrap().split(':');
-        let emptied: Vec<_> = emptied.map(|it| volume_at(&world, it).unwrap()).collect();
-        let writable = ["/tmp", "/run", "/var/log"].map(|it| volume_at(&world, it).unwrap());
+        let command = app(&world)["command"].as_array().unwrap().windows(2);
+        let emptied = command.filter(|it| it[0] == "--empty").rev();
+        let emptied = emptied.map(|it| volume_at(&world, it[1].as_str().unwrap()).unwrap());
+        let emptied: Vec<_> = emptied.collect();
+        let writable = ["/run", "/var/log"].map(|it| volume_at(&world, it).unwrap());
         assert_eq!(emptied, writable);
         assert!(writable.iter().all(|it| it["emptyDir"].is_object()));
     }
