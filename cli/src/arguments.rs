@@ -27,6 +27,7 @@ use crate::policy::PolicyArguments;
 use crate::proxy::ProxyArguments;
 #[cfg(target_os = "linux")]
 use crate::reconfigure::ReconfigureArguments;
+use crate::replace::ReplaceArguments;
 #[cfg(target_os = "linux")]
 use crate::run::{GuardArguments, RunArguments, SidecarArguments};
 use crate::status::StatusArguments;
@@ -125,6 +126,8 @@ pub(crate) enum Command {
     Reconfigure(Box<ReconfigureArguments>),
     /// Give up a write that crashes or hangs the app in every replay
     Void(VoidArguments),
+    /// Replace a replica on Kubernetes with new volumes on another node
+    Replace(ReplaceArguments),
     /// Copy the volumes, keys and manifest of a service on Kubernetes
     Backup(BackupArguments),
     /// Create a service on Kubernetes from a backup

@@ -15,7 +15,7 @@ pub(crate) use restore::{RestoreArguments, restore};
 pub(crate) use save::{BackupArguments, backup};
 
 /// The operator stops a service that has this annotation.
-const STOPPED: &str = "byzantine.dev/stopped";
+pub(crate) const STOPPED: &str = "byzantine.dev/stopped";
 
 /// The `ConfigMap` through which the operator makes the Secret follow `spec.storage.retention`.
 fn secret_owner(service: &str) -> String {

@@ -49,6 +49,7 @@ mod proxy;
 mod reconfigure;
 #[cfg(target_os = "linux")]
 mod removal;
+mod replace;
 mod request;
 #[cfg(target_os = "linux")]
 mod run;
@@ -106,6 +107,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
         Command::Void(arguments) => block_on(void::execute(arguments)),
+        Command::Replace(arguments) => block_on(replace::execute(arguments)),
         Command::Backup(arguments) => block_on(backup::backup(arguments)),
         Command::Restore(arguments) => block_on(backup::restore(arguments)),
         Command::Completions(arguments) => {

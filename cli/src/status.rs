@@ -95,16 +95,25 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
         let survey = arguments.target.survey(name).await?;
         let (places, statuses) = (&survey.places, &survey.statuses);
         let convictions = convictions::of(statuses, None);
+        let stale = kubernetes::stale_for(survey.checked_at.as_deref());
         if arguments.output == OutputFormat::Json {
             let mut document = as_json(places, statuses, &convictions);
             document["conditions"] = json!(survey.conditions);
+            document["checkedAt"] = json!(survey.checked_at);
+            document["stale"] = json!(stale.is_some());
             output::print_json(&document);
         } else {
             print_table(arguments, places, statuses, &convictions);
             let conditions = survey.conditions.iter();
             let lines: Vec<_> = conditions.filter_map(kubernetes::Condition::line).collect();
             if !lines.is_empty() {
-                output::print(format!("the operator reports:\n{}", output::list(&lines)));
+                let heading = match stale {
+                    Some(age) => format!(
+                        "the operator's report is stale, from {age} ago; check that it runs"
+                    ),
+                    None => "the operator reports".to_owned(),
+                };
+                output::print(format!("{heading}:\n{}", output::list(&lines)));
             }
         }
         if arguments.watch {

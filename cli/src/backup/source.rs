@@ -100,6 +100,17 @@ impl Source {
     }
 }
 
+/// Whether a replica is on the empty claims of an incarnation that has not enrolled yet.
+fn has_left_its_keys(resource: &Value) -> bool {
+    let status = &resource["status"];
+    items(&resource["spec"]["overrides"]).any(|own| {
+        let is_on_new_claims =
+            |it: &Value| it["ordinal"] == own["ordinal"] && it["incarnation"] == own["incarnation"];
+        items(&status["configuration"]["awaitedKeys"]).any(|it| *it == own["ordinal"])
+            && items(&status["members"]).any(is_on_new_claims)
+    })
+}
+
 fn check_settled(resource: &Value) -> Result<(), CliError> {
     let (name, status) = (name_of(resource), &resource["status"]);
     if items(&resource["spec"]["members"]).next().is_some() {
@@ -111,7 +122,7 @@ fn check_settled(resource: &Value) -> Result<(), CliError> {
     let stage = status["app"]["switch"]["stage"].as_str();
     let why = if status["membership"].is_null() {
         "has no membership yet"
-    } else if status["configuration"]["successor"].is_object() {
+    } else if status["configuration"]["successor"].is_object() || has_left_its_keys(resource) {
         "is being reconfigured"
     } else if stage.is_some_and(|it| !["Switched", "Refused"].contains(&it)) {
         "is switching its app"

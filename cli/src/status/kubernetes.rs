@@ -1,11 +1,16 @@
 //! The status of a service on Kubernetes, fetched through `kubectl`.
 
+use std::time::Duration;
+
 use byzantine_status::Status;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CliError;
 use crate::kubectl::{Kubectl, REQUEST_TIMEOUT, RESOURCE, is_service_name};
+
+/// The operator confirms a status about once a minute.
+const STALE_AFTER: Duration = Duration::from_mins(2);
 
 /// Selects a service on Kubernetes.
 #[derive(Debug, Clone, Args)]
@@ -21,6 +26,8 @@ pub(crate) struct Target {
 /// What the operator and the replicas report.
 pub(super) struct Survey {
     pub(super) conditions: Vec<Condition>,
+    /// When the operator last confirmed them. Earlier operators do not say.
+    pub(super) checked_at: Option<String>,
     /// Each replica's pod, and why it could not be asked.
     pub(super) places: Vec<String>,
     pub(super) statuses: Vec<Option<Status>>,
@@ -44,8 +51,9 @@ struct Resource {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct ResourceStatus {
+    checked_at: Option<String>,
     members: Vec<Member>,
     conditions: Vec<Condition>,
 }
@@ -93,10 +101,17 @@ impl Target {
         }
         Ok(Survey {
             conditions: resource.conditions,
+            checked_at: resource.checked_at,
             places,
             statuses,
         })
     }
+}
+
+/// The age of a status with that `checkedAt`, if it is too old to be believed.
+pub(crate) fn stale_for(checked_at: Option<&str>) -> Option<humantime::Duration> {
+    let age = humantime::parse_rfc3339(checked_at?).ok()?.elapsed().ok()?;
+    (age >= STALE_AFTER).then(|| Duration::from_secs(age.as_secs()).into())
 }
 
 /// The pod of each member, if it has one in this cluster.

@@ -134,6 +134,17 @@ fn a_volume_that_would_be_lost_or_could_not_be_mounted_is_refused() {
 }
 
 #[test]
+fn the_empty_volume_of_a_new_incarnation_is_not_taken_for_the_members() {
+    for (running, words) in [(2, "is being reconfigured"), (1, PASSED)] {
+        check(words, |it| {
+            it.resource["spec"]["overrides"] = json!([{"ordinal": 2, "incarnation": 2}]);
+            it.resource["status"]["configuration"]["awaitedKeys"] = json!([2]);
+            it.resource["status"]["members"][2]["incarnation"] = json!(running);
+        });
+    }
+}
+
+#[test]
 fn a_lost_quorum_is_named_and_the_survivors_are_kept() {
     for words in ["replicas 0, 2 have none", "keep the remaining claims"] {
         check(words, |it| drop((it.claims.remove(2), it.claims.remove(0))));

@@ -18,6 +18,7 @@ mod kubernetes;
 mod large_bodies;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
+mod replace;
 mod running_proxy;
 mod saved_responses;
 #[cfg(target_os = "linux")]
