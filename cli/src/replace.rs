@@ -64,7 +64,8 @@ pub(crate) async fn execute(arguments: ReplaceArguments) -> Result<ExitCode, Cli
             "the operator has not checked {name} for {age}; does it run?"
         ));
     }
-    let incarnation = if let Some(pending) = Replica::of(&resource, ordinal)?.joining() {
+    let joining = Replica::of(&resource, ordinal)?.joining(arguments.any_node);
+    let incarnation = if let Some(pending) = joining {
         output::note(format_args!("replica {ordinal} is being replaced already"));
         pending
     } else {

@@ -17,6 +17,8 @@ pub(super) struct Replica<'a> {
 /// A replacement that the service can complete. An incarnation cannot be taken back.
 #[derive(PartialEq, Eq)]
 pub(super) struct Request {
+    /// The UID of the resource.
+    service: Value,
     ordinal: u32,
     pub(super) incarnation: u64,
     /// The node that the new replica must not run on.
@@ -80,11 +82,30 @@ impl<'a> Replica<'a> {
         configuration.and_then(seat).unwrap_or_default()
     }
 
-    /// The incarnation of a replacement that is under way and will succeed as it is.
-    pub(super) fn joining(&self) -> Option<u64> {
-        let is_refused = condition(self.resource, "KeysPinned")["reason"] == "KeyChanged";
-        let is_new = self.running() == self.wanted() && self.wanted() > self.seated().max(1);
-        (is_new && self.member["state"] == "CatchingUp" && !is_refused).then(|| self.wanted())
+    /// Whether the spec has an incarnation that the members have yet to admit.
+    fn is_pending(&self) -> bool {
+        let configuration = &self.resource["status"]["configuration"];
+        let is_awaited = items(&configuration["awaitedKeys"]).any(|it| *it == self.ordinal)
+            || configuration["successor"].is_object();
+        self.wanted() > self.seated().max(1) && (self.running() < self.wanted() || is_awaited)
+    }
+
+    fn is_observed(&self) -> bool {
+        self.resource["status"]["observedGeneration"] == self.resource["metadata"]["generation"]
+    }
+
+    fn avoided(&self) -> Option<&'a str> {
+        self.resource["metadata"]["annotations"][annotation(self.ordinal)].as_str()
+    }
+
+    /// The incarnation of a replacement that is under way, unless it has to start again.
+    pub(super) fn joining(&self, any_node: bool) -> Option<u64> {
+        let advice = self.member["message"].as_str().unwrap_or_default();
+        let has_failed = self.is_observed()
+            && (advice.contains("byz replace")
+                || condition(self.resource, "KeysPinned")["reason"] == "KeyChanged");
+        let needs_node = any_node && self.avoided().is_some() && self.node().is_none();
+        (self.is_pending() && !has_failed && !needs_node).then(|| self.wanted())
     }
 
     pub(super) fn votes_as(&self, incarnation: u64) -> bool {
@@ -93,11 +114,7 @@ impl<'a> Replica<'a> {
 
     /// What a replacement is doing, in the operator's words.
     pub(super) fn step(&self, incarnation: u64) -> String {
-        let (generation, status) = (
-            &self.resource["metadata"]["generation"],
-            &self.resource["status"],
-        );
-        if status["observedGeneration"] != *generation {
+        if !self.is_observed() {
             return "waiting for the operator".to_owned();
         }
         let which = if self.running() < incarnation {
@@ -119,11 +136,11 @@ impl Request {
     pub(super) fn new(resource: &Value, ordinal: u32, any_node: bool) -> Result<Self, CliError> {
         let replica = Replica::of(resource, ordinal)?;
         check(resource, ordinal)?;
-        // A replacement whose pod has no node yet still has to leave the first one.
-        let is_pending = replica.wanted() > replica.seated().max(1);
-        let earlier = resource["metadata"]["annotations"][annotation(ordinal)].as_str();
-        let avoided = replica.node().or(earlier.filter(|_| is_pending));
+        // A replacement that starts again still has to leave the first node.
+        let earlier = replica.avoided().filter(|_| replica.is_pending());
+        let avoided = earlier.or(replica.node());
         Ok(Self {
+            service: resource["metadata"]["uid"].clone(),
             ordinal,
             incarnation: replica
                 .wanted()

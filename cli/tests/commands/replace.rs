@@ -88,10 +88,15 @@ fn it_keeps_other_overrides_and_ends_only_when_the_new_replica_votes() {
     assert_eq!(patches(&cluster), [expected]);
 
     resource["spec"]["overrides"] = overrides;
-    resource["status"]["members"][2]["incarnation"] = json!(2);
-    resource["status"]["members"][2]["state"] = json!("CatchingUp");
-    cluster.set_resource(&resource);
-    cluster.check("replace wallet 2 --timeout 0s", 1, "being replaced already");
+    resource["status"]["configuration"]["awaitedKeys"] = json!([2]);
+    for (running, state) in [(1, "Down"), (2, "Down"), (2, "CatchingUp")] {
+        resource["status"]["members"][2]["incarnation"] = json!(running);
+        resource["status"]["members"][2]["state"] = json!(state);
+        cluster.set_resource(&resource);
+        let mut again = cluster.byz("replace wallet 2 --yes --timeout 0s");
+        let said = String::from_utf8(again.output().unwrap().stderr).unwrap();
+        assert!(said.contains("being replaced already"), "{said}");
+    }
     resource["status"]["members"][2]["state"] = json!("Active");
     cluster.set_resource(&resource);
     let polls = || cluster.runs().lines().count();
@@ -144,6 +149,22 @@ fn nothing_is_edited_if_the_replacement_could_not_finish() {
         cluster.check(&format!("replace wallet {line}"), code, words);
         assert!(patches(&cluster).is_empty(), "{line}");
     }
+}
+
+#[test]
+fn a_replacement_that_has_failed_starts_again_away_from_the_first_node() {
+    let mut resource = degraded();
+    resource["metadata"]["annotations"] = json!({"byzantine.dev/avoid-node.2": "first"});
+    resource["spec"]["overrides"] = json!([{"ordinal": 2, "incarnation": 2}]);
+    resource["status"]["members"][2]["message"] = json!("Next: run kubectl byz replace wallet 2");
+    let cluster = cluster(&resource, &["node-3"]);
+    cluster.check("replace wallet 2 --yes --timeout 0s", 1, "does not vote");
+    let patch = &patches(&cluster)[0];
+    assert_eq!(patch["spec"]["overrides"][0]["incarnation"], 3);
+    assert_eq!(
+        patch["metadata"]["annotations"],
+        resource["metadata"]["annotations"]
+    );
 }
 
 #[test]
