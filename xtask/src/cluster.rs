@@ -35,7 +35,7 @@ pub(crate) struct Cluster {
     selection: Scratch,
 }
 
-/// What starts a cluster (`up`), gives it the images of an archive (`load`), and removes it (`down`).
+/// What starts a cluster (`up`, for a script), gives it the images of an archive (`load`), and removes it (`down`).
 enum Keeper {
     Kind(Kind, Nodes),
     Script(String),
@@ -46,7 +46,6 @@ impl Keeper {
         match (self, archive) {
             (Self::Script(script), _) => run(Command::new(script).arg(verb).args(archive)),
             (Self::Kind(kind, _), Some(archive)) => kind.load(archive),
-            (Self::Kind(kind, nodes), None) if verb == "up" => kind.up(*nodes).map(drop),
             (Self::Kind(kind, _), None) => kind.delete(),
         }
     }
@@ -153,7 +152,12 @@ impl Cluster {
     }
 
     /// Starts it, unless it runs.
-    pub(crate) fn start(&self) -> Done {
+    pub(crate) fn start(&mut self) -> Done {
+        // Somebody else may have created it while the programs were compiled.
+        if let Some(Keeper::Kind(kind, nodes)) = self.keeper.as_ref().filter(|_| self.ours) {
+            self.ours = kind.up(*nodes)?;
+            return Ok(());
+        }
         let mut keeper = self.keeper.iter().filter(|_| self.ours);
         keeper.try_for_each(|keeper| keeper.does("up", None))
     }

@@ -88,6 +88,10 @@ impl Kind {
     /// Creates the cluster, or starts the one that exists. Returns whether it was created.
     pub(crate) fn up(&self, nodes: Nodes) -> Result<bool, String> {
         let unfinished = directory()?.join(format!("{}.unfinished", self.name));
+        // Another run may be creating it, and would be taken for one that was interrupted.
+        let lock = fs::File::create(unfinished.with_extension("lock"));
+        let lock = lock.and_then(|file| file.lock().map(|()| file));
+        let _lock = lock.map_err(|error| format!("cannot lock the cluster: {error}"))?;
         let mut containers = self.containers()?;
         let recorded = fs::read_to_string(&unfinished).unwrap_or_default();
         if containers.contains(&recorded) {
@@ -116,7 +120,7 @@ impl Kind {
     }
 
     fn require(&self, found: usize, needed: usize) -> Done {
-        if found == needed {
+        if found >= needed {
             return Ok(());
         }
         Err(format!(

@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     let (nodes, arguments): (Vec<_>, Vec<_>) =
         arguments.into_iter().partition(|it| it == "--nodes");
     let nodes = !nodes.is_empty();
-    let cluster = match (nodes, context) {
+    let mut cluster = match (nodes, context) {
         (true, Some(_)) => return Err("--nodes always uses kind, so it takes no --context".into()),
         (true, None) => Cluster::with_four_nodes()?,
         (false, context) => Cluster::find(context.as_deref())?,
@@ -68,7 +68,7 @@ pub(crate) fn run(arguments: &[String]) -> Done {
              {REQUESTS}, and those for four nodes need --nodes."
         ));
     }
-    let told = prepare(&cluster, &names).and_then(|()| {
+    let told = prepare(&mut cluster, &names).and_then(|()| {
         let readme = if readme { run_readme(&cluster) } else { Ok(()) };
         tell(&cluster, &names).and(readme)
     });
@@ -88,11 +88,12 @@ fn needed(tests: &[&str]) -> (Vec<&'static str>, Vec<&'static str>) {
 
 /// Builds the images that changed, and loads all that the tests need: another checkout may have
 /// loaded its own under the same names. Downloads take longest, so the rest is done meanwhile.
-fn prepare(cluster: &Cluster, tests: &[&str]) -> Done {
+fn prepare(cluster: &mut Cluster, tests: &[&str]) -> Done {
     let (own, third_party) = needed(tests);
     let third_party = thread::spawn(move || images::third_party::archives(&third_party));
+    let started = cluster.start();
     let load = |name: &&str| cluster.load(&images::own(name, &target().join("debug"))?);
-    let own = cluster.start().and_then(|()| own.iter().try_for_each(load));
+    let own = started.and_then(|()| own.iter().try_for_each(load));
     let third_party = third_party.join();
     own?;
     let archives = third_party.map_err(|_| "building the third-party images panicked")??;
