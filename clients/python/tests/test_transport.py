@@ -341,3 +341,44 @@ async def test_the_only_address_is_asked_again_while_it_leads_to_a_dead_machine(
     assert (await client.post("/pay", content=b"1")).content == CONTENT
     assert anyio.current_time() - started == pytest.approx(len(lost))
     assert keys == keys[:1] * (len(lost) + 1)
+
+
+def only_address(serve):
+    transport = byzantine.AsyncTransport(SERVERS[:1], POLICY, wire=httpx.MockTransport(serve))
+    return httpx.AsyncClient(transport=transport, base_url=SERVERS[0], timeout=5)
+
+
+@pytest.mark.parametrize(("length", "tries"), [((256 << 10) - 1, 4), (256 << 10, 1)])
+async def test_a_long_upload_to_the_only_address_gets_no_copy(length, tries):
+    log, asked = Log(), []
+
+    async def slow(request):
+        asked.append(request)
+        await anyio.sleep(20)
+        return await log.serve(request)
+
+    assert (await only_address(slow).post("/pay", content=bytes(length))).content == CONTENT
+    assert len(asked) == tries
+
+
+@pytest.mark.parametrize(("dies", "starts"), [(False, [0]), (True, [0, 25])])
+async def test_the_only_address_gets_no_copy_while_its_response_arrives(dies, starts):
+    log, asked, started = Log(), [], anyio.current_time()
+
+    async def trickle(body):
+        for part in range(5):
+            await anyio.sleep(4)
+            yield body[len(body) * part // 5 : len(body) * (part + 1) // 5]
+        if dies:
+            await anyio.sleep_forever()
+
+    async def slow(request):
+        asked.append(anyio.current_time() - started)
+        response = await log.serve(request)
+        if len(asked) > 1:
+            return response
+        body = b"".join(response.stream)
+        return httpx.Response(200, headers=response.headers, content=trickle(body))
+
+    assert (await only_address(slow).post("/pay", content=b"1")).content == CONTENT
+    assert asked == pytest.approx(starts)

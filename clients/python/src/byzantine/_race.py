@@ -4,6 +4,7 @@ As in RFC 8305, a slow server is not given up when the next is asked. Each has a
 so nothing that one does, or leaves undone, holds up another for longer than `patience`.
 """
 
+import math
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Generic, TypeVar
@@ -43,15 +44,22 @@ class Race(Generic[T]):
         self.failures: dict[str, Exception] = {}
         self._ask = ask
         self._result: T | None = None
-        self._standby_delays: list[float] = []
+        self._silence: float | None = None
+        self._heard_at = -math.inf
         self._all_asked = anyio.Event()
         self._scope = anyio.CancelScope()
 
-    async def run(self, servers: Sequence[str], patience: float, deadline: float) -> T | None:
+    def hear(self) -> None:
+        """Notes that a part of a response has arrived, which puts off the next standby."""
+        self._heard_at = anyio.current_time()
+
+    async def run(
+        self, servers: Sequence[str], patience: float, deadline: float, *, standbys: bool = True
+    ) -> T | None:
         """The first result; without one, `failures` says why."""
         self._scope.deadline = deadline
-        if len(servers) == 1:
-            self._standby_delays = [patience * (number + 1) for number in range(STANDBYS)]
+        if standbys and len(servers) == 1:
+            self._silence = patience
         with self._scope:
             async with anyio.create_task_group() as tasks:
                 for server in servers:
@@ -79,14 +87,23 @@ class Race(Generic[T]):
 
     async def _try_with_standbys(self, server: str) -> bool:
         async with anyio.create_task_group() as standbys:
-            for delay in self._standby_delays:
-                standbys.start_soon(self._stand_by, server, delay)
+            if self._silence is not None:
+                standbys.start_soon(self._start_standbys, server, self._silence)
             succeeded = await self._try(server)
             standbys.cancel_scope.cancel()
         return succeeded
 
-    async def _stand_by(self, server: str, delay: float) -> None:
-        await anyio.sleep(delay)
+    async def _start_standbys(self, server: str, silence: float) -> None:
+        async with anyio.create_task_group() as standbys:
+            for _ in range(STANDBYS):
+                heard_at = self._heard_at
+                await anyio.sleep(silence)
+                while heard_at != self._heard_at:
+                    heard_at = self._heard_at
+                    await anyio.sleep_until(heard_at + silence)
+                standbys.start_soon(self._stand_by, server)
+
+    async def _stand_by(self, server: str) -> None:
         if await self._try(server):
             self._scope.cancel()
 

@@ -1,6 +1,6 @@
 """The transport for `httpx.AsyncClient`."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 
@@ -29,6 +29,9 @@ from ._wire import exchange, page
 
 # Seconds. Half of the shortest time for which a service may remember a key.
 DEADLINE = 30.0
+
+# A body this long is not sent twice at once to one address, since the copies would share the link.
+LONG_BODY_BYTES = 256 << 10
 
 # No limit on connections: a silent gateway could hold them all.
 LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=64)
@@ -136,11 +139,12 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     async def _answer(
         self, call: Call, servers: list[str], patience: float, deadline: float
     ) -> Receipt:
-        race = Race(
-            lambda server: self._ask(call, server),
+        race: Race[Receipt] = Race(
+            lambda server: self._ask(call, server, race.hear),
             lambda failures: is_final(self._epochs.current, len(servers), failures),
         )
-        receipt = await race.run(servers, patience, deadline)
+        is_short = len(call.request.body) < LONG_BODY_BYTES
+        receipt = await race.run(servers, patience, deadline, standbys=is_short)
         if receipt is None:
             if refusal := agreed(self._epochs.current, len(servers), race.failures):
                 raise call.refused(refusal, race.failures)
@@ -150,10 +154,12 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         self._gateways.rest(race.failures, anyio.current_time())
         return receipt
 
-    async def _ask(self, call: Call, server: str) -> Receipt:
+    async def _ask(self, call: Call, server: str, progress: Callable[[], None]) -> Receipt:
         try:
             higher = partial(self._justified_length, server)
-            response = await exchange(self._wire, server, call.request, higher=higher)
+            response = await exchange(
+                self._wire, server, call.request, higher=higher, progress=progress
+            )
         except Unavailable:
             if refusal := await size_refusal(self._wire, server, len(call.request.body)):
                 raise refusal from None

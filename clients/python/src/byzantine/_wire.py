@@ -23,12 +23,15 @@ async def exchange(
     request: OwnRequest,
     limit: int = MAX_BODY_BYTES,
     higher: HigherLimit | None = None,
+    progress: Callable[[], None] = lambda: None,
 ) -> ReceivedResponse:
+    """`progress` is called for the response's head, and for each part of its body."""
     url, headers = server + request.url, to_headers(request.headers)
     outgoing = httpx.Request(request.method, url, headers=headers, content=request.body)
     try:
         async with aclosing(await wire.handle_async_request(outgoing)) as response:
-            body = await _read(response, limit, higher)
+            progress()
+            body = await _read(response, limit, higher, progress)
     except httpx.LocalProtocolError as error:
         raise Refused(f"the request cannot be sent: {error}") from error
     except (httpx.TransportError, OSError) as error:
@@ -52,11 +55,14 @@ def to_headers(fields: Fields) -> list[tuple[bytes, bytes]]:
     return [(name.encode("latin-1"), value.encode("latin-1")) for name, value in fields]
 
 
-async def _read(response: httpx.Response, limit: int, higher: HigherLimit | None) -> bytes:
+async def _read(
+    response: httpx.Response, limit: int, higher: HigherLimit | None, progress: Callable[[], None]
+) -> bytes:
     """The body with its coding, which only the verifier may undo: it knows the true length."""
     assert isinstance(response.stream, httpx.AsyncByteStream)
     body = bytearray()
     async for chunk in response.stream:
+        progress()
         body += chunk
         if higher and len(body) > limit:
             head = ReceivedResponse(response.status_code, to_fields(response.headers), b"")
