@@ -13,6 +13,7 @@ use crate::spool::SpoolError;
 
 /// Why one attempt at one gateway failed.
 #[derive(Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct Failure {
     pub(super) why: String,
     /// A response came, and it is not what it claims to be.
@@ -23,6 +24,8 @@ pub(super) struct Failure {
     pub(super) paused: bool,
     /// The request did not reach the gateway.
     pub(super) unsent: bool,
+    /// A standby has sent the request too, so it may have run whatever this gateway says.
+    pub(super) copied: bool,
     pub(super) refusal: Option<Box<Refusal>>,
     /// The origin of a proof that is not for the policy's.
     pub(super) foreign_origin: Option<Origin>,

@@ -37,10 +37,11 @@ impl Patience {
     /// Whether another round follows this failed one, in which each gateway was tried.
     pub(super) fn allows_another(&mut self, round: &[(Uri, Failure)], faults: usize) -> bool {
         for (_, failure) in round {
-            self.reported |= failure.paused;
-            if !self.reported && !failure.unsent {
+            let may_have_run = failure.copied || !(failure.paused || failure.unsent);
+            if may_have_run && !self.reported {
                 self.max_pause = self.max_pause.min(KEY_SAFE_WAIT);
             }
+            self.reported |= failure.paused;
         }
         let agreed = |test: fn(&Failure) -> bool| {
             let count = round.iter().filter(|(_, it)| test(it)).count();

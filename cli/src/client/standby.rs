@@ -87,8 +87,8 @@ impl Client {
                     biased;
                     Some(answered) = answers.next() => answered,
                     _ = storing.lock() => {
-                        let unsent = failure.unsent && !joined.load(Relaxed);
-                        return Err(Failure { unsent, ..failure });
+                        let copied = joined.load(Relaxed);
+                        return Err(Failure { copied, ..failure });
                     }
                 },
             },

@@ -22,6 +22,8 @@ struct Balancer {
     fatal: Option<&'static str>,
     /// How long the app takes.
     delay: Duration,
+    /// How many requests are told of a pause.
+    pauses: usize,
     /// The key of each payment that arrived.
     keys: Vec<String>,
 }
@@ -41,8 +43,9 @@ impl Scene {
         let service = Service::new(History::new(first));
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
+        let gateway = service.gateway(Behavior::Paused(balancer.pauses));
         let balancer = Arc::new(Mutex::new(balancer));
-        let (shared, gateway) = (Arc::clone(&balancer), service.gateway(Behavior::Correct));
+        let shared = Arc::clone(&balancer);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let (shared, gateway) = (Arc::clone(&shared), gateway.clone());
@@ -163,4 +166,15 @@ fn a_slow_app_keeps_its_attempt_and_gets_one_standby() {
     let said = scene.pay(&scene.url);
     assert!(!said.contains("no response"), "{said}");
     assert_eq!(scene.arrivals(), (2, 1));
+}
+
+#[test]
+fn a_pause_is_not_waited_out_once_a_standby_may_have_run_the_request() {
+    let scene = Scene::new(Balancer {
+        delay: Duration::from_millis(2500),
+        pauses: 1,
+        ..Balancer::default()
+    });
+    let said = scene.pay(&scene.url);
+    assert!(said.contains("retrying for up to 30s"), "{said}");
 }
