@@ -2,6 +2,7 @@
 
 mod catalog;
 mod copy_pods;
+mod leftovers;
 mod original;
 mod preflight;
 mod restore;

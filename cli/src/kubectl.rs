@@ -1,6 +1,7 @@
 //! The one way in which commands reach Kubernetes: by running `kubectl`, on any platform.
 
 mod forward;
+mod place;
 mod process;
 
 use std::ffi::OsString;
@@ -8,15 +9,18 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::{Arg, Args};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
+use tokio::sync::OnceCell;
 
 use crate::error::CliError;
 pub(crate) use forward::Forward;
+use place::Place;
 pub(crate) use process::{Process, end_all, exit};
 
 /// The resource's type.
@@ -51,6 +55,8 @@ pub(crate) struct Kubectl {
     /// The kubeconfig file to use [default: that of kubectl]
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
+    #[arg(skip)]
+    place: Arc<OnceCell<Place>>,
 }
 
 /// Why `kubectl` gave no result.
@@ -106,14 +112,20 @@ impl Kubectl {
         options.into_iter().filter_map(given).flatten().collect()
     }
 
+    /// Quoted options with which an advised command reaches this place, whatever context is current.
+    pub(crate) fn options(&self) -> String {
+        let words = self.pinned().words();
+        shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default()
+    }
+
     /// Starts it with all three streams piped.
-    pub(crate) fn spawn(&self, words: &[&str]) -> Result<Process, KubectlError> {
-        self.start(words, Stdio::piped())
+    pub(crate) async fn spawn(&self, words: &[&str]) -> Result<Process, KubectlError> {
+        self.start(words, Stdio::piped()).await
     }
 
     /// Runs it to its end.
     pub(crate) async fn run(&self, words: &[&str]) -> Result<Output, CliError> {
-        Ok(self.start(words, terminal())?.finish().await?)
+        Ok(self.start(words, terminal()).await?.finish().await?)
     }
 
     /// Runs it for no longer than `limit`.
@@ -122,7 +134,8 @@ impl Kubectl {
         words: &[&str],
         limit: Duration,
     ) -> Result<Output, KubectlError> {
-        let finished = tokio::time::timeout(limit, self.start(words, terminal())?.finish()).await;
+        let run = async { self.start(words, terminal()).await?.finish().await };
+        let finished = tokio::time::timeout(limit, run).await;
         finished.map_err(|_| KubectlError::TimedOut { verb: verb(words) })?
     }
 
@@ -163,7 +176,7 @@ impl Kubectl {
     /// Creates an object, which must not exist, and returns it.
     pub(crate) async fn create(&self, object: &Value, flags: &[&str]) -> Result<Value, CliError> {
         let words = [&["create", "--filename=-", "--output=json"], flags].concat();
-        let mut process = self.spawn(&words)?;
+        let mut process = self.spawn(&words).await?;
         if let Some(mut input) = process.stdin.take() {
             // If it stops reading, its exit status says why.
             let _ = input.write_all(object.to_string().as_bytes()).await;
@@ -172,7 +185,12 @@ impl Kubectl {
         Ok(serde_json::from_slice(&output.stdout).unwrap_or_default())
     }
 
-    fn start(&self, words: &[&str], input: Stdio) -> Result<Process, KubectlError> {
+    async fn start(&self, words: &[&str], input: Stdio) -> Result<Process, KubectlError> {
+        self.pin().await?;
+        Process::start(self.pinned().command(words).stdin(input), verb(words))
+    }
+
+    fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new("kubectl");
         command.args(self.namespace.iter().map(|it| format!("--namespace={it}")));
         command.args(self.context.iter().map(|it| format!("--context={it}")));
@@ -182,7 +200,8 @@ impl Kubectl {
                 file.as_os_str(),
             ]));
         }
-        Process::start(command.args(words).stdin(input), verb(words))
+        command.args(words);
+        command
     }
 }
 

@@ -55,7 +55,10 @@ impl<'a> CopyPods<'a> {
         };
         Err(failure(
             format_args!("pod {} belongs to another backup or restore", name_of(pod)),
-            format_args!("wait for it; if it has died, run kubectl delete pods -l {selector}"),
+            format_args!(
+                "wait for it; if it has died, run kubectl delete {} pods -l {selector}",
+                self.kubectl.options()
+            ),
         ))
     }
 
@@ -199,7 +202,7 @@ impl Stream {
     /// From the volume to the file.
     pub(super) async fn export(self) -> Result<Checksum, CliError> {
         let words = self.words(&[], &["export", MOUNT]);
-        let mut child = self.kubectl.spawn(&words)?;
+        let mut child = self.kubectl.spawn(&words).await?;
         let mut source = child.stdout.take().expect("it is piped");
         let mut file = tokio::fs::File::from_std(self.folder.new_file(&self.file)?);
         let (mut hasher, mut bytes, mut buffer) = (Sha256::new(), 0, vec![0; CHUNK_BYTES]);
@@ -233,7 +236,7 @@ impl Stream {
         let unreadable = |error| self.folder.unusable(&self.file, error);
         let file = tokio::fs::File::open(self.folder.path(&self.file)).await;
         let mut file = file.map_err(unreadable)?;
-        let mut child = self.kubectl.spawn(&words)?;
+        let mut child = self.kubectl.spawn(&words).await?;
         let mut sink = child.stdin.take().expect("it is piped");
         let (mut bytes, mut buffer) = (0, vec![0; CHUNK_BYTES]);
         while let count @ 1.. = file.read(&mut buffer).await.map_err(unreadable)? {

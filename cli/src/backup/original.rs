@@ -51,7 +51,8 @@ impl Original {
                     format_args!(
                         "{name} still runs in namespace {namespace}, or has run there since the backup"
                     ),
-                    "delete it and its claims first: two copies would sign conflicting histories",
+                    "delete it and its claims first: two copies would sign conflicting histories. \
+                     The claims may hold newer data than the backup, so save what you need",
                 ));
             }
             if !accept_rollback && !has_stayed_stopped(&copy, catalog) {
@@ -79,12 +80,14 @@ impl Original {
         let is_retained = |claim: &&Value| !moving.iter().any(|it| it == namespace_of(claim));
         if let Some(claim) = claims.iter().find(is_retained) {
             let namespace = namespace_of(claim);
+            let options = kubectl.within(namespace).options();
             return Err(failure(
                 format_args!(
                     "namespace {namespace} still has volumes of {name}, on which it could resume"
                 ),
                 format_args!(
-                    "delete them, or keep them stopped: kubectl annotate -n {namespace} pvc {labelled} {STOPPED}=restored"
+                    "they may hold newer data than the backup; delete them, or keep them stopped: \
+                     kubectl annotate {options} pvc {labelled} {STOPPED}=restored"
                 ),
             ));
         }

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::catalog::{Catalog, Folder, RESOURCE_FILE, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
+use super::leftovers::{check_empty, reference};
 use super::original::Original;
 use super::save::service_name;
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
@@ -55,7 +56,7 @@ pub(crate) async fn restore(arguments: RestoreArguments) -> Result<ExitCode, Cli
             "add --accept-rollback if the service cannot be recovered otherwise",
         ));
     }
-    check_empty(kubectl, name).await?;
+    check_empty(kubectl, &catalog).await?;
     let check_original = || Original::check(kubectl, &catalog, arguments.accept_rollback);
     check_original().await?;
     kubectl.create(&resource, &["--dry-run=server"]).await?;
@@ -115,50 +116,6 @@ fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value
         *signed = json!(catalog.namespace);
     }
     Ok(resource)
-}
-
-async fn check_empty(kubectl: &Kubectl, name: &str) -> Result<(), CliError> {
-    // The user may lack the right to read namespaces.
-    if let Ok(Value::Null) = kubectl
-        .get(&["namespace", kubectl.required_namespace()])
-        .await
-    {
-        let why = format!("namespace {} does not exist", kubectl.required_namespace());
-        return Err(failure(why, "create it with `kubectl create namespace`"));
-    }
-    let (secret, selector) = (
-        format!("{name}-randomness"),
-        format!("{SERVICE_LABEL}={name}"),
-    );
-    let (resource, secret) = ([RESOURCE, name], ["secret", &secret]);
-    let (resource, secret, others) = tokio::try_join!(
-        kubectl.get(&resource),
-        kubectl.get(&secret),
-        kubectl.list("persistentvolumeclaims,pods,configmaps", &selector),
-    )?;
-    let named = [&resource, &secret].into_iter().filter(|it| !it.is_null());
-    let mut left: Vec<_> = named.map(reference).collect();
-    let Some(first) = left.first().cloned().or(others.first().map(reference)) else {
-        return Ok(());
-    };
-    if !others.is_empty() {
-        left.push(format!("pvc,pods,configmaps -l {selector}"));
-    }
-    let words = kubectl.words();
-    let options = shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default();
-    let delete = |what| format!("\n    kubectl delete {options} {what}");
-    let commands: Vec<_> = left.iter().map(delete).collect();
-    Err(failure(
-        format_args!(
-            "namespace {} is not empty: it has {first}",
-            kubectl.required_namespace()
-        ),
-        format_args!(
-            "choose another namespace, or delete what is left of {name}. The backup has its Secret, \
-             but claims may hold later data:{}",
-            commands.concat()
-        ),
-    ))
 }
 
 struct Restore<'a> {
@@ -239,7 +196,8 @@ impl Restore<'_> {
                     "{} was applied during the restore, and stays stopped",
                     self.name
                 ),
-                "delete it with its claims and its Secret, and run the command again",
+                "delete it with the claims and the Secret that this restore created, and run the \
+                 command again",
             ));
         }
         output::note("deleting what was restored so far");
@@ -306,19 +264,14 @@ impl Restore<'_> {
     /// The volumes are complete, and only the last steps are missing.
     fn unfinished(&self, error: CliError) -> CliError {
         output::warn(error);
-        let (name, namespace) = (self.name, self.kubectl.required_namespace());
+        let (name, options) = (self.name, self.kubectl.options());
         failure(
             format_args!("the volumes of {name} are restored, but it is not started"),
             format_args!(
                 "create the resource unless it exists (in another namespace, with the original one in \
-                 spec.proofs.namespace), and run kubectl annotate -n {namespace} pvc \
+                 spec.proofs.namespace), and run kubectl annotate {options} pvc \
                  -l {SERVICE_LABEL}={name} {STOPPED}-"
             ),
         )
     }
-}
-
-fn reference(object: &Value) -> String {
-    let kind = object["kind"].as_str().unwrap_or_default();
-    format!("{}/{}", kind.to_lowercase(), name_of(object))
 }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::{Instant, SystemTime};
 
 use clap::Args;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::catalog::{Catalog, FORMAT, Folder, POLICY_FILE, RESOURCE_FILE, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
@@ -65,7 +65,7 @@ pub(crate) async fn backup(arguments: BackupArguments) -> Result<ExitCode, CliEr
         ),
         kubectl: &arguments.kubectl,
         name: &arguments.name,
-        stopped_at: None,
+        stop: None,
     };
     let saved = interruptions.guard(backup.save(&folder)).await;
     let released = backup.release().await;
@@ -86,8 +86,8 @@ struct Backup<'a> {
     kubectl: &'a Kubectl,
     name: &'a str,
     pods: CopyPods<'a>,
-    /// When this command stopped the service, if it did.
-    stopped_at: Option<Instant>,
+    /// When this command stopped the service, if it tried to, and with which value.
+    stop: Option<(Instant, String)>,
 }
 
 impl Backup<'_> {
@@ -98,12 +98,7 @@ impl Backup<'_> {
         let (secret, config_maps) = self.save_objects(folder).await?;
         let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
         if running {
-            output::note(format_args!("stopping {name}"));
-            self.stopped_at = Some(Instant::now());
-            let annotation = format!("{STOPPED}={BACKUP_MARK} {time}");
-            kubectl
-                .run(&["annotate", RESOURCE, name, &annotation])
-                .await?;
+            self.stop_at(&time).await?;
         }
         // Starting the service removes the value, so a restore can tell this stop from a later one.
         let is_plain = |it: &String| !it.contains(SAVED_MARK) && !it.starts_with(BACKUP_MARK);
@@ -151,6 +146,15 @@ impl Backup<'_> {
             replicas: source.replicas,
             files,
         })
+    }
+
+    async fn stop_at(&mut self, time: &str) -> Result<(), CliError> {
+        output::note(format_args!("stopping {}", self.name));
+        let mark = format!("{BACKUP_MARK} {time}");
+        let annotation = format!("{STOPPED}={mark}");
+        self.stop = Some((Instant::now(), mark));
+        let words = ["annotate", RESOURCE, self.name, &annotation];
+        self.kubectl.run(&words).await.map(drop)
     }
 
     /// Finds out what it can before the service is stopped.
@@ -211,25 +215,45 @@ impl Backup<'_> {
         Ok((secret, lasting.collect()))
     }
 
-    /// Frees the volumes, and starts the service if this command has stopped it.
+    /// Frees the volumes, and starts the service if this command has stopped it, and nobody else.
     async fn release(&mut self) -> Result<(), CliError> {
         let (name, removed) = (self.name, self.pods.remove().await);
-        let Some(stopped_at) = self.stopped_at else {
+        let Some((stopped_at, mark)) = &self.stop else {
             return removed;
         };
-        let words = ["annotate", RESOURCE, name, &format!("{STOPPED}-")];
-        self.kubectl.run(&words).await.map_err(|error| {
-            output::warn(error);
-            let next = format!(
-                "run kubectl -n {} {}",
-                self.kubectl.required_namespace(),
-                words.join(" ")
-            );
-            failure(format_args!("{name} is still stopped"), next)
-        })?;
+        let path = format!("/metadata/annotations/{}", STOPPED.replace('/', "~1"));
+        let steps = json!([
+            {"op": "test", "path": path, "value": mark},
+            {"op": "remove", "path": path},
+        ]);
+        let removal = format!("--patch={steps}");
+        let words = ["patch", RESOURCE, name, "--type=json", &removal];
+        if let Err(error) = self.kubectl.run(&words).await {
+            return self.check_unmarked(mark, error).await.and(removed);
+        }
         let seconds = stopped_at.elapsed().as_secs();
         output::note(format_args!("starting {name} again, after {seconds} s"));
         removed
+    }
+
+    /// The removal of `mark` has failed, which does no harm if the service does not have it.
+    async fn check_unmarked(&self, mark: &str, error: CliError) -> Result<(), CliError> {
+        let name = self.name;
+        if let Ok(now) = self.kubectl.get(&[RESOURCE, name]).await {
+            let Some(value) = now["metadata"]["annotations"][STOPPED].as_str() else {
+                return Ok(());
+            };
+            if value != mark {
+                output::warn(format_args!(
+                    "{name} stays stopped: somebody else has set {STOPPED} to {value:?}"
+                ));
+                return Ok(());
+            }
+        }
+        output::warn(error);
+        let options = self.kubectl.options();
+        let next = format!("run kubectl {options} annotate {RESOURCE} {name} {STOPPED}-");
+        Err(failure(format_args!("{name} is still stopped"), next))
     }
 }
 

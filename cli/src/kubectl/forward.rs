@@ -28,7 +28,8 @@ pub(crate) struct Forward {
 impl Kubectl {
     pub(crate) async fn forward(&self, pod: &str, port: u16) -> Result<Forward, KubectlError> {
         let (pod, port) = (format!("pod/{pod}"), format!(":{port}"));
-        let process = self.start(&[VERB, "--address=127.0.0.1", &pod, &port], terminal())?;
+        let words = [VERB, "--address=127.0.0.1", &pod, &port];
+        let process = self.start(&words, terminal()).await?;
         let opened = timeout(OPEN_TIMEOUT, Forward::open(process)).await;
         opened.map_err(|_| KubectlError::TimedOut { verb: VERB.into() })?
     }

@@ -1,8 +1,12 @@
 //! `byz backup` stops no service that it could not copy, and `byz restore` says what is in its way.
 
+use std::process::Stdio;
+
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::stand_in::{Cluster, pod, resource};
+use crate::running_proxy::stop;
+use crate::stand_in::{Cluster, pod, resource, until};
 
 const BACKUP: &str = "backup wallet copy -n bank";
 
@@ -205,4 +209,67 @@ fn a_restore_names_the_command_that_removes_what_is_left() {
     cluster.set_list("persistentvolumeclaims,pods,configmaps", &[pod(0)]);
     cluster.check(&line, 1, "configmaps -l byzantine.dev/service=wallet\n");
     assert!(!cluster.runs().contains("delete"));
+}
+
+#[test]
+fn a_restore_advises_no_deletion_of_another_or_a_ready_service() {
+    let backup = crate::backups::backup();
+    let path = backup.path().display();
+    let line = format!("restore {path} -n bank --accept-rollback");
+    for (status, record, ready, words, deletes) in [
+        (Some("cd"), None, "True", "not the service of", false),
+        (Some("cd"), Some("ab"), "False", "not the service of", false),
+        (None, Some("cd"), "False", "not the service of", false),
+        (Some("ab"), Some("ab"), "True", "is ready", false),
+        (Some("ab"), None, "False", "what is left of wallet", true),
+        (None, Some("ab"), "False", "what is left of wallet", true),
+        (None, None, "False", "the Secret wallet-randomness", true),
+    ] {
+        let (cluster, mut resource) = (Cluster::new(), resource("", 0));
+        resource["status"]["membership"]["genesis"] = json!(status);
+        resource["status"]["conditions"] = json!([{"type": "Ready", "status": ready}]);
+        cluster.set_resource(&resource);
+        cluster.use_context("eu", None);
+        cluster.write("get-namespace", "{}");
+        let record = record.map(|it| json!({"genesis": it}).to_string());
+        let claim = json!({"metadata": {"annotations": {"byzantine.dev/record": record}}});
+        cluster.set_list("persistentvolumeclaims,pods,configmaps", &[claim]);
+        let said = cluster.check(&line, 1, words);
+        assert_eq!(said.contains("delete"), deletes, "{said}");
+        if deletes {
+            assert!(said.contains("delete -n bank --context eu pvc"), "{said}");
+            assert!(said.contains("newer data than the backup"), "{said}");
+        }
+    }
+}
+
+#[test]
+fn a_backup_removes_only_its_own_mark() {
+    let advice = "run kubectl -n bank --context eu --kubeconfig file annotate";
+    for (other, words) in [(Some("moving"), "stays stopped"), (None, advice)] {
+        let mut objects = Objects::new();
+        let cluster = objects.cluster();
+        cluster.use_context("eu", None);
+        cluster.write("annotate-byzantineservices.byzantine.dev", "hang");
+        let mut byz = cluster.byz(&format!("{BACKUP} --kubeconfig file"));
+        let mut child = byz.stderr(Stdio::piped()).spawn().unwrap();
+        until("the stop", || cluster.runs().contains("stopped="));
+        let runs = cluster.runs();
+        let own = runs.split_once("stopped=").unwrap().1.trim();
+        objects.resource["metadata"]["annotations"] =
+            json!({"byzantine.dev/stopped": other.unwrap_or(own)});
+        cluster.set_resource(&objects.resource);
+        cluster.write("annotate-byzantineservices.byzantine.dev", "annotated");
+        stop(&mut child, Signal::SIGINT);
+        let said = std::io::read_to_string(child.stderr.take().unwrap()).unwrap();
+        assert!(said.contains(words), "{said}");
+        let runs = cluster.runs();
+        assert!(!runs.contains("stopped-"), "{runs}");
+        let removal = runs.lines().find_map(|it| it.split_once("--patch="));
+        let path = "/metadata/annotations/byzantine.dev~1stopped";
+        assert_eq!(
+            serde_json::from_str::<Value>(removal.unwrap().1).unwrap(),
+            json!([{"op": "test", "path": path, "value": own}, {"op": "remove", "path": path}])
+        );
+    }
 }

@@ -40,11 +40,19 @@ impl Cluster {
         self.write(&format!("get-{kind}"), &json!({"items": items}).to_string());
     }
 
+    /// Without this, there is no context, as in a pod.
+    pub(crate) fn use_context(&self, name: &str, namespace: Option<&str>) {
+        let context = json!({"context": {"namespace": namespace}});
+        let config = json!({"current-context": name, "contexts": [context]});
+        self.write("config-view", &config.to_string());
+    }
+
     pub(crate) fn byz(&self, line: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_byz"));
         command.args(line.split(' ')).current_dir(&self.0);
         command.env("PATH", format!("{}:/usr/bin:/bin", self.0.path().display()));
         command.env_remove("BYZANTINE_POLICY");
+        command.env_remove("KUBERNETES_SERVICE_HOST");
         command
     }
 
