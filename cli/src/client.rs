@@ -22,7 +22,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use byzantine_proof::{Digest, Policy};
+use byzantine_proof::{Digest, Origin, Policy};
 use clap::Args;
 use http::{Request, Uri};
 
@@ -105,6 +105,22 @@ impl ClientOptions {
     pub(crate) fn names_policy(&self) -> bool {
         self.policy.is_some()
     }
+
+    /// Whether they name a file that remembers the service's history.
+    pub(crate) fn names_history(&self) -> bool {
+        self.checkpoint.is_some() || self.epochs.is_some()
+    }
+
+    pub(crate) fn signs(&self) -> bool {
+        self.identity.is_some()
+    }
+}
+
+/// What stands in for a policy file.
+pub(crate) struct Fetched {
+    pub(crate) policy: Policy,
+    /// The origin to sign for. Unlike the policy's, it is the same in every epoch.
+    pub(crate) origin: Option<Origin>,
 }
 
 /// A verified response with its proof.
@@ -149,15 +165,16 @@ impl Client {
         Self::over(HttpClient::of(addresses.iter())?, options, addresses, None)
     }
 
-    /// `fetched` stands in for a policy file. Nothing is stored then, unless `options` name files.
+    /// With a `fetched` policy, `options` must name no files for the history.
     pub(crate) fn over(
         http: HttpClient,
         options: &ClientOptions,
         addresses: &[Uri],
-        fetched: Option<Policy>,
+        fetched: Option<Fetched>,
     ) -> Result<Self, CliError> {
+        let (fetched, origin) = fetched.map(|it| (it.policy, it.origin)).unzip();
         let epochs = match fetched {
-            Some(policy) => KnownEpochs::of(policy, options.epochs.clone())?,
+            Some(policy) => KnownEpochs::of(policy, None)?,
             None => KnownEpochs::open(options.policy.as_deref(), options.epochs.as_deref())?,
         };
         let file = options.policy.as_ref().filter(|path| path.is_file());
@@ -171,7 +188,8 @@ impl Client {
             .as_deref()
             .map(identity::read)
             .transpose()?;
-        let origin = epochs.get().first().origin().clone();
+        let first = || epochs.get().first().origin().clone();
+        let origin = origin.flatten().unwrap_or_else(first);
         Ok(Self {
             signer: secret.map(|secret| Signer { secret, origin }),
             agreed_time: AgreedTime::default(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use byzantine_proof::Policy;
 use serde_json::Value;
 
-use crate::client::{Client, ClientOptions};
+use crate::client::{Client, ClientOptions, Fetched};
 use crate::error::CliError;
 use crate::http_client::HttpClient;
 use crate::kubectl::{Kubectl, KubectlError, items, name_of};
@@ -29,6 +29,7 @@ impl Cluster {
         name: &str,
         options: &ClientOptions,
     ) -> Result<(Self, Client), CliError> {
+        check_history(options)?;
         let sighting = Sighting::take(kubectl, name).await;
         let sighting = sighting.map_err(|error| refused(name, &error))?;
         let sighting = sighting.ok_or_else(|| {
@@ -45,7 +46,7 @@ impl Cluster {
             if options.names_policy() {
                 return Ok(None);
             }
-            policy(kubectl, name, epoch).await.map(Some)
+            fetch(kubectl, name, epoch, options.signs()).await.map(Some)
         };
         let gateways = async {
             let next = "`byz status` shows the replicas; you need the right to create \
@@ -84,9 +85,30 @@ pub(crate) fn check_unused(kubectl: &Kubectl) -> Result<(), CliError> {
     })
 }
 
+/// The cluster's policy has only the current epoch, so it would not recognize what another one stored.
+fn check_history(options: &ClientOptions) -> Result<(), CliError> {
+    if options.names_policy() || !options.names_history() {
+        return Ok(());
+    }
+    Err(CliError::Usage {
+        problem:
+            "--checkpoint and --epochs need --policy: the cluster's policy goes back with the \
+                  service, which would hide a rollback"
+                .to_owned(),
+        next: "save it with `kubectl get configmap NAME-epoch-0 -o jsonpath='{.data.policy}' > \
+               policy` and add `--policy policy`, or remove them, and BYZANTINE_CHECKPOINT and \
+               BYZANTINE_EPOCHS",
+    })
+}
+
 /// The policy of this epoch, or else the first, from which the client follows. The latest one
-/// leaves out retired keys.
-async fn policy(kubectl: &Kubectl, name: &str, epoch: u64) -> Result<Policy, CliError> {
+/// leaves out retired keys. A client that `signs` also needs the origin of the first.
+async fn fetch(
+    kubectl: &Kubectl,
+    name: &str,
+    epoch: u64,
+    signs: bool,
+) -> Result<Fetched, CliError> {
     let (latest, first) = (format!("{name}-epoch-{epoch}"), format!("{name}-epoch-0"));
     let mut words = vec!["configmaps", &latest, &first];
     words.dedup();
@@ -96,10 +118,21 @@ async fn policy(kubectl: &Kubectl, name: &str, epoch: u64) -> Result<Policy, Cli
         let mut maps = items(&found["items"]).chain([&found]);
         maps.find(|it| name_of(it) == wanted)
     };
-    let map: &Value = named(&latest).or_else(|| named(&first)).ok_or_else(|| {
+    let missing = |map: &str| {
         let next = "wait until `kubectl get bzs` shows the phase Ready, or add --policy FILE";
-        unreachable(name, format!("the ConfigMap {latest} is missing"), next)
-    })?;
+        unreachable(name, format!("the ConfigMap {map} is missing"), next)
+    };
+    let map = named(&latest).or_else(|| named(&first));
+    let policy = policy_in(map.ok_or_else(|| missing(&latest))?)?;
+    let mut origin = None;
+    if signs {
+        let first = policy_in(named(&first).ok_or_else(|| missing(&first))?)?;
+        origin = Some(first.origin().clone());
+    }
+    Ok(Fetched { policy, origin })
+}
+
+fn policy_in(map: &Value) -> Result<Policy, CliError> {
     let text = map["data"]["policy"].as_str().unwrap_or_default();
     Policy::parse(text).map_err(|source| CliError::Policy {
         place: format!("the key `policy` of the ConfigMap {}", name_of(map)),

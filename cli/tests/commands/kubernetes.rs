@@ -1,6 +1,9 @@
 //! `byz call NAME /path` and `byz proxy NAME`, while pods, nodes, epochs and services change.
 
+use std::io::{BufRead as _, BufReader};
+use std::net::TcpListener;
 use std::process::Stdio;
+use std::sync::mpsc;
 
 use byzantine_proof::Policy;
 use nix::sys::signal::{Signal, kill};
@@ -184,4 +187,89 @@ fn a_proxy_ends_when_another_service_has_taken_the_name() {
     let said = std::io::read_to_string(proxy.child.stderr.take().unwrap()).unwrap();
     assert!(said.contains("start the command again"), "{said}");
     assert_eq!(proxy.child.wait().unwrap().code(), Some(3));
+}
+
+#[test]
+fn a_proxy_keeps_to_the_context_and_namespace_in_which_it_started() {
+    for (namespace, pinned) in [(Some("shop"), "shop"), (None, "default")] {
+        let (cluster, _) = deployed();
+        cluster.use_context("eu", namespace);
+        let proxy = proxy(&cluster);
+        cluster.use_context("us", Some("other"));
+        end_forwards(&cluster);
+        until("no forward", || forwards(&cluster).is_empty());
+        assert!(proxy.post().ends_with("epoch 0"));
+        let (runs, options) = (cluster.runs(), format!("--namespace={pinned} --context=eu"));
+        assert!(
+            runs.lines().skip(1).all(|it| it.contains(&options)),
+            "{runs}"
+        );
+    }
+}
+
+#[test]
+fn a_call_in_a_pod_leaves_the_namespace_to_kubectl() {
+    let (cluster, _) = deployed();
+    cluster.check(CALL, 0, "epoch 0");
+    assert!(!cluster.runs().contains("--context"));
+    cluster.use_context("eu", None);
+    let mut call = cluster.byz(CALL);
+    let output = call.env("KUBERNETES_SERVICE_HOST", "set").output();
+    assert!(output.unwrap().status.success());
+    assert!(cluster.runs().contains("--context=eu"));
+    assert!(!cluster.runs().contains("--namespace"));
+}
+
+#[test]
+fn a_history_is_kept_only_with_a_policy_file_and_then_shows_a_rollback() {
+    let (cluster, service) = deployed();
+    for option in ["--checkpoint", "--epochs"] {
+        cluster.check(&format!("{CALL} {option} kept"), 2, "need --policy");
+        assert!(!cluster.path("kept").exists());
+    }
+    cluster.write("policy", &Policy::of(&members(0, 4, 1, 3)).to_string());
+    let line = format!("{CALL} --checkpoint kept --policy policy");
+    let backup = service.fork();
+    service.history().resize(4, 1, &[]);
+    serve(&cluster, &service, "first");
+    cluster.check(&line, 0, "epoch 1");
+    serve(&cluster, &backup, "first");
+    cluster.check(&line, 1, "E_EPOCH");
+}
+
+/// The signature fields of a call with a fixed key, which no gateway answers.
+fn signature(cluster: &Cluster, line: &str) -> Vec<String> {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    (0..4).for_each(|it| lead(cluster, it, &address));
+    let (sender, received) = mpsc::channel::<Vec<_>>();
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let lines = BufReader::new(stream).lines().map_while(Result::ok);
+            let head = lines.take_while(|it| !it.is_empty());
+            let _ = sender.send(head.filter(|it| it.starts_with("signature")).collect());
+        }
+    });
+    let output = cluster.byz(line).output().unwrap();
+    let signature = received.try_iter().find(|it| !it.is_empty());
+    signature.unwrap_or_else(|| panic!("{output:?}"))
+}
+
+#[test]
+fn a_signed_request_is_the_same_in_a_later_epoch() {
+    let (cluster, service) = deployed();
+    cluster.check("keygen --client ada", 0, "");
+    let line = "call POST wallet /pay --identity ada -H idempotency-key:until-1800000000000-a";
+    let map = || {
+        let membership = service.history().log.membership.clone();
+        let name = format!("wallet-epoch-{}", membership.epoch());
+        json!({"metadata": {"name": name}, "data": {"policy": Policy::of(&membership).to_string()}})
+    };
+    let (first, before) = (map(), signature(&cluster, line));
+    service.history().resize(4, 1, &[]);
+    serve(&cluster, &service, "first");
+    cluster.set_list("configmaps", &[map(), first]);
+    assert_eq!(signature(&cluster, line), before);
+    cluster.set_list("configmaps", &[map()]);
+    cluster.check(line, 3, "the ConfigMap wallet-epoch-0 is missing");
 }
