@@ -19,6 +19,7 @@ pub mod error;
 pub mod facts;
 pub mod fleet;
 pub mod health;
+mod ledgers;
 mod listener;
 pub mod membership;
 pub mod metrics;

@@ -8,9 +8,9 @@ use byzantine_resource::{Http, MAX_REPLICAS, StateType};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::claim_names::newest_ledger;
 use crate::crd::{ByzantineService, Status};
 use crate::enrolment::GENESIS;
+use crate::ledgers::newest_ledger;
 use crate::object::Existing;
 use crate::observed::Observed;
 use crate::render;

@@ -1,7 +1,7 @@
 //! What the status says about lost nodes, lost volumes and a lost quorum.
 
 use super::{Reason, Verdict};
-use crate::claim_names::ledgers;
+use crate::ledgers::ledgers;
 use crate::object::Kind;
 use crate::pod::{Trouble, is_on_lost_node};
 use crate::situation::{ClaimTrouble, Situation, is_volume_lost};

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{copying, objects};
 use crate::action::Action;
-use crate::claim_names::newest_ledger;
+use crate::ledgers::newest_ledger;
 use crate::names;
 use crate::object::{Existing, Kind, Object};
 use crate::observed::Observed;

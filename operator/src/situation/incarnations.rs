@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::ReplicaId;
 
-use crate::claim_names::{ClaimNames, ledgers, mounted_ledger};
+use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::crd::switch::SwitchStatus;
 use crate::enrolment::Candidate;
 use crate::facts::count;
+use crate::ledgers::ledgers;
 use crate::membership::Pinned;
 use crate::names;
 use crate::object::{Existing, Kind};
