@@ -9,7 +9,14 @@ import unittest
 from pathlib import Path
 
 from blocks import ManualError, first_missing, read_blocks
-from elsewhere import CLUSTER_CALL, CLUSTER_TASK, NIGHTLY_STEPS, STEPS, check_kubernetes, check_steps
+from elsewhere import (
+    CLUSTER_CALL,
+    CLUSTER_TASK,
+    NIGHTLY_STEPS,
+    STEPS,
+    check_kubernetes,
+    check_steps,
+)
 from run import follow
 
 # Stands in for a server: it is ready after one line, and exits with its argument on Ctrl-C.
