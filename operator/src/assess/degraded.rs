@@ -2,6 +2,7 @@
 
 use super::{Picture, Reason, Verdict, execution, readiness, replay};
 use crate::crd::status::{Member, MemberState};
+use crate::facts::count;
 use crate::situation::ClaimTrouble;
 
 /// Whether a replica is not as it should be.
@@ -87,13 +88,23 @@ fn listed(members: &[&Member]) -> String {
     each.collect::<Vec<_>>().join("; ")
 }
 
-/// A replica that still serves, and loses its keys as soon as its pod stops.
+/// Replicas that still serve, and lose their keys as soon as their pods stop.
 fn deleted_ledger(picture: &Picture<'_>) -> Option<String> {
     let is_deleted = |member: &&Member| {
         picture.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
     };
-    let member = picture.members.iter().find(is_deleted)?;
-    Some(format!("replica {}: {}", member.ordinal, member.message))
+    let each = picture.members.iter().filter(is_deleted);
+    let each: Vec<_> = each
+        .map(|it| format!("replica {}: {}", it.ordinal, it.message))
+        .collect();
+    let risk = match each.len() {
+        0 => return None,
+        _ if count(each.iter()) + picture.quorum() > picture.situation.sizes.replicas => {
+            "the quorum is lost for good if these pods stop, so retain their volumes first; "
+        }
+        _ => "",
+    };
+    Some(risk.to_owned() + &each.join("; "))
 }
 
 /// A sidecar that says its disk is full says so about itself only.

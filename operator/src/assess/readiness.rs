@@ -149,6 +149,9 @@ pub(super) fn quorum(picture: &Picture<'_>) -> Verdict {
         picture.situation.sizes.replicas,
     );
     let f = picture.situation.sizes.faults;
+    if let Some(lost) = losses::quorum(picture.situation) {
+        return Verdict::no(Reason::TooFewReplicas, lost.message);
+    }
     if let Some(unknown) = no_reports(picture) {
         return unknown;
     }

@@ -336,6 +336,7 @@ fn a_lost_quorum_is_called_lost_and_raised_incarnations_do_not_hide_it() {
             "byz replace",
             "catching up",
             "storage class",
+            "restore the unhealthy",
         ] {
             assert!(!status.contains(wrong), "{wrong}: {status}");
         }
@@ -348,8 +349,12 @@ fn a_lost_quorum_is_called_lost_and_raised_incarnations_do_not_hide_it() {
 #[test]
 fn a_deleted_claim_that_its_pod_still_holds_is_reported() {
     let mut world = world();
-    claim(&mut world, 3)["metadata"]["deletionTimestamp"] = json!("now");
-    world.settle();
+    for (ordinal, is_fatal) in [(1, false), (3, true)] {
+        claim(&mut world, ordinal)["metadata"]["deletionTimestamp"] = json!("now");
+        world.settle();
+        let (_, message) = condition(&world, "Degraded");
+        assert_eq!(message.contains("lost for good"), is_fatal, "{message}");
+    }
     let degraded = world.status().condition("Degraded").cloned().unwrap();
     assert_eq!(degraded.status, "True");
     assert!(
