@@ -13,6 +13,7 @@ use crate::client::{Client, ClientOptions, Fetched};
 use crate::error::CliError;
 use crate::http_client::HttpClient;
 use crate::kubectl::{Kubectl, KubectlError, items, name_of};
+use crate::output;
 use forwards::Forwards;
 use sighting::Sighting;
 
@@ -41,6 +42,12 @@ impl Cluster {
             let next = "wait until `kubectl get bzs` shows the phase Ready";
             unreachable(name, "its replicas have not enrolled yet", next)
         })?;
+        if let Some(outage) = sighting.outage() {
+            let outage = output::printable(outage);
+            output::warn(format_args!(
+                "the operator reports that {name} has no quorum: {outage}"
+            ));
+        }
         let forwards = Forwards::new(kubectl, name, sighting);
         let policy = async {
             if options.names_policy() {

@@ -70,13 +70,20 @@ pub(crate) async fn execute(arguments: ReplaceArguments) -> Result<ExitCode, Cli
         pending
     } else {
         let request = Request::new(&resource, ordinal, arguments.any_node)?;
-        arguments.check_nodes(&request).await?;
+        arguments.check_nodes(&request, &resource).await?;
         arguments.confirm(&request)?;
         arguments.edit(&request, resource).await?;
         request.incarnation
     };
+    output::note(
+        "waiting until the new replica votes; interrupting this does not stop the replacement",
+    );
     let resource = arguments.wait(incarnation).await?;
-    let node = Replica::of(&resource, ordinal)?.node().unwrap_or("unknown");
+    let replica = Replica::of(&resource, ordinal)?;
+    if let Some(crowding) = replica.crowding() {
+        output::warn(output::printable(crowding));
+    }
+    let node = replica.node().unwrap_or("unknown");
     output::print(output::printable(format_args!(
         "replica {ordinal} of {name} votes in epoch {}, on node {node}",
         resource["status"]["membership"]["epoch"]
@@ -101,7 +108,7 @@ impl ReplaceArguments {
     }
 
     /// The new pod would wait for ever. A user who may not list nodes is not held up.
-    async fn check_nodes(&self, request: &Request) -> Result<(), CliError> {
+    async fn check_nodes(&self, request: &Request, resource: &Value) -> Result<(), CliError> {
         let Some(avoided) = &request.avoided else {
             return Ok(());
         };
@@ -114,7 +121,19 @@ impl ReplaceArguments {
                 && node["spec"]["unschedulable"] != true
                 && conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
         };
-        if items(&nodes["items"]).any(is_other) {
+        let others: Vec<_> = items(&nodes["items"])
+            .filter(|it| is_other(it))
+            .map(name_of)
+            .collect();
+        let is_taken =
+            |node: &&str| items(&resource["status"]["members"]).any(|it| it["node"] == *node);
+        if !others.is_empty() {
+            if others.iter().all(is_taken) {
+                output::warn(format_args!(
+                    "every other node has a replica, so two will share one; --any-node allows {}",
+                    output::printable(avoided)
+                ));
+            }
             return Ok(());
         }
         let why = format!("no node other than {avoided} is ready and schedulable");

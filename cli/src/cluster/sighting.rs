@@ -37,6 +37,12 @@ impl Sighting {
         self.status["membership"]["genesis"].as_str()
     }
 
+    /// The operator's explanation, if it reports that no quorum serves.
+    pub(super) fn outage(&self) -> Option<&str> {
+        let is_outage = |it: &&Value| it["type"] == "Ready" && it["reason"] == "QuorumLost";
+        items(&self.status["conditions"]).find(is_outage)?["message"].as_str()
+    }
+
     /// The ordinals of the replicas in this cluster.
     pub(super) fn replicas(&self) -> impl Iterator<Item = u64> {
         let local = items(&self.status["members"]).filter(|it| it["remote"] != true);

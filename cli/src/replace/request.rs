@@ -56,6 +56,14 @@ impl<'a> Replica<'a> {
         self.member["node"].as_str()
     }
 
+    /// A node that now has more replicas than may fail, in the operator's words.
+    pub(super) fn crowding(&self) -> Option<&'a str> {
+        let independence = condition(self.resource, "FaultsIndependent");
+        independence["message"]
+            .as_str()
+            .filter(|_| independence["reason"] == "SharedNode")
+    }
+
     /// The incarnation in the spec.
     fn wanted(&self) -> u64 {
         let own =
@@ -123,7 +131,9 @@ impl<'a> Replica<'a> {
             "new"
         };
         let message = self.member["message"].as_str().filter(|it| !it.is_empty());
-        let state = self.member["state"].as_str().unwrap_or_default();
+        // The status names the new incarnation while the old pod still serves.
+        let state = self.member["state"].as_str().filter(|it| *it != "Active");
+        let state = state.unwrap_or("waiting for its pod to be replaced");
         format!(
             "the {which} replica {}: {}",
             self.ordinal,

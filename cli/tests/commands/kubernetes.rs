@@ -132,6 +132,15 @@ fn a_service_that_cannot_be_reached_is_explained() {
 }
 
 #[test]
+fn a_call_says_at_once_that_the_quorum_is_lost() {
+    let (cluster, mut lost) = (Cluster::new(), resource("first", 0));
+    lost["status"]["conditions"] =
+        json!([{"type": "Ready", "reason": "QuorumLost", "message": "two volumes are gone"}]);
+    cluster.set_resource(&lost);
+    cluster.check("call wallet /", 3, "no quorum: two volumes are gone");
+}
+
+#[test]
 fn a_signal_leaves_no_kubectl() {
     for (line, signal, code) in [
         (CALL, Signal::SIGINT, 130),

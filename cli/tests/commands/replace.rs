@@ -158,7 +158,8 @@ fn a_replacement_that_has_failed_starts_again_away_from_the_first_node() {
     resource["spec"]["overrides"] = json!([{"ordinal": 2, "incarnation": 2}]);
     resource["status"]["members"][2]["message"] = json!("Next: run kubectl byz replace wallet 2");
     let cluster = cluster(&resource, &["node-3"]);
-    cluster.check("replace wallet 2 --yes --timeout 0s", 1, "does not vote");
+    let said = cluster.check("replace wallet 2 --yes --timeout 0s", 1, "does not vote");
+    assert!(said.contains("two will share one"), "{said}");
     let patch = &patches(&cluster)[0];
     assert_eq!(patch["spec"]["overrides"][0]["incarnation"], 3);
     assert_eq!(
