@@ -1,12 +1,12 @@
 //! The way from a test to a Service of the cluster.
 //!
-//! Where the Service's address is reachable, as on a node itself, that is the way. Elsewhere, as
+//! On a node of the cluster, the Service's address is the way. Elsewhere, as
 //! with kind, `kubectl port-forward` goes to one replica after the other, since it always picks the
 //! same pod of a Service and ends with that pod.
 
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use crate::cluster::Cluster;
@@ -60,7 +60,7 @@ impl Door {
         let address = object["spec"]["clusterIP"].as_str().unwrap_or_default();
         let port = object["spec"]["ports"][0]["port"].as_u64().unwrap_or(80);
         let address = format!("{address}:{port}");
-        if reachable(&address) {
+        if is_on_a_node(cluster) && reachable(&address) {
             return Self(Way::Direct(format!("http://{address}")));
         }
         Self(Way::Forwarded(Mutex::new(Forwarding {
@@ -90,6 +90,24 @@ impl Door {
 
 fn locked(forwarding: &Mutex<Forwarding>) -> std::sync::MutexGuard<'_, Forwarding> {
     forwarding.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Elsewhere a Service's address belongs to another network, where something else may answer.
+fn is_on_a_node(cluster: Cluster) -> bool {
+    static IS_ON_A_NODE: OnceLock<bool> = OnceLock::new();
+    *IS_ON_A_NODE.get_or_init(|| {
+        let nodes = cluster.json(&["nodes"]);
+        let nodes = nodes["items"].as_array().into_iter().flatten();
+        let addresses = nodes
+            .filter_map(|it| it["status"]["addresses"].as_array())
+            .flatten();
+        let mut internal = addresses.filter(|it| it["type"] == "InternalIP");
+        internal.any(|it| {
+            it["address"]
+                .as_str()
+                .is_some_and(|ip| UdpSocket::bind((ip, 0)).is_ok())
+        })
+    })
 }
 
 fn reachable(address: &str) -> bool {

@@ -29,9 +29,9 @@ fn placement(service: &Service) -> Option<Vec<String>> {
 /// Runs `kubectl byz VERB NAME ARGUMENTS` with the `byz` that was built.
 fn kubectl_byz(verb: &str, service: &Service, arguments: &[&str]) -> Ran {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let link = directory.path().join("kubectl-byz");
-    let (byz, link) = (program("byz"), link.to_string_lossy());
-    command::run("ln", &["-s", &byz.to_string_lossy(), &link], "").expected();
+    let plugin = directory.path().join("kubectl-byz");
+    let (byz, plugin) = (program("byz"), plugin.to_string_lossy());
+    command::run("ln", &["-s", &byz.to_string_lossy(), &plugin], "").expected();
     let others = std::env::var("PATH").unwrap_or_default();
     let path = format!("PATH={}:{others}", directory.path().display());
     let line = [&path, "kubectl", "byz", verb, service.name()];
