@@ -7,8 +7,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal, votes_again};
-use byzantine_acceptance::eventually::until;
+use byzantine_acceptance::eventually::{eventually, until};
 use byzantine_acceptance::programs::{byz, repository};
+use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_adversary::Fault;
 use byzantine_sidecar::status::{ObservationKind, Status};
@@ -42,7 +43,7 @@ async fn a_replica_that_lost_all_but_its_keys_recovers_although_a_peer_is_faulty
 
     service.stop().await;
     remove_all_but_keys(&service.data().join(format!("replica-{VICTIM}")));
-    service.start().await;
+    start_with_the_faulty_peer_as_a_source(&mut service).await;
     caught_up(&mut service, VICTIM).await;
     let status = service.status(VICTIM).await.unwrap();
     assert!(
@@ -53,9 +54,7 @@ async fn a_replica_that_lost_all_but_its_keys_recovers_although_a_peer_is_faulty
         status.past.replayed_calls <= 2 * RESTART_EVERY as u64,
         "{status:?}"
     );
-    let logs = service.logs();
-    assert!(logs.contains("a snapshot chunk does not match its digest"));
-    assert!(!logs.contains("mallory"));
+    assert!(!service.logs().contains("mallory"));
 
     upload(&service, &mut uploads, 100, RESTART_EVERY).await;
     let before = status.directory.unwrap().certified_ordinal;
@@ -144,6 +143,24 @@ async fn a_later_snapshot_stands_in_for_a_body_that_no_replica_can_read() {
         .call(&Call::get("/files", "all-the-files"), VICTIM.into())
         .await;
     assert_eq!(files.json().as_array().map(Vec::len), Some(uploads));
+}
+
+/// Two correct peers could complete the transfer before the faulty one has connected, so one of them
+/// is held back until the victim has refused a chunk.
+async fn start_with_the_faulty_peer_as_a_source(service: &mut Service) {
+    service.spawn();
+    let third = async || service.pid(VICTIM + 1, Part::Sidecar);
+    eventually("the third peer has a process", third).await;
+    service.pause(VICTIM + 1);
+    let refusal = "a snapshot chunk does not match its digest";
+    eventually(refusal, async || {
+        service.logs().contains(refusal).then_some(())
+    })
+    .await;
+    service.resume(VICTIM + 1);
+    for replica in service.replicas() {
+        service.ready(replica).await;
+    }
 }
 
 fn shelf(project: &Path) -> Launch {
