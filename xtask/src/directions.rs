@@ -23,6 +23,7 @@ const MAY_LINK: &str = "
     byz: adversary migration resource sidecar consensus determinism evidence journal proof recovery status version
     byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof recovery status version
     byzantine-chart:
+    byzantine-imports:
     byzantine-models:
     byzantine-operator: consensus determinism evidence resource proof version
     byzantine-simulator: consensus evidence journal proof recovery

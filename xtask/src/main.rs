@@ -16,7 +16,6 @@ mod fuzz;
 mod helm_test;
 mod images;
 mod kind;
-mod modules;
 mod nightly;
 mod options;
 mod release;
@@ -84,6 +83,8 @@ Usage: cargo xtask TASK
   chaos [OPTIONS]                real replicas under seeded faults of apps, disks and clocks
   soak [OPTIONS]                 a long run of the wallet under load and kills";
 
+const IMPORTS: &str = "cargo run --locked --quiet --package byzantine-imports";
+
 const MODELS: &str = "cargo run --locked --release --package byzantine-models";
 
 fn main() -> ExitCode {
@@ -128,7 +129,7 @@ fn main() -> ExitCode {
 
 fn check() -> Done {
     directions::check()?;
-    modules::check()?;
+    command::run(&mut command::command(IMPORTS))?;
     bugs::check()?;
     documents::check()?;
     rules::check()
