@@ -9,6 +9,7 @@ use crate::command::{command, output};
 /// Each crate of the workspace, and those of the workspace that it links, itself or through others.
 const MAY_LINK: &str = "
     byzantine-proof:
+    byzantine-files:
     byzantine-journal:
     byzantine-determinism:
     byzantine-resource:
@@ -17,19 +18,19 @@ const MAY_LINK: &str = "
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
     byzantine-recovery: consensus proof
-    byzantine-sidecar: consensus determinism evidence journal proof recovery status version
-    byzantine-adversary: sidecar consensus determinism evidence journal proof recovery status version
-    byzantine-migration: sidecar consensus determinism evidence journal proof recovery status version
-    byz: adversary migration resource sidecar consensus determinism evidence journal proof recovery status version
-    byzantine-acceptance: adversary sidecar consensus determinism evidence journal proof recovery status version
+    byzantine-sidecar: consensus determinism evidence files journal proof recovery status version
+    byzantine-adversary: sidecar consensus determinism evidence files journal proof recovery status version
+    byzantine-migration: sidecar consensus determinism evidence files journal proof recovery status version
+    byz: adversary migration resource sidecar consensus determinism evidence files journal proof recovery status version
+    byzantine-acceptance: adversary sidecar consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
     byzantine-imports:
     byzantine-models:
     byzantine-operator: consensus determinism evidence resource proof version
     byzantine-simulator: consensus evidence journal proof recovery
-    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence journal proof recovery status version
+    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence files journal proof recovery status version
     byzantine-e2e-tool:
-    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence journal proof recovery status version
+    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence files journal proof recovery status version
     bank: proof
     index: consensus evidence proof
     wallet:
