@@ -11,6 +11,8 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
 #[cfg(target_os = "linux")]
+use crate::app::guard::GuardArguments;
+#[cfg(target_os = "linux")]
 use crate::audit::AuditArguments;
 use crate::backup::{BackupArguments, RestoreArguments};
 #[cfg(target_os = "linux")]
@@ -29,7 +31,7 @@ use crate::proxy::ProxyArguments;
 use crate::reconfigure::ReconfigureArguments;
 use crate::replace::ReplaceArguments;
 #[cfg(target_os = "linux")]
-use crate::run::{GuardArguments, RunArguments, SidecarArguments};
+use crate::run::{RunArguments, SidecarArguments};
 use crate::status::StatusArguments;
 #[cfg(not(target_os = "linux"))]
 use crate::unsupported::{

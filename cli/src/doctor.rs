@@ -28,7 +28,8 @@ use clap::Args;
 
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
-use crate::run::{Base, ProjectArguments, remove};
+use crate::project::{Base, ProjectArguments};
+use crate::removal::remove;
 use diagnosis::Diagnosis;
 use settings::Settings;
 
@@ -105,7 +106,11 @@ pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliE
     let settings = Settings::new(&arguments)?;
     let directory = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
     let examining = std::pin::pin!(async {
-        let base = Base::record(&arguments.project, directory.path(), &settings.template)?;
+        let base = Base::record(
+            &arguments.project,
+            directory.path(),
+            settings.template.layout(),
+        )?;
         examination::examine(&settings, &base, directory.path()).await
     });
     let examined = tokio::select! {

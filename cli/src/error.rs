@@ -8,9 +8,9 @@ use byzantine_resource::ResourceError;
 #[cfg(target_os = "linux")]
 use byzantine_sidecar::SidecarError;
 #[cfg(target_os = "linux")]
-use byzantine_sidecar::keystore::KeystoreError;
+use byzantine_sidecar::storage::keystore::KeystoreError;
 #[cfg(target_os = "linux")]
-use byzantine_sidecar::ledger::LedgerError;
+use byzantine_sidecar::storage::ledger::LedgerError;
 
 use crate::spool::SpoolError;
 

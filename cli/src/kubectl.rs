@@ -1,8 +1,8 @@
 //! The one way in which commands reach Kubernetes: by running `kubectl`, on any platform.
 
 mod forward;
-mod place;
 mod process;
+mod scope;
 
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -20,8 +20,8 @@ use tokio::sync::OnceCell;
 
 use crate::error::CliError;
 pub(crate) use forward::Forward;
-use place::Place;
 pub(crate) use process::{Process, end_all, exit};
+use scope::Scope;
 
 /// The resource's type.
 pub(crate) const RESOURCE: &str = "byzantineservices.byzantine.dev";
@@ -56,7 +56,7 @@ pub(crate) struct Kubectl {
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
     #[arg(skip)]
-    place: Arc<OnceCell<Place>>,
+    scope: Arc<OnceCell<Scope>>,
 }
 
 /// Why `kubectl` gave no result.
@@ -112,7 +112,7 @@ impl Kubectl {
         options.into_iter().filter_map(given).flatten().collect()
     }
 
-    /// Quoted options with which an advised command reaches this place, whatever context is current.
+    /// Quoted options with which an advised command reaches this scope, whatever context is current.
     pub(crate) fn options(&self) -> String {
         let words = self.pinned().words();
         shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default()

@@ -11,6 +11,8 @@
 )]
 
 mod activity;
+#[cfg(target_os = "linux")]
+mod app;
 mod arguments;
 #[cfg(target_os = "linux")]
 mod audit;
@@ -23,12 +25,16 @@ mod client;
 mod cluster;
 #[cfg(target_os = "linux")]
 mod configurations;
+#[cfg(target_os = "linux")]
+mod console;
 mod data;
 #[cfg(target_os = "linux")]
 mod doctor;
 mod epochs;
 mod error;
 mod evidence;
+#[cfg(target_os = "linux")]
+mod executable;
 mod explanation;
 mod files;
 mod http_client;
@@ -43,6 +49,8 @@ mod output;
 mod pace;
 mod pasted;
 mod policy;
+#[cfg(target_os = "linux")]
+mod project;
 mod prompt;
 mod proxy;
 #[cfg(target_os = "linux")]
@@ -120,7 +128,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Sidecar(arguments) => block_on(run::sidecar(arguments)),
         #[cfg(target_os = "linux")]
-        Command::Guard(arguments) => run::guard(&arguments),
+        Command::Guard(arguments) => app::guard::execute(&arguments),
         #[cfg(not(target_os = "linux"))]
         _ => Err(CliError::NeedsLinux),
     }

@@ -2,43 +2,29 @@
 //!
 //! A replica is two processes: its sidecar, which is this program again, and its app under a
 //! guard. All of them end with this process, however it ends: sidecars and guards stop when
-//! their standard input, a pipe from here, ends. See [`guard`] for what an app can do about that.
+//! their standard input, a pipe from here, ends. See [`crate::app::guard`] for what an app can do about that.
 
-mod app;
-mod aside;
 mod audited;
 mod backoff;
 mod bare;
 mod changes;
-mod child;
-mod command;
 mod configuration;
-mod console;
-mod control;
 mod creation;
-mod director;
 mod directory;
-mod exposure;
 mod flags;
-mod guard;
-mod instance;
-mod keeper;
-pub(crate) mod launcher;
-mod log_file;
+mod isolation;
+mod launch;
+mod monitor;
 mod plan;
 mod ports;
-mod processes;
+mod quarantine;
 mod readiness;
+mod reconciler;
 mod replay;
 mod shared;
-mod shared_files;
 mod sidecar;
 mod supervisor;
-mod transcript;
 mod version;
-mod view;
-mod wrappers;
-mod write_log;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -49,26 +35,20 @@ use byzantine_proof::Configuration;
 use clap::{Args, ValueEnum};
 use tokio::sync::watch;
 
+use crate::console::Console;
 use crate::error::CliError;
+use crate::project::{Base, ProjectArguments};
 use crate::{migrate, output};
-use console::Console;
-use director::Director;
 use directory::{Claim, Established};
 use plan::{Consent, Plan};
+use reconciler::Reconciler;
 use shared::{Phase, Shared};
 use supervisor::Supervisor;
 use version::{Intent, Version};
 
-pub(crate) use app::{TEMPORARY, provided};
 pub(crate) use audited::{AuditedApp, AuditedVersion, command_of_manifest};
 pub(crate) use bare::BareApp;
-pub(crate) use command::Template;
-pub(crate) use guard::{GuardArguments, execute as guard};
-pub(crate) use instance::Instance;
-pub(crate) use plan::own_program_directory;
-pub(crate) use shared_files::SharedFiles;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
-pub(crate) use view::{AuditBase, Base, ProjectArguments, RecordedBase, View, digest_of, remove};
 
 /// Arguments of `byz run`.
 #[derive(Debug, Args)]
@@ -298,7 +278,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     if plan.service.spec.http.public_ledger {
         Base::publish_digests(run.path())?;
     }
-    if let Some(warning) = launcher::warning(&plan, &run)? {
+    if let Some(warning) = launch::launcher_warning(&plan, &run)? {
         output::warn(warning);
     }
     let current = changes.as_ref().map_or_else(
@@ -325,19 +305,18 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     );
     let watching = tokio::spawn(watcher.run(phase.subscribe()));
     let apps = (0..plan.replicas()).map(|replica| run.replica(replica).0);
-    tokio::spawn(SharedFiles::new(apps.collect()).report(console.clone(), phase.subscribe()));
-    tokio::spawn(exposure::report(ports.apps(), console.clone()));
+    isolation::watch(apps.collect(), ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);
-    let mut director = Director::new(supervisor, console.clone(), versions, current, members);
-    let started = director.start().await;
+    let mut reconciler = Reconciler::new(supervisor, console.clone(), versions, current, members);
+    let started = reconciler.start().await;
     if started.is_ok() {
         let mut phase = phase.subscribe();
         tokio::select! {
-            () = director.run(changes) => {}
+            () = reconciler.run(changes) => {}
             _ = phase.wait_for(|phase| *phase > Phase::Running) => {}
         }
     }
-    let ended = director.finish().await;
+    let ended = reconciler.finish().await;
     // The watcher ends with the phase; a panic of its own changes nothing here.
     let _ = watching.await;
     console.end().await;

@@ -24,7 +24,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
-use crate::run::{ProjectArguments, remove};
+use crate::project::ProjectArguments;
+use crate::removal::remove;
 use apps::{Apps, Commands};
 use outcome::{Cause, Stop};
 use progress::Progress;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use byzantine_consensus::{Certificate, Sequence};
 use byzantine_proof::tree::{leaf_hash, verify_consistency, verify_inclusion};
 use byzantine_proof::{Chain, Checkpoint, Membership, ReplicaId};
-use byzantine_sidecar::ledger::{Kept, Ledger};
+use byzantine_sidecar::storage::ledger::{Kept, Ledger};
 use serde_json::{Value, json};
 
 use crate::data::ReplicaDirectory;
@@ -35,7 +35,7 @@ impl Audited {
         if !file.exists() {
             return Ok(None);
         }
-        byzantine_sidecar::data::check(&place.ledger())?;
+        byzantine_sidecar::storage::directory::check(&place.ledger())?;
         let id = ReplicaId(u8::try_from(replica).unwrap_or(u8::MAX));
         let ledger = Ledger::open(&file, Arc::clone(membership), id)?;
         Ok(Some(Self { replica, ledger }))

@@ -7,7 +7,8 @@ use std::time::Duration;
 use byzantine_determinism::{Behavior, Page, Secret, Start};
 
 use super::exchange::{seed, time};
-use crate::run::{TEMPORARY, launcher, provided};
+use crate::app::launch::{TEMPORARY, provided};
+use crate::app::launcher;
 
 /// The shared page of an instance, and the variables that make the instance use it.
 pub(super) struct Agreed {

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use byzantine_consensus::{Answer, Body, Request, Sequence, UnixMillis};
 use byzantine_proof::{FieldNames, ResponseLeaf, ServiceName};
-use byzantine_sidecar::canonical::{Hosts, RequestRules};
-use byzantine_sidecar::difference::differences;
-use byzantine_sidecar::respond::{AppResponse, Place, Responder};
+use byzantine_sidecar::message::diff::differences;
+use byzantine_sidecar::message::request::{Hosts, RequestRules};
+use byzantine_sidecar::message::response::{AppResponse, Place, Responder};
 use serde_json::Value;
 
 use super::call::Outcome;
@@ -88,7 +88,7 @@ impl Comparison {
 
 #[cfg(test)]
 mod tests {
-    use byzantine_sidecar::respond::AppBody;
+    use byzantine_sidecar::message::response::AppBody;
     use http::Response;
 
     use super::*;

@@ -18,9 +18,10 @@ use super::instances::{Pace, Series, Subject, differing};
 use super::linkage::Unreached;
 use super::outside::Outside;
 use super::settings::Settings;
+use crate::app::shared_files::SharedFiles;
 use crate::error::CliError;
 use crate::output;
-use crate::run::{Base, SharedFiles, View};
+use crate::project::{Base, ProjectCopy};
 
 /// How far the second instance runs behind the first: longer than the second that most clocks show.
 const LAG: Duration = Duration::from_millis(1100);
@@ -67,7 +68,7 @@ pub(super) async fn examine(
     base: &Arc<Base>,
     directory: &Path,
 ) -> Result<Examination, CliError> {
-    let view = |name: &str| View::new(base, &directory.join(name));
+    let view = |name: &str| ProjectCopy::new(base, &directory.join(name));
     let outside = Outside::named_in(settings.template.words(), base.project(), directory);
     progress("comparing two instances as they are");
     let own = pair(
@@ -101,7 +102,7 @@ pub(super) async fn examine(
 async fn pair(
     settings: &Settings,
     determinism: Determinism,
-    views: &[View; 2],
+    views: &[ProjectCopy; 2],
     outside: &Outside,
 ) -> Result<Pair, CliError> {
     let pace = match determinism {
@@ -185,7 +186,7 @@ async fn inspect(
     Ok(pair)
 }
 
-async fn restart(settings: &Settings, view: &View, pace: Pace) -> Result<Series, CliError> {
+async fn restart(settings: &Settings, view: &ProjectCopy, pace: Pace) -> Result<Series, CliError> {
     let mut subject = Subject::start(settings, Determinism::Provided, 0, view).await?;
     let series = subject.series(pace, false).await;
     subject.stop().await;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use byzantine_sidecar::status::Differs;
+use byzantine_sidecar::telemetry::status::Differs;
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use byzantine_sidecar::respond::{AppBody, AppResponse};
+use byzantine_sidecar::message::response::{AppBody, AppResponse};
 use http::{HeaderValue, StatusCode};
 
 use super::call::Outcome;

@@ -16,8 +16,9 @@ use super::exchange::Exchange;
 use super::linkage::Unreached;
 use super::settings::Settings;
 use super::written::Listing;
+use crate::app::instance::Instance;
 use crate::error::CliError;
-use crate::run::{Instance, View, digest_of};
+use crate::project::{ProjectCopy, digest_of};
 
 /// How reports name the app's data directory.
 const DATA_PREFIX: &str = "{data}";
@@ -86,7 +87,7 @@ impl Series {
 pub(super) struct Subject<'a> {
     settings: &'a Settings,
     instance: Instance,
-    view: &'a View,
+    view: &'a ProjectCopy,
     agreed: Option<Agreed>,
     at_start: Listing,
     /// The number of the last request.
@@ -99,7 +100,7 @@ impl<'a> Subject<'a> {
         settings: &'a Settings,
         determinism: Determinism,
         number: usize,
-        view: &'a View,
+        view: &'a ProjectCopy,
     ) -> Result<Self, CliError> {
         let place = view.directory();
         std::fs::create_dir_all(place).map_err(runtime)?;
@@ -246,7 +247,7 @@ impl<'a> Subject<'a> {
 }
 
 /// The app's private files, named as the user knows them.
-fn listing(view: &View) -> Listing {
+fn listing(view: &ProjectCopy) -> Listing {
     let (working, data) = (view.working_directory(), view.data_directory());
     let mut listing = Listing::default();
     listing.add(&working, "");
@@ -257,8 +258,8 @@ fn listing(view: &View) -> Listing {
 }
 
 /// Those of the `written` files whose content differs between two stopped instances.
-pub(super) fn differing(views: &[View; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
-    let digest = |view: &View, name: &Path| match name.strip_prefix(DATA_PREFIX) {
+pub(super) fn differing(views: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    let digest = |view: &ProjectCopy, name: &Path| match name.strip_prefix(DATA_PREFIX) {
         Ok(inside) => digest_of(&view.data_directory().join(inside)).ok(),
         Err(_) => digest_of(&view.working_directory().join(name)).ok(),
     };

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use byzantine_determinism::is_static;
 
-use crate::run::launcher;
+use crate::app::launcher;
 
 /// Why a program has its own clock and random numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]

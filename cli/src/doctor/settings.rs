@@ -9,9 +9,10 @@ use http::{HeaderMap, HeaderValue, header};
 use super::DoctorArguments;
 use super::comparison::Comparison;
 use super::exchange::Exchange;
+use crate::app::command::Template;
 use crate::error::CliError;
+use crate::executable;
 use crate::request::parse_headers;
-use crate::run::{Template, own_program_directory};
 
 /// What to run, and what to send to it.
 pub(super) struct Settings {
@@ -30,7 +31,7 @@ pub(super) struct Settings {
 
 impl Settings {
     pub(super) fn new(arguments: &DoctorArguments) -> Result<Self, CliError> {
-        let template = Template::new(&arguments.command, &own_program_directory())?;
+        let template = Template::new(&arguments.command, &executable::directory())?;
         let health = arguments.health_path.as_ref();
         let health = health.map(|path| Exchange::parse(&format!("GET {path}")));
         let health = health.transpose()?;

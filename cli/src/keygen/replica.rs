@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::keystore::{Keystore, NEXT_KEYS};
+use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
 use serde_json::json;
 
 use super::KeygenArguments;

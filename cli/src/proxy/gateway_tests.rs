@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use byzantine_proof::FieldNames;
-use byzantine_sidecar::canonical::{Hosts, RequestRules};
 use byzantine_sidecar::gateway::Pages;
-use byzantine_sidecar::problem::{Problem as GatewayProblem, ProblemKind as Kind};
+use byzantine_sidecar::message::problem::{Problem as GatewayProblem, ProblemKind as Kind};
+use byzantine_sidecar::message::request::{Hosts, RequestRules};
 use http::request::Parts;
 use http::{Request, Version};
 use serde_json::Value;

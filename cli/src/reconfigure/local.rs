@@ -7,8 +7,8 @@
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::{Chain, Configuration, HttpSettings, Member, Membership, ReplicaId};
-use byzantine_sidecar::keystore::{Keystore, NEXT_KEYS};
 use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
 
 use crate::data::ReplicaDirectory;
 use crate::error::CliError;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use byzantine_proof::Configuration;
-use byzantine_sidecar::status::Status;
+use byzantine_sidecar::telemetry::status::Status;
 
 use super::target::Target;
 use super::{name, refusal};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
 use byzantine_sidecar::Config;
-use byzantine_sidecar::status::Status;
 use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::telemetry::status::Status;
 use http::StatusCode;
 
 use super::change::check_http;

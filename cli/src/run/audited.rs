@@ -7,15 +7,17 @@ use std::time::Duration;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
 use byzantine_sidecar::{Behavior, Config};
 
-use super::app::{guarded_in, provided, renew_instance};
-use super::child::Launch;
-use super::command::{Template, Values};
-use super::control::Control;
-use super::instance::{Instance, free_port};
-use super::view::{self, AuditBase, Base, View};
-use super::{launcher, plan};
+use super::plan;
+use crate::app::command::{Template, Values};
+use crate::app::control::Control;
+use crate::app::instance::{Instance, free_port};
+use crate::app::launch::{guarded_in, provided, renew_instance};
+use crate::app::launcher;
+use crate::app::process::Launch;
 use crate::data::ReplicaDirectory;
 use crate::error::CliError;
+use crate::project::{AuditBase, Base, ProjectCopy};
+use crate::removal;
 
 /// Variables of an app, by name.
 type Variables = Vec<(String, String)>;
@@ -30,7 +32,7 @@ pub(crate) struct AuditedVersion {
 /// An app with a directory of its own. It must be finished, not dropped.
 pub(crate) struct AuditedApp {
     directory: ReplicaDirectory,
-    view: View,
+    view: ProjectCopy,
     launch: Launch,
     port: u16,
     instance: Option<Instance>,
@@ -62,7 +64,7 @@ impl AuditedVersion {
         variables: Variables,
     ) -> Result<Self, CliError> {
         Ok(Self {
-            base: base.open(&command)?,
+            base: base.open(command.layout())?,
             command,
             variables,
         })
@@ -80,7 +82,10 @@ impl AuditedApp {
         std::fs::create_dir(&place).map_err(failed)?;
         let port = free_port().map_err(failed)?;
         let mut config = settings.config(&place, port, timeout);
-        let (view, directory) = (View::new(&version.base, &place), ReplicaDirectory(place));
+        let (view, directory) = (
+            ProjectCopy::new(&version.base, &place),
+            ReplicaDirectory(place),
+        );
         match &mut config.directory {
             Some(state) => {
                 let roots = serde_json::from_value(serde_json::json!(view.prepare_roots()?));
@@ -106,7 +111,7 @@ impl AuditedApp {
         }
         let given = version.variables.iter();
         let given = given.map(|(name, value)| (name.clone(), view.translate(value)));
-        let ours = launch.environment.len() - super::app::OWN_VARIABLES;
+        let ours = launch.environment.len() - crate::app::launch::OWN_VARIABLES;
         launch.environment.splice(ours..ours, given);
         let app = Self {
             directory,
@@ -139,6 +144,6 @@ impl AuditedApp {
         if let Some(instance) = self.instance {
             instance.kill().await;
         }
-        view::remove(&self.directory.0)
+        removal::remove(&self.directory.0)
     }
 }

@@ -4,25 +4,26 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use super::app::{OWN_VARIABLES, guarded, guarded_in};
-use super::command::Values;
-use super::instance::{Instance, free_port};
 use super::version::Serving;
-use super::view::{self, Base, View};
+use crate::app::command::Values;
+use crate::app::instance::{Instance, free_port};
+use crate::app::launch::{OWN_VARIABLES, guarded, guarded_in};
 use crate::data::ReplicaDirectory;
 use crate::error::CliError;
 use crate::output;
+use crate::project::{Base, ProjectCopy};
+use crate::removal;
 
 /// A running app in a temporary directory. It must be stopped, not dropped.
 pub(crate) struct BareApp {
     instance: Instance,
     /// Keeps the mount point of the view locked.
-    _view: Option<View>,
-    _place: Place,
+    _view: Option<ProjectCopy>,
+    _scratch: ScratchDirectory,
 }
 
 /// A view can contain read-only directories, which `TempDir` alone would leave behind.
-struct Place(TempDir);
+struct ScratchDirectory(TempDir);
 
 impl BareApp {
     /// Starts the app that serves in the data directory `directory`, whose command is `words`, and
@@ -37,10 +38,10 @@ impl BareApp {
         let directory = std::path::absolute(directory).map_err(failed)?;
         let serving = Serving::read(&directory, words)?;
         let (command, mut variables) = (serving.command, serving.variables);
-        let place = Place(tempfile::tempdir().map_err(failed)?);
-        let root = place.0.path();
-        let base = Base::serving(&serving.project, &directory, &command)?;
-        let view = base.map(|base| View::new(&base, root));
+        let scratch = ScratchDirectory(tempfile::tempdir().map_err(failed)?);
+        let root = scratch.0.path();
+        let base = Base::serving(&serving.project, &directory, command.layout())?;
+        let view = base.map(|base| ProjectCopy::new(&base, root));
         let port = free_port().map_err(failed)?;
         let data = ReplicaDirectory(root.to_owned()).app();
         let values = Values {
@@ -63,7 +64,7 @@ impl BareApp {
         Ok(Self {
             instance: Instance::launch(&launch, port).await?,
             _view: view,
-            _place: place,
+            _scratch: scratch,
         })
     }
 
@@ -78,9 +79,9 @@ impl BareApp {
     }
 }
 
-impl Drop for Place {
+impl Drop for ScratchDirectory {
     fn drop(&mut self) {
-        if let Err(error) = view::remove(self.0.path()) {
+        if let Err(error) = removal::remove(self.0.path()) {
             output::warn(error);
         }
     }

@@ -3,13 +3,13 @@
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::{Determinism, MAX_REPLICAS, add_state_logs, add_stop_settings};
 use byzantine_sidecar::Config;
-use byzantine_sidecar::inputs::Inputs;
+use byzantine_sidecar::executor::determinism::Inputs;
 use serde_json::{Value, json};
 
-use super::control::Control;
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::version::Version;
+use crate::app::control::Control;
 use crate::error::CliError;
 use crate::files;
 
@@ -24,7 +24,10 @@ pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<
     if label != INITIAL_VERSION {
         config["app"]["version"] = json!(label);
     }
-    if let Some(view) = run.view(replica).filter(|_| plan.has_directory_state()) {
+    if let Some(view) = run
+        .project_copy(replica)
+        .filter(|_| plan.has_directory_state())
+    {
         let (replica, section) = (run.replica(replica), &mut config["directory"]);
         section["roots"] = json!(view.prepare_roots()?);
         section["control"] = json!(Control::of(&replica).socket());

@@ -9,14 +9,15 @@ use std::sync::Arc;
 
 use byzantine_proof::ReplicaId;
 use byzantine_sidecar::Behavior;
-use byzantine_sidecar::ledger::Ledger;
+use byzantine_sidecar::storage::ledger::Ledger;
 
 use super::plan::Plan;
-use super::view::{self, Base, Scan};
 use crate::activity::LOCK_FILE;
 use crate::data::{ReplicaDirectory, SERVICE_FILE};
 use crate::error::CliError;
 use crate::membership;
+use crate::project::{Base, Scan};
+use crate::removal;
 use crate::{files, output};
 
 /// A sidecar's journal, beside its ledger.
@@ -102,7 +103,7 @@ pub(super) fn mark_ready(directory: &Path) {
 /// Moves a service that never served out of the way of its replacement.
 pub(super) fn retire(directory: &Path) -> Result<(), CliError> {
     let retired = directory.join(RETIRED_DIRECTORY);
-    view::remove(&retired)?;
+    removal::remove(&retired)?;
     let move_all = || {
         let mut names = Vec::new();
         for entry in fs::read_dir(directory)? {

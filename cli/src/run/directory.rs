@@ -10,18 +10,19 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
 use byzantine_resource::State;
-use byzantine_sidecar::keystore::Keystore;
+use byzantine_sidecar::storage::keystore::Keystore;
 use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
 
 use super::changes::{self, Changes};
 use super::creation;
 use super::plan::Plan;
-use super::view::{self, Base, Scan, View};
 use crate::activity::LOCK_FILE;
 use crate::data::{Identity, ReplicaDirectory, SERVICE_FILE, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
 use crate::membership;
+use crate::project::{Base, ProjectCopy, Scan};
+use crate::removal;
 
 /// The secret that the replicas share.
 const SECRET_FILE: &str = "secret";
@@ -73,7 +74,9 @@ impl Claim {
         if !plan.fresh && path.join(SERVICE_FILE).exists() {
             let (theirs, ours) = (ServiceRecord::read(&path)?.identity, identity(plan));
             for replica in 0..theirs.replicas {
-                byzantine_sidecar::data::check(&ReplicaDirectory::of(&path, replica).ledger())?;
+                byzantine_sidecar::storage::directory::check(
+                    &ReplicaDirectory::of(&path, replica).ledger(),
+                )?;
             }
             let same = changes::check_same(plan, &theirs, &ours);
             if creation::never_served(&path) {
@@ -187,9 +190,9 @@ impl RunDirectory {
     }
 
     /// A replica's view of the project; services of behavior version 1 have none.
-    pub(super) fn view(&self, replica: usize) -> Option<View> {
+    pub(super) fn project_copy(&self, replica: usize) -> Option<ProjectCopy> {
         let base = self.base.as_ref()?;
-        Some(View::new(base, &self.replica(replica).0))
+        Some(ProjectCopy::new(base, &self.replica(replica).0))
     }
 
     /// When the service was made, in milliseconds since 1970.
@@ -264,7 +267,7 @@ fn clear(path: &Path) -> Result<(), CliError> {
         if entry.ends_with(LOCK_FILE) {
             continue;
         }
-        view::remove(&entry)?;
+        removal::remove(&entry)?;
     }
     Ok(())
 }

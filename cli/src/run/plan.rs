@@ -9,13 +9,13 @@ use byzantine_resource::{
     STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType, decode, read, read_named,
 };
 
-use super::{
-    DeterminismOption, ProjectArguments, ReplayOption, RunArguments, StateOption, Template,
-    creation, flags,
-};
+use super::{DeterminismOption, ReplayOption, RunArguments, StateOption, creation, flags};
+use crate::app::command::Template;
 use crate::data::{PORT_STEP, ServiceRecord, Size, gateway_port};
 use crate::error::CliError;
+use crate::executable;
 use crate::files;
+use crate::project::ProjectArguments;
 
 /// A run that makes sense.
 #[derive(Clone)]
@@ -63,7 +63,7 @@ impl Plan {
         }
         flags::check(&service, arguments.file.is_some())?;
         arguments.project.check()?;
-        let beside = own_program_directory();
+        let beside = executable::directory();
         let command = Template::in_project(&words, &beside, arguments.project.directory())?;
         let name = &service.metadata.name;
         let directory = arguments
@@ -179,12 +179,6 @@ impl From<DeterminismOption> for Determinism {
             DeterminismOption::Own => Self::Own,
         }
     }
-}
-
-/// Where `byz` itself is.
-pub(crate) fn own_program_directory() -> PathBuf {
-    let program = std::env::current_exe().unwrap_or_default();
-    program.parent().unwrap_or(Path::new(".")).to_owned()
 }
 
 fn from_manifest(

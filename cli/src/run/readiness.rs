@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use byzantine_proof::Membership;
 use byzantine_sidecar::executor::{OUTVOTED_IN_MEMORY, RebuildBackoff};
-use byzantine_sidecar::status::{AppStatus, Status};
+use byzantine_sidecar::telemetry::status::{AppStatus, Status};
 use http::Uri;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::console::Console;
 use super::creation;
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::replay::{self, Replays};
 use super::shared::Phase;
+use crate::console::Console;
 use crate::data::gateway_port;
 use crate::http_client::{HttpClient, document};
 use crate::status::{ask, faults_left};

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_sidecar::status::Status;
+use byzantine_sidecar::telemetry::status::Status;
 
-use super::console::Console;
+use crate::console::Console;
 
 /// The time between two progress lines.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(5);
 
 /// What each sidecar logs about the findings that [`Replays`] reports once.
-const LOG_MESSAGES: [&str; 2] = [
+pub(super) const LOG_MESSAGES: [&str; 2] = [
     ": replay mismatch: this replica stays unready detail=",
     ": a replayed response differs from the certified one detail=",
 ];
@@ -59,11 +59,6 @@ impl Replays {
             self.last_progress = Some(Instant::now());
         }
     }
-}
-
-/// Whether a log line only repeats what [`Replays`] reports. It stays in the log file.
-pub(super) fn is_reported(line: &str) -> bool {
-    LOG_MESSAGES.iter().any(|message| line.contains(message))
 }
 
 /// A sidecar's explanation, with the causes and the next step on lines of their own.

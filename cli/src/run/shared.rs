@@ -1,4 +1,4 @@
-//! What the keepers of a run's processes share: the phase, and which replicas have crashed.
+//! What the monitors of a run's processes share: the phase, and which replicas have crashed.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use byzantine_proof::Membership;
 use tokio::sync::watch;
 
-use super::console::Console;
+use crate::console::Console;
 
 /// How far the run, or one replica, has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

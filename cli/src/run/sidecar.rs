@@ -4,8 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_adversary::{Fault, Seed, interposer};
-use byzantine_sidecar::shutdown::Signals;
-use byzantine_sidecar::{Config, Honest, Interposer, logging, sidecar};
+use byzantine_sidecar::runtime::shutdown::Signals;
+use byzantine_sidecar::telemetry::logging;
+use byzantine_sidecar::{Config, Honest, Interposer, sidecar};
 use clap::Args;
 use tokio::io::AsyncReadExt as _;
 

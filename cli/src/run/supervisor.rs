@@ -8,11 +8,11 @@ use tokio::sync::watch;
 use tokio::task::{JoinHandle, block_in_place};
 
 use super::configuration;
-use super::console::Console;
-use super::keeper::Keeper;
+use super::monitor::ProcessMonitor;
 use super::ports::Ports;
 use super::shared::{Crash, Phase, Shared, raise};
 use super::version::Version;
+use crate::console::Console;
 use crate::error::CliError;
 
 /// The replicas that have been started.
@@ -49,8 +49,8 @@ impl Supervisor {
             configuration::write(version, replica, port)
         })?;
         let phase = Arc::new(watch::Sender::new(Phase::Running));
-        let app = Keeper::app(version, replica, port, &self.shared, phase.subscribe())?;
-        let sidecar = Keeper::sidecar(version, replica, &self.shared, phase.subscribe())?;
+        let app = ProcessMonitor::app(version, replica, port, &self.shared, phase.subscribe())?;
+        let sidecar = ProcessMonitor::sidecar(version, replica, &self.shared, phase.subscribe())?;
         let (own, run) = (Arc::clone(&phase), self.shared.phase.subscribe());
         let task = tokio::spawn(async move {
             tokio::select! {
@@ -75,7 +75,7 @@ impl Supervisor {
         }
         for number in numbers {
             if let Some(replica) = self.replicas.get_mut(&number) {
-                // A panic in a keeper is a defect; the others are stopped in order all the same.
+                // A panic in a monitor is a defect; the others are stopped in order all the same.
                 let ended = (&mut replica.task).await.unwrap_or(Ok(()));
                 self.error = self.error.take().or(ended.err());
             }
@@ -114,7 +114,11 @@ impl Supervisor {
 
 /// Keeps both processes alive until `phase` is raised. The app outlives its sidecar, which still
 /// needs it for the requests that it has accepted.
-async fn keep(sidecar: Keeper, app: Keeper, phase: &watch::Sender<Phase>) -> Result<(), CliError> {
+async fn keep(
+    sidecar: ProcessMonitor,
+    app: ProcessMonitor,
+    phase: &watch::Sender<Phase>,
+) -> Result<(), CliError> {
     let app = tokio::spawn(app.keep());
     let first = tokio::spawn(sidecar.keep()).await.unwrap_or(Ok(()));
     // The sender is at hand, so this cannot fail.

@@ -12,15 +12,17 @@ use byzantine_resource::{Application, ReplicaOverride, StateType};
 use serde::{Deserialize, Serialize};
 
 use super::changes::{self, Changes};
-use super::command::Template;
-use super::console::summary;
 use super::directory::RunDirectory;
-use super::plan::{Plan, own_program_directory};
-use super::view::{self, Base, ProjectArguments, Scan, Stage};
+use super::plan::Plan;
 use crate::activity::NEXT_VERSION_FILE;
+use crate::app::command::Template;
 use crate::data::{ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
+use crate::executable;
+use crate::output::summary;
+use crate::project::{self, Base, ProjectArguments, Scan, Stage};
 use crate::reconfigure::Local;
+use crate::removal;
 use crate::{files, output};
 
 /// In the data directory, the descriptions; in a replica's directory, the data of versions that are
@@ -79,7 +81,7 @@ impl Serving {
     pub(super) fn read(directory: &Path, words: &[String]) -> Result<Self, CliError> {
         let Some(stored) = Description::read(&directory.join(SERVING_FILE))? else {
             return Ok(Self {
-                command: Template::new(words, &own_program_directory())?,
+                command: Template::new(words, &executable::directory())?,
                 variables: Vec::new(),
                 project: ProjectArguments::default(),
             });
@@ -144,7 +146,7 @@ impl Version {
         let Some(changes) = changes.filter(|_| switches) else {
             ours.write(&serving_file)?;
             files::remove(&run.path().join(UNPROVEN_FILE))?;
-            let base = scan.map(|scan| scan.adopt(&plan.project, &plan.command));
+            let base = scan.map(|scan| scan.adopt(&plan.project, plan.command.layout()));
             let (label, plan, run) = (ours.label, plan.clone(), run.with(base.transpose()?));
             return Ok((Self { label, plan, run }, None));
         };
@@ -194,7 +196,7 @@ impl Version {
         let active = active_label(&directory);
         let kept = |label: &str| directory.0.join(VERSIONS).join(label);
         let move_all = |from: &Path, to: &Path| {
-            let mut names = view::APP_FILES.into_iter();
+            let mut names = project::APP_FILES.into_iter();
             names.try_for_each(|name| files::move_over(&from.join(name), &to.join(name)))
         };
         move_all(&kept(&active), &directory.0)?;
@@ -208,7 +210,7 @@ impl Version {
 
     /// Deletes the data that a replica has kept of other versions.
     pub(super) fn forget_others(&self, replica: usize) -> Result<(), CliError> {
-        view::remove(&self.run.replica(replica).0.join(VERSIONS))
+        removal::remove(&self.run.replica(replica).0.join(VERSIONS))
     }
 }
 
@@ -226,7 +228,7 @@ impl Description {
 
     /// The version of a service that last ran before versions were described.
     fn earlier(plan: &Plan, label: &str, words: &[String]) -> Result<Self, CliError> {
-        let (beside, project) = (own_program_directory(), plan.project.directory());
+        let (beside, project) = (executable::directory(), plan.project.directory());
         let mut plan = plan.clone();
         plan.command = Template::in_project(words, &beside, project)?;
         Ok(Self::of(&plan, label))
@@ -261,7 +263,8 @@ impl Description {
         let mut plan = plan.clone();
         plan.command = Template::recorded(PathBuf::from(self.program), self.command);
         (plan.service.spec.app, plan.service.spec.overrides) = (self.app, self.overrides);
-        let base = stage.map(|stage| Base::open(stage, &plan.project, run.path(), &plan.command));
+        let base =
+            stage.map(|stage| Base::open(stage, &plan.project, run.path(), plan.command.layout()));
         Ok(Version {
             label: self.label,
             run: run.with(base.transpose()?),
@@ -270,7 +273,7 @@ impl Description {
     }
 
     fn read(path: &Path) -> Result<Option<Self>, CliError> {
-        view::read_record(path)
+        project::read_record(path)
     }
 
     /// The variables may be secret, so only the owner can read the directory.

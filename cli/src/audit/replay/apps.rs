@@ -12,11 +12,11 @@ use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings}
 use super::ReplayArguments;
 use super::outcome::{Cause, Finding, Stop};
 use super::source::Source;
+use crate::app::command::Template;
 use crate::error::CliError;
-use crate::run::{
-    AuditBase, AuditedApp, AuditedVersion, RecordedBase, Template, command_of_manifest,
-    own_program_directory,
-};
+use crate::executable;
+use crate::project::{AuditBase, RecordedBase};
+use crate::run::{AuditedApp, AuditedVersion, command_of_manifest};
 use crate::{files, output};
 
 /// Response headers that servers derive from the modification time of a file.
@@ -54,7 +54,7 @@ impl Commands {
                 next: "put its command after --, or give a manifest with -f",
             });
         }
-        let (beside, project) = (own_program_directory(), arguments.project.directory());
+        let (beside, project) = (executable::directory(), arguments.project.directory());
         let template = |words: &[String]| Template::in_project(words, &beside, project);
         let mut all = BTreeMap::from([(INITIAL_VERSION.to_owned(), template(&first)?)]);
         for given in &arguments.app_version {

@@ -1,8 +1,8 @@
 //! Why an audit does not pass.
 
 use byzantine_consensus::Request;
-use byzantine_sidecar::status::Differs;
 use byzantine_sidecar::storage::ledger_copy::Objection;
+use byzantine_sidecar::telemetry::status::Differs;
 use serde::Serialize;
 
 use crate::error::CliError;

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 
 use byzantine_proof::{Digest, Membership};
-use byzantine_sidecar::status::Differs;
 use byzantine_sidecar::storage::ledger_copy::Checked;
 use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
+use byzantine_sidecar::telemetry::status::Differs;
 use serde_json::{Value, json};
 
 use super::outcome::{Finding, Kind, Stop};

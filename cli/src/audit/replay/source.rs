@@ -19,7 +19,7 @@ use super::ReplayArguments;
 use super::outcome::{Cause, Stop, invalid};
 use crate::error::CliError;
 use crate::membership;
-use crate::run::RecordedBase;
+use crate::project::RecordedBase;
 use gateway::Gateway;
 use stopped::Stopped;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
-use byzantine_sidecar::ledger::{Ledger, LedgerError};
 use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
 use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
 use byzantine_sidecar::{Config, SidecarError};
 
@@ -95,7 +95,7 @@ impl Stopped {
         if !std::fs::symlink_metadata(&file).is_ok_and(|it| it.is_file() && it.len() > 0) {
             return Err(unavailable(format!("{} is no ledger", file.display())));
         }
-        byzantine_sidecar::data::check(&config.data).map_err(|it| unusable(&it))?;
+        byzantine_sidecar::storage::directory::check(&config.data).map_err(|it| unusable(&it))?;
         let ledger = Ledger::open(&file, Arc::clone(&first), ReplicaId(config.replica));
         let ledger = ledger.map_err(|error| match error {
             LedgerError::InUse { .. } => {

@@ -15,19 +15,20 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use super::app;
-use super::aside::{prune, put_data_aside};
 use super::backoff::Backoff;
-use super::child::{Echo, Ending, Launch, Process, in_words, is_orderly, was_killed};
-use super::console::summary;
-use super::control::{Control, Session, Stop};
+use super::launch;
+use super::quarantine::{prune, put_data_aside};
 use super::readiness::{Wanted, is_working, sidecar_responds, wants_restart};
 use super::shared::{Crash, Phase, Shared};
-use super::transcript::Transcript;
 use super::version::Version;
-use super::view::View;
+use crate::app::control::{Control, Session, Stop};
+use crate::app::launch::renew_instance;
+use crate::app::process::{Echo, Ending, Launch, Process, describe_exit, is_orderly, was_killed};
+use crate::app::transcript::Transcript;
 use crate::error::CliError;
 use crate::http_client::parse_url;
+use crate::output::summary;
+use crate::project::ProjectCopy;
 
 /// How long a sidecar may take to answer what it accepted.
 const SIDECAR_STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -46,7 +47,7 @@ const WORKING_PERIOD: Duration = Duration::from_millis(250);
 const WITHHOLD_OUTPUT: Duration = Duration::from_secs(10);
 
 /// Keeps one process alive.
-pub(super) struct Keeper {
+pub(super) struct ProcessMonitor {
     replica: usize,
     /// The phase of its replica.
     phase: watch::Receiver<Phase>,
@@ -65,7 +66,7 @@ pub(super) struct Keeper {
 struct AppSide {
     instance: PathBuf,
     data: PathBuf,
-    view: Option<View>,
+    view: Option<ProjectCopy>,
     state: StateType,
     /// Present if the sidecar decides when the app starts and stops.
     control: Option<Control>,
@@ -80,7 +81,7 @@ enum End {
     Crash(std::io::Result<std::process::ExitStatus>),
 }
 
-impl Keeper {
+impl ProcessMonitor {
     pub(super) fn app(
         version: &Version,
         replica: usize,
@@ -93,7 +94,7 @@ impl Keeper {
             replica,
             phase,
             status: status_page(version, replica)?,
-            launch: app::app(plan, run, port, replica)?,
+            launch: launch::app(plan, run, port, replica)?,
             ending: Ending::Input,
             stop_timeout: APP_STOP_TIMEOUT,
             until: Phase::StoppingApps,
@@ -104,7 +105,7 @@ impl Keeper {
                 data: run.replica(replica).app(),
                 follows_sidecar: version.label != INITIAL_VERSION
                     && plan.service.spec.app.state.kind == StateType::Memory,
-                view: run.view(replica),
+                view: run.project_copy(replica),
                 state: plan.service.spec.app.state.kind,
                 control: plan
                     .has_directory_state()
@@ -125,7 +126,7 @@ impl Keeper {
             replica,
             phase,
             status: status_page(version, replica)?,
-            launch: app::sidecar(plan, run, replica),
+            launch: launch::sidecar(plan, run, replica),
             ending: Ending::Signal,
             stop_timeout: SIDECAR_STOP_TIMEOUT,
             until: Phase::StoppingSidecars,
@@ -191,7 +192,7 @@ impl Keeper {
                 End::Stop(how) => self.stop_for_sidecar(how, process, session).await,
                 End::Crash(status) => {
                     drop(session);
-                    let (how, output) = (in_words(&status), process.bury().await);
+                    let (how, output) = (describe_exit(&status), process.reap().await);
                     let Some(pause) = self.crashed(&how, &output, echo).await? else {
                         return Ok(());
                     };
@@ -260,7 +261,7 @@ impl Keeper {
         let (Stop::Terminate(grace), Some(control), Some(mut session)) =
             (how, self.control(), session)
         else {
-            process.bury().await;
+            process.reap().await;
             return;
         };
         process.terminate_group();
@@ -275,7 +276,7 @@ impl Keeper {
             exit = exit => Some(exit),
             _ = session.stop_wanted() => None,
         };
-        process.bury().await;
+        process.reap().await;
         let what = &self.launch.what;
         match exit {
             Some(Ok(status)) if was_killed(&status) => {
@@ -341,7 +342,7 @@ impl Keeper {
             let text = format!("{what} keeps its own version of these edited files: {paths}");
             self.shared.console.warn(text).await;
         }
-        app::renew_instance(&app.instance)
+        renew_instance(&app.instance)
     }
 
     /// Waits until the sidecar of an app wants it stopped or restarted.
@@ -445,6 +446,6 @@ fn status_page(version: &Version, replica: usize) -> Result<Uri, CliError> {
 }
 
 async fn wait_for_killing(mut phase: watch::Receiver<Phase>) {
-    // The sender outlives all keepers.
+    // The sender outlives all monitors.
     let _ = phase.wait_for(|phase| *phase >= Phase::Killing).await;
 }

@@ -10,7 +10,7 @@ use nix::sys::time::TimeSpec;
 use serde::de::DeserializeOwned;
 
 use crate::error::CliError;
-pub(crate) use crate::removal::remove;
+pub(super) use crate::removal::remove;
 
 pub(super) fn read_error(path: &Path) -> impl Fn(io::Error) -> CliError {
     move |source| CliError::Read {
@@ -35,7 +35,7 @@ pub(super) fn is_empty(directory: &Path) -> bool {
 }
 
 /// Reads a JSON file, if it exists.
-pub(in crate::run) fn read_record<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, CliError> {
+pub(crate) fn read_record<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, CliError> {
     let bytes = match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         read => read.map_err(read_error(path))?,

@@ -21,14 +21,14 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{Pid, getpgrp};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::child::is_orderly;
 use super::control;
 use super::launcher;
-use super::view::Mounts;
+use super::process::is_orderly;
 use super::wrappers;
 use crate::error::CliError;
 use crate::files;
 use crate::output;
+use crate::project::Mounts;
 
 /// How long an app may take to end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);

@@ -6,12 +6,12 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
-use super::app::guarded_in;
-use super::child::{Echo, Ending, Launch, Process, in_words};
 use super::command::{Template, Values};
-use super::console::Console;
-use super::view::View;
+use super::launch::guarded_in;
+use super::process::{Echo, Ending, Launch, Process, describe_exit};
+use crate::console::Console;
 use crate::error::CliError;
+use crate::project::ProjectCopy;
 
 /// How long an app may take to listen.
 const START: Duration = Duration::from_secs(20);
@@ -36,7 +36,7 @@ impl Instance {
     pub(crate) async fn start_in(
         template: &Template,
         number: usize,
-        view: &View,
+        view: &ProjectCopy,
         provided: &[(String, String)],
     ) -> Result<Self, CliError> {
         let port = free_port().map_err(|source| CliError::Runtime { source })?;
@@ -49,13 +49,13 @@ impl Instance {
     }
 
     /// Starts an app that will listen on `port`, and waits until it does.
-    pub(super) async fn launch(launch: &Launch, port: u16) -> Result<Self, CliError> {
+    pub(crate) async fn launch(launch: &Launch, port: u16) -> Result<Self, CliError> {
         let process = Process::start(launch, &Console::start(true), Echo::Immediately)?;
         Self { port, process }.listening().await
     }
 
     /// Sends all of its processes SIGTERM, as at a restart point, and waits until they have `exited`.
-    pub(super) async fn terminate(mut self, exited: impl Future<Output = ()>) {
+    pub(crate) async fn terminate(mut self, exited: impl Future<Output = ()>) {
         self.process.terminate_group();
         let ended = async {
             let _ = self.process.ended().await;
@@ -63,12 +63,12 @@ impl Instance {
         };
         // A replica's app is killed after this time too.
         let _ = tokio::time::timeout(STOP, ended).await;
-        self.process.bury().await;
+        self.process.reap().await;
     }
 
     /// Kills all of its processes.
-    pub(super) async fn kill(self) {
-        self.process.bury().await;
+    pub(crate) async fn kill(self) {
+        self.process.reap().await;
     }
 
     /// Where it listens.
@@ -94,7 +94,7 @@ impl Instance {
             }
             tokio::select! {
                 status = self.process.ended() => {
-                    let (how, output) = (in_words(&status), self.process.bury().await);
+                    let (how, output) = (describe_exit(&status), self.process.reap().await);
                     return Err(CliError::Ended {
                         what: "the app".to_owned(),
                         how,
@@ -110,7 +110,7 @@ impl Instance {
                     what: "the app".to_owned(),
                     port,
                     waited: START,
-                    stderr: self.process.bury().await.to_string(),
+                    stderr: self.process.reap().await.to_string(),
                     next: "make it listen on 127.0.0.1, on the port in the PORT variable or in {port}",
                 });
             }
@@ -118,7 +118,7 @@ impl Instance {
     }
 }
 
-pub(super) fn free_port() -> std::io::Result<u16> {
+pub(crate) fn free_port() -> std::io::Result<u16> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     Ok(listener.local_addr()?.port())
 }

@@ -8,15 +8,14 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
 use tempfile::TempDir;
 
-use super::project::ViewOption;
+use super::arguments::ViewOption;
 use super::*;
-use crate::run::Template;
 
 /// A project with its data directory inside.
 struct Fixture {
     root: PathBuf,
     arguments: ProjectArguments,
-    command: Vec<String>,
+    layout: Layout,
     _place: TempDir,
 }
 
@@ -33,7 +32,7 @@ impl Fixture {
         Self {
             root,
             arguments,
-            command: vec!["sh".to_owned()],
+            layout: Layout::Combined,
             _place: place,
         }
     }
@@ -49,13 +48,12 @@ impl Fixture {
     }
 
     fn record(&self) -> Result<Arc<Base>, CliError> {
-        let command = Template::new(&self.command, Path::new("/bin")).unwrap();
-        Base::record(&self.arguments, &self.root.join("data"), &command)
+        Base::record(&self.arguments, &self.root.join("data"), self.layout)
     }
 
     /// The view of replica 0 in a new run.
-    fn view(&self) -> View {
-        View::new(&self.record().unwrap(), &self.root.join("data/0"))
+    fn view(&self) -> ProjectCopy {
+        ProjectCopy::new(&self.record().unwrap(), &self.root.join("data/0"))
     }
 }
 
@@ -174,7 +172,7 @@ fn the_seed_is_recorded_once_and_goes_where_the_app_keeps_its_data() {
     fixture.view().reset().unwrap();
     assert_eq!(names(&fixture.root.join("data/0/app")), ["code", "rows"]);
     fixture.write("../seed/rows", "second");
-    fixture.command.push("--db={data}/rows".to_owned());
+    fixture.layout = Layout::SeparateData;
     let view = fixture.view();
     view.reset().unwrap();
     assert_eq!(names(&view.working_directory()), ["code"]);

@@ -7,17 +7,17 @@ use std::time::{Duration, Instant};
 
 use byzantine_proof::{Change, Configuration, Digest, Member, Membership};
 use byzantine_resource::Http;
-use byzantine_sidecar::status::Status;
 use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::telemetry::status::Status;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use super::changes::{self, Changes};
-use super::console::Console;
 use super::readiness;
 use super::supervisor::Supervisor;
 use super::version::Version;
+use crate::console::Console;
 use crate::data::{ServiceRecord, Size};
 use crate::error::CliError;
 use crate::http_client::HttpClient;
@@ -30,7 +30,7 @@ const PERIOD: Duration = Duration::from_millis(200);
 const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
 /// Owns the replicas of a run.
-pub(super) struct Director {
+pub(super) struct Reconciler {
     supervisor: Supervisor,
     console: Console,
     client: HttpClient,
@@ -47,7 +47,7 @@ pub(super) struct Director {
     reported_at: Instant,
 }
 
-impl Director {
+impl Reconciler {
     pub(super) fn new(
         supervisor: Supervisor,
         console: Console,

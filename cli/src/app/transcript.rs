@@ -11,14 +11,14 @@ const PORT_TAKEN: [&str; 2] = ["eaddrinuse", "already in use"];
 
 /// The first and the last lines that a process printed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Transcript {
+pub(crate) struct Transcript {
     head: Vec<String>,
     omitted: usize,
     tail: VecDeque<String>,
 }
 
 impl Transcript {
-    pub(super) fn push(&mut self, line: &str) {
+    pub(crate) fn push(&mut self, line: &str) {
         if self.head.len() < KEPT {
             self.head.push(line.to_owned());
             return;
@@ -31,7 +31,7 @@ impl Transcript {
     }
 
     /// Whether the process reported that its port is taken.
-    pub(super) fn reports_port_in_use(&self) -> bool {
+    pub(crate) fn reports_port_in_use(&self) -> bool {
         let lines = self.head.iter().chain(&self.tail);
         lines
             .map(|line| line.to_lowercase())

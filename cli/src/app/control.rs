@@ -28,13 +28,13 @@ const CONNECT_PAUSE: Duration = Duration::from_millis(50);
 const EXIT_PAUSE: Duration = Duration::from_millis(5);
 
 /// The control socket and the lock of one replica's app.
-pub(super) struct Control {
+pub(crate) struct Control {
     socket: PathBuf,
     lock: PathBuf,
 }
 
 /// The connection for one start of the app.
-pub(super) struct Session {
+pub(crate) struct Session {
     stream: UnixStream,
     /// The grace period in milliseconds, as far as its digits have arrived.
     grace: u32,
@@ -42,30 +42,30 @@ pub(super) struct Session {
 
 /// How the sidecar wants the app to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stop {
+pub(crate) enum Stop {
     /// By SIGTERM, within this grace period.
     Terminate(Duration),
     Kill,
 }
 
 impl Control {
-    pub(super) fn of(replica: &ReplicaDirectory) -> Self {
+    pub(crate) fn of(replica: &ReplicaDirectory) -> Self {
         Self {
             socket: replica.0.join("control.sock"),
             lock: replica.0.join("app.lock"),
         }
     }
 
-    pub(super) fn socket(&self) -> &Path {
+    pub(crate) fn socket(&self) -> &Path {
         &self.socket
     }
 
-    pub(super) fn lock(&self) -> &Path {
+    pub(crate) fn lock(&self) -> &Path {
         &self.lock
     }
 
     /// Ends what is left of the app, and waits until the sidecar asks for a start.
-    pub(super) async fn wait_for_start(&self) -> Session {
+    pub(crate) async fn wait_for_start(&self) -> Session {
         while self.is_app_alive() {
             self.kill_lock_holders();
             sleep(EXIT_PAUSE).await;
@@ -81,7 +81,7 @@ impl Control {
     }
 
     /// Waits until all processes of the app have exited.
-    pub(super) async fn wait_for_exit(&self) {
+    pub(crate) async fn wait_for_exit(&self) {
         while self.is_app_alive() {
             sleep(EXIT_PAUSE).await;
         }
@@ -127,7 +127,7 @@ impl Control {
 
 impl Session {
     /// Waits until the sidecar wants the app to end. Dropping this future changes nothing.
-    pub(super) async fn stop_wanted(&mut self) -> Stop {
+    pub(crate) async fn stop_wanted(&mut self) -> Stop {
         loop {
             match self.stream.read_u8().await {
                 Ok(digit @ b'0'..=b'9') => {
@@ -143,14 +143,14 @@ impl Session {
     }
 
     /// Tells the sidecar how the app ended after SIGTERM.
-    pub(super) async fn reply(mut self, ending: u8) {
+    pub(crate) async fn reply(mut self, ending: u8) {
         // Without a sidecar there is nobody to take a snapshot.
         let _ = self.stream.write_u8(ending).await;
     }
 }
 
 /// Opens the empty file that becomes the app's standard input, and locks it.
-pub(super) fn locked_input(lock: &Path) -> io::Result<File> {
+pub(crate) fn locked_input(lock: &Path) -> io::Result<File> {
     if !lock.exists() {
         File::create(lock)?;
     }

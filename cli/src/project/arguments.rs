@@ -48,7 +48,7 @@ pub(super) enum Earlier {
 
 impl ProjectArguments {
     /// No option, or only `--view copy`.
-    pub(in crate::run) fn with_copy(in_copy: bool) -> Self {
+    pub(crate) fn with_copy(in_copy: bool) -> Self {
         Self {
             view: in_copy.then_some(ViewOption::Copy),
             ..Self::default()
@@ -56,7 +56,7 @@ impl ProjectArguments {
     }
 
     /// Whether `--view copy` was given.
-    pub(in crate::run) fn wants_copy(&self) -> bool {
+    pub(crate) fn wants_copy(&self) -> bool {
         self.view == Some(ViewOption::Copy)
     }
 
@@ -71,7 +71,7 @@ impl ProjectArguments {
     }
 
     /// The first option given that needs a view, with its value.
-    pub(in crate::run) fn first_given(&self) -> Option<(&'static str, &Path)> {
+    pub(crate) fn first_given(&self) -> Option<(&'static str, &Path)> {
         let options = [
             ("--project", self.project.as_ref()),
             ("--seed-dir", self.seed_dir.as_ref()),
@@ -82,7 +82,7 @@ impl ProjectArguments {
     }
 
     /// Checks that the directories exist, before anything is written.
-    pub(in crate::run) fn check(&self) -> Result<(), CliError> {
+    pub(crate) fn check(&self) -> Result<(), CliError> {
         let project = self.project.as_deref();
         project.map_or(Ok(()), |path| existing("--project", path).map(drop))
     }

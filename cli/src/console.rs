@@ -37,7 +37,7 @@ enum Item {
 
 /// The way to the terminal.
 #[derive(Clone)]
-pub(super) struct Console {
+pub(crate) struct Console {
     items: mpsc::Sender<Item>,
     dropped: Arc<AtomicU64>,
     quiet: bool,
@@ -45,7 +45,7 @@ pub(super) struct Console {
 
 impl Console {
     /// Starts the thread that writes; a slow terminal holds up nobody else.
-    pub(super) fn start(quiet: bool) -> Self {
+    pub(crate) fn start(quiet: bool) -> Self {
         let (items, received) = mpsc::channel(QUEUE);
         let dropped = Arc::new(AtomicU64::new(0));
         let lost = Arc::clone(&dropped);
@@ -58,19 +58,19 @@ impl Console {
     }
 
     /// Says something of `byz run` itself.
-    pub(super) async fn announce(&self, text: impl Display) {
+    pub(crate) async fn announce(&self, text: impl Display) {
         // The writer lives until `end`.
         let text = output::printable(text);
         let _ = self.items.send(Item::Announcement(text)).await;
     }
 
     /// Shows a warning on standard error. It is never left out, not even with `--quiet`.
-    pub(super) async fn warn(&self, text: impl Display) {
+    pub(crate) async fn warn(&self, text: impl Display) {
         self.alert(AnsiColor::Yellow, "warning:", text).await;
     }
 
     /// Shows an error that does not end the run, like [`Console::warn`].
-    pub(super) async fn complain(&self, text: impl Display) {
+    pub(crate) async fn complain(&self, text: impl Display) {
         self.alert(AnsiColor::Red, "error:", text).await;
     }
 
@@ -81,7 +81,7 @@ impl Console {
     }
 
     /// Shows a line of a process, or leaves it out when too many wait.
-    pub(super) fn log(&self, label: &Label, line: &str) {
+    pub(crate) fn log(&self, label: &Label, line: &str) {
         if self.quiet {
             return;
         }
@@ -92,13 +92,13 @@ impl Console {
     }
 
     /// Replaces the status line, where there is a terminal.
-    pub(super) fn status(&self, line: &str) {
+    pub(crate) fn status(&self, line: &str) {
         // The next one follows in a second.
         let _ = self.items.try_send(Item::Status(output::printable(line)));
     }
 
     /// Waits until everything said so far is written.
-    pub(super) async fn end(&self) {
+    pub(crate) async fn end(&self) {
         let (done, written) = oneshot::channel();
         if self.items.send(Item::End(done)).await.is_ok() {
             let _ = written.await;
@@ -106,22 +106,12 @@ impl Console {
     }
 }
 
-/// The first items of a list on one line, and how many more there are.
-pub(super) fn summary(items: &[impl Display]) -> String {
-    const SHOWN: usize = 8;
-    let shown: Vec<String> = items.iter().take(SHOWN).map(ToString::to_string).collect();
-    match items.len().saturating_sub(SHOWN) {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
-    }
-}
-
 /// Which process a line is of.
 #[derive(Debug, Clone)]
-pub(super) struct Label(String);
+pub(crate) struct Label(String);
 
 impl Label {
-    pub(super) fn new(replica: usize, part: &str) -> Self {
+    pub(crate) fn new(replica: usize, part: &str) -> Self {
         let colour = COLOURS[replica % COLOURS.len()].on_default();
         Self(output::styled(colour, format_args!("{replica} {part:<7}|")))
     }

@@ -14,10 +14,9 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::task::JoinHandle;
 
-use super::console::{Console, Label};
 use super::log_file::LogFile;
-use super::replay;
 use super::transcript::Transcript;
+use crate::console::{Console, Label};
 use crate::error::CliError;
 
 /// The most lines that are withheld; a process that prints more is shown from then on.
@@ -30,19 +29,21 @@ const LONGEST_LINE: usize = 8 * 1024;
 const LAST_OUTPUT: Duration = Duration::from_millis(500);
 
 /// What to start.
-pub(super) struct Launch {
+pub(crate) struct Launch {
     /// For messages, such as `the app of replica 2`.
-    pub(super) what: String,
-    pub(super) label: Label,
-    pub(super) program: PathBuf,
-    pub(super) arguments: Vec<OsString>,
-    pub(super) environment: Vec<(String, String)>,
-    pub(super) directory: PathBuf,
-    pub(super) log: PathBuf,
+    pub(crate) what: String,
+    pub(crate) label: Label,
+    pub(crate) program: PathBuf,
+    pub(crate) arguments: Vec<OsString>,
+    pub(crate) environment: Vec<(String, String)>,
+    pub(crate) directory: PathBuf,
+    pub(crate) log: PathBuf,
+    /// Lines that contain one of these go only to the log file.
+    pub(crate) log_only: &'static [&'static str],
 }
 
 /// A process at work. It ends when its standard input ends, if it is one of ours.
-pub(super) struct Process {
+pub(crate) struct Process {
     child: Child,
     group: Pid,
     stdin: Option<ChildStdin>,
@@ -52,14 +53,14 @@ pub(super) struct Process {
 
 /// When the output of a process appears on the console. It always goes to the log file at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Echo {
+pub(crate) enum Echo {
     Immediately,
     /// From [`Process::show_output`] on.
     OnRequest,
 }
 
 impl Process {
-    pub(super) fn start(launch: &Launch, console: &Console, echo: Echo) -> Result<Self, CliError> {
+    pub(crate) fn start(launch: &Launch, console: &Console, echo: Echo) -> Result<Self, CliError> {
         let failed = |source: io::Error| CliError::Spawn {
             what: launch.what.clone(),
             source,
@@ -84,6 +85,7 @@ impl Process {
             console: console.clone(),
             label: launch.label.clone(),
             log,
+            log_only: launch.log_only,
             transcript: Transcript::default(),
             withheld: (echo == Echo::OnRequest).then(Vec::new),
         }));
@@ -108,17 +110,17 @@ impl Process {
     }
 
     /// Shows the output that was withheld, and all further output.
-    pub(super) fn show_output(&self) {
+    pub(crate) fn show_output(&self) {
         lock(&self.sink).release();
     }
 
     /// Waits for its end; dropping this future changes nothing.
-    pub(super) async fn ended(&mut self) -> io::Result<ExitStatus> {
+    pub(crate) async fn ended(&mut self) -> io::Result<ExitStatus> {
         self.child.wait().await
     }
 
     /// Ends what it left behind and waits for the last words of its output.
-    pub(super) async fn bury(mut self) -> Transcript {
+    pub(crate) async fn reap(mut self) -> Transcript {
         // Nobody is left in most cases.
         let _ = killpg(self.group, Signal::SIGKILL);
         let _ = self.child.wait().await;
@@ -134,7 +136,7 @@ impl Process {
     }
 
     /// Makes a guard send SIGTERM to its whole group.
-    pub(super) fn terminate_group(&self) {
+    pub(crate) fn terminate_group(&self) {
         if let Some(input) = &self.stdin {
             // It may have ended already.
             let _ = nix::unistd::write(input, b"T");
@@ -142,7 +144,7 @@ impl Process {
     }
 
     /// Asks it to end, by SIGTERM or the end of its input, and waits for `timeout`.
-    pub(super) async fn stop(
+    pub(crate) async fn stop(
         mut self,
         by: Ending,
         timeout: Duration,
@@ -158,19 +160,19 @@ impl Process {
             () = tokio::time::sleep(timeout) => {}
             () = now => {}
         }
-        self.bury().await;
+        self.reap().await;
     }
 }
 
 /// How a process is asked to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(crate) enum Ending {
     Signal,
     Input,
 }
 
 /// Whether a process, or the app that it guards, was ended by SIGKILL.
-pub(super) fn was_killed(status: &io::Result<ExitStatus>) -> bool {
+pub(crate) fn was_killed(status: &io::Result<ExitStatus>) -> bool {
     let kill = Signal::SIGKILL as i32;
     let killed =
         |status: &ExitStatus| status.signal() == Some(kill) || status.code() == Some(128 + kill);
@@ -178,26 +180,26 @@ pub(super) fn was_killed(status: &io::Result<ExitStatus>) -> bool {
 }
 
 /// Whether a process that got SIGTERM ended without a failure. Shells and the JVM exit with 143.
-pub(super) fn is_orderly(status: ExitStatus) -> bool {
+pub(crate) fn is_orderly(status: ExitStatus) -> bool {
     let term = Signal::SIGTERM as i32;
     status.success() || status.signal() == Some(term) || status.code() == Some(128 + term)
 }
 
 /// How a process ended, in words.
-pub(super) fn in_words(status: &io::Result<ExitStatus>) -> String {
+pub(crate) fn describe_exit(status: &io::Result<ExitStatus>) -> String {
     match status {
         Err(error) => format!("exited with an unknown status ({error})"),
         Ok(status) => match (status.code(), status.signal()) {
             // The guard, like a shell, tells an app's signal as 128 + its number.
-            (Some(code @ 129..=159), _) => signal_in_words(code - 128),
+            (Some(code @ 129..=159), _) => describe_signal(code - 128),
             (Some(code), _) => format!("exited with code {code}"),
-            (None, Some(signal)) => signal_in_words(signal),
+            (None, Some(signal)) => describe_signal(signal),
             (None, None) => "exited with an unknown status".to_owned(),
         },
     }
 }
 
-fn signal_in_words(number: i32) -> String {
+fn describe_signal(number: i32) -> String {
     match Signal::try_from(number) {
         Ok(signal) => format!("was killed by {signal}"),
         Err(_) => format!("was killed by signal {number}"),
@@ -209,6 +211,7 @@ struct Sink {
     console: Console,
     label: Label,
     log: LogFile,
+    log_only: &'static [&'static str],
     transcript: Transcript,
     /// `None` once the output is shown.
     withheld: Option<Vec<String>>,
@@ -222,7 +225,7 @@ impl Sink {
         let _ = self.log.line(line);
         self.transcript.push(line);
         match &mut self.withheld {
-            _ if replay::is_reported(line) => {}
+            _ if self.log_only.iter().any(|text| line.contains(text)) => {}
             Some(lines) if lines.len() < MAX_WITHHELD => lines.push(line.to_owned()),
             _ => {
                 self.release();

@@ -5,18 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use tokio::sync::watch;
-use tokio::task::block_in_place;
-
-use super::console::{Console, summary};
-use super::processes::Processes;
-use super::shared::Phase;
+use super::process_group::ProcessGroup;
 use super::write_log;
-
-/// The time between two checks during a run.
-const PERIOD: Duration = Duration::from_secs(1);
 
 /// The most files with a single writer that are remembered.
 const MAX_REMEMBERED: usize = 4096;
@@ -54,7 +45,7 @@ impl SharedFiles {
         }
         let mut shared = Vec::new();
         for (app, directory) in self.apps.iter().enumerate() {
-            let Some(processes) = Processes::of(directory) else {
+            let Some(processes) = ProcessGroup::of(directory) else {
                 continue;
             };
             let mut written = processes.written_files();
@@ -70,24 +61,6 @@ impl SharedFiles {
             self.reported.len() < MAX_REPORTED && self.reported.insert(path.clone())
         });
         shared
-    }
-
-    /// Warns of each shared file once, until the run ends.
-    pub(super) async fn report(mut self, console: Console, phase: watch::Receiver<Phase>) {
-        while *phase.borrow() == Phase::Running {
-            tokio::time::sleep(PERIOD).await;
-            let shared = block_in_place(|| self.check());
-            if !shared.is_empty() {
-                let paths: Vec<_> = shared.iter().map(|path| path.display()).collect();
-                let text = format!(
-                    "several replicas write to the same file: {}\n  Every replica repeats each \
-                     write, so responses can be wrong.\n  next: keep the file in the project or in \
-                     {{data}}; both are private to each replica",
-                    summary(&paths)
-                );
-                console.warn(text).await;
-            }
-        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::error::CliError;
+use crate::project::Layout;
 
 /// What stands for `{port}`, `{replica}` and `{data}`.
 #[derive(Debug, Clone)]
@@ -58,7 +59,7 @@ impl Template {
     }
 
     /// A command that an earlier run has checked. Its program may now exist only in a view.
-    pub(super) const fn recorded(program: PathBuf, words: Vec<String>) -> Self {
+    pub(crate) const fn recorded(program: PathBuf, words: Vec<String>) -> Self {
         Self { program, words }
     }
 
@@ -72,8 +73,8 @@ impl Template {
         &self.words
     }
 
-    /// Whether an argument has the placeholder `{data}`.
-    pub(crate) fn names_data(&self) -> bool {
+    /// The app's data has a directory of its own if an argument has the placeholder `{data}`.
+    pub(crate) fn layout(&self) -> Layout {
         let with = |data| {
             let (port, replica, data) = (0, 0, Path::new(data));
             self.arguments(&Values {
@@ -83,7 +84,11 @@ impl Template {
             })
             .ok()
         };
-        with("a") != with("b")
+        if with("a") == with("b") {
+            Layout::Combined
+        } else {
+            Layout::SeparateData
+        }
     }
 
     /// The arguments for one replica.
@@ -251,6 +256,16 @@ mod tests {
             fill("{host}", &values),
             Err(CliError::Placeholder { .. })
         ));
+    }
+
+    #[test]
+    fn only_the_data_placeholder_separates_the_data() {
+        let layout = |argument: &str| {
+            let words = vec!["app".to_owned(), argument.to_owned()];
+            Template::recorded(PathBuf::new(), words).layout()
+        };
+        assert_eq!(layout("--db={data}/rows"), Layout::SeparateData);
+        assert_eq!(layout("--db={{data}}/{port}"), Layout::Combined);
     }
 
     #[test]

@@ -5,11 +5,11 @@
 //! Otherwise the app runs in the copy, and project paths in its command and environment are
 //! rewritten.
 
+mod arguments;
 mod base;
 mod disk;
 mod mounts;
 mod progress;
-mod project;
 mod relocation;
 mod scan;
 mod store;
@@ -25,18 +25,17 @@ use serde::Serialize;
 
 use crate::error::CliError;
 use crate::files;
-use disk::{is_empty, write_error};
+use disk::{is_empty, remove, write_error};
 use mounts::Layer;
 use relocation::Relocation;
 use store::Placement;
 use tree::{Content, Tree};
 
+pub(crate) use arguments::ProjectArguments;
 pub(crate) use base::{AuditBase, Base, RecordedBase};
-pub(super) use base::{Scan, Stage};
-pub(super) use disk::read_record;
-pub(crate) use disk::remove;
-pub(super) use mounts::Mounts;
-pub(crate) use project::ProjectArguments;
+pub(crate) use base::{Layout, Scan, Stage};
+pub(crate) use disk::read_record;
+pub(crate) use mounts::Mounts;
 pub(crate) use store::digest_of;
 
 /// What `{data}` names, and the working directory of a command without `{data}`.
@@ -53,27 +52,27 @@ const PRISTINE: &str = "pristine";
 
 /// A directory of which the sidecar takes snapshots, as its configuration names it.
 #[derive(Serialize)]
-pub(super) struct Root {
+pub(crate) struct Root {
     name: &'static str,
     path: PathBuf,
     base: PathBuf,
 }
 
-/// The files that [`View::update`] last put in the working directory.
+/// The files that [`ProjectCopy::update`] last put in the working directory.
 const APPLIED: &str = "applied.json";
 
 /// All that belongs to one version of the app in a replica's directory.
-pub(super) const APP_FILES: [&str; 4] = [DATA, PROJECT, LAYERS, APPLIED];
+pub(crate) const APP_FILES: [&str; 4] = [DATA, PROJECT, LAYERS, APPLIED];
 
 /// The directories of one replica's app.
 #[derive(Clone)]
-pub(crate) struct View {
+pub(crate) struct ProjectCopy {
     base: Arc<Base>,
     directory: PathBuf,
 }
 
-impl View {
-    /// The view kept in `directory`. Nothing is written before [`View::reset`] or [`View::update`].
+impl ProjectCopy {
+    /// The view kept in `directory`. Nothing is written before [`ProjectCopy::reset`] or [`ProjectCopy::update`].
     pub(crate) fn new(base: &Arc<Base>, directory: &Path) -> Self {
         Self {
             base: Arc::clone(base),
@@ -94,12 +93,12 @@ impl View {
     }
 
     /// Removes what the app wrote to linked directories, such as `node_modules`.
-    pub(super) fn discard_layers(&self) -> Result<(), CliError> {
+    pub(crate) fn discard_layers(&self) -> Result<(), CliError> {
         remove(&self.directory.join(LAYERS))
     }
 
     /// Writes the base beside each of the app's directories, which the sidecar restores from it.
-    pub(super) fn prepare_roots(&self) -> Result<Vec<Root>, CliError> {
+    pub(crate) fn prepare_roots(&self) -> Result<Vec<Root>, CliError> {
         let pristine = self.directory.join(PRISTINE);
         remove(&pristine)?;
         let root = |(name, tree): (&'static str, &Tree)| {
@@ -117,7 +116,7 @@ impl View {
     /// files that were not updated because the app has changed its own copy.
     ///
     /// # Errors
-    /// As [`View::reset`].
+    /// As [`ProjectCopy::reset`].
     pub(crate) fn update(&self) -> Result<Vec<PathBuf>, CliError> {
         let (working, record) = (self.working_directory(), self.directory.join(APPLIED));
         let (wanted, mut conflicts) = (self.base.working_tree(), Vec::new());
@@ -149,7 +148,7 @@ impl View {
     }
 
     /// What the app's guard mounts, if the view is mounted.
-    pub(super) fn mounts(&self) -> Option<Mounts> {
+    pub(crate) fn mounts(&self) -> Option<Mounts> {
         let (project, point) = (self.base.project()?, self.base.mount_point()?);
         let entries = self.base.working_tree().entries();
         let linked = entries.filter(|(_, entry)| entry.content == Content::Linked);
@@ -167,18 +166,18 @@ impl View {
     }
 
     /// Rewrites the paths in an argument or variable to those by which the app reaches them.
-    pub(super) fn translate(&self, text: &str) -> String {
+    pub(crate) fn translate(&self, text: &str) -> String {
         self.relocation().apply(text)
     }
 
-    /// [`View::translate`] for a path.
-    pub(super) fn translate_path(&self, path: &Path) -> OsString {
+    /// [`ProjectCopy::translate`] for a path.
+    pub(crate) fn translate_path(&self, path: &Path) -> OsString {
         let translated = path.to_str().map(|text| self.translate(text).into());
         translated.unwrap_or_else(|| path.into())
     }
 
     /// The variables that the app must not inherit as they are.
-    pub(super) fn environment(&self) -> Vec<(String, String)> {
+    pub(crate) fn environment(&self) -> Vec<(String, String)> {
         let relocation = self.relocation();
         let inherited = std::env::vars_os().filter_map(|(name, value)| {
             let (name, value) = (name.into_string().ok()?, value.into_string().ok()?);
@@ -201,7 +200,7 @@ impl View {
         if let Some(point) = self.base.mount_point() {
             relocation.add(&self.directory, point);
         } else if let Some(project) = self.base.project() {
-            for spelling in project::spellings(project) {
+            for spelling in arguments::spellings(project) {
                 relocation.add(&spelling, &self.working_directory());
                 for linked in self.base.linked() {
                     relocation.keep(&spelling.join(linked));

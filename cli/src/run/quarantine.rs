@@ -5,8 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::view::remove;
 use crate::error::CliError;
+use crate::removal::remove;
 
 /// How many are kept besides the first, which holds the original data.
 const NEWEST_KEPT: usize = 2;

@@ -10,12 +10,12 @@ use nix::unistd::{Pid, getpgid};
 const MAX_DESCRIPTORS: usize = 1024;
 
 /// An app's first process and the rest of its process group.
-pub(super) struct Processes {
+pub(super) struct ProcessGroup {
     first: Pid,
     group: Pid,
 }
 
-impl Processes {
+impl ProcessGroup {
     /// The running app whose `app.pid` is in `directory`.
     pub(super) fn of(directory: &Path) -> Option<Self> {
         let recorded = fs::read_to_string(directory.join("app.pid")).ok()?;

@@ -11,15 +11,14 @@ use std::sync::Arc;
 use byzantine_sidecar::storage::replay_settings::BASE_DIGESTS;
 use sha2::{Digest as _, Sha256};
 
+use super::super::arguments::{Earlier, ProjectArguments};
 use super::super::disk::{read_error, read_record, write_error};
-use super::super::project::{Earlier, ProjectArguments};
 use super::super::store::Store;
 use super::super::tree::{Content, Tree};
-use super::{Base, RECORD_FILE, REPLACED_DIRECTORY, Record, Recorder, STORE_DIRECTORY};
+use super::{Base, Layout, RECORD_FILE, REPLACED_DIRECTORY, Record, Recorder, STORE_DIRECTORY};
 use crate::error::CliError;
 use crate::files;
-use crate::run::Template;
-use crate::run::console::summary;
+use crate::output::summary;
 
 /// What the source of a ledger says about the files that the app started from.
 pub(crate) enum RecordedBase {
@@ -47,7 +46,7 @@ pub(crate) struct AuditBase {
 impl Base {
     /// Lets the sidecars in `directory` tell auditors which files the app starts from. After an edit
     /// in place, no single base has served all calls.
-    pub(in crate::run) fn publish_digests(directory: &Path) -> Result<(), CliError> {
+    pub(crate) fn publish_digests(directory: &Path) -> Result<(), CliError> {
         let record: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
         let file = directory.join(BASE_DIGESTS);
         match record.filter(|_| !directory.join(REPLACED_DIRECTORY).exists()) {
@@ -153,15 +152,15 @@ impl AuditBase {
         self.arguments.project.is_some() || self.arguments.no_project
     }
 
-    /// What the app with this command starts from.
-    pub(in crate::run) fn open(&self, command: &Template) -> Result<Arc<Base>, CliError> {
+    /// What the app with this layout starts from.
+    pub(crate) fn open(&self, layout: Layout) -> Result<Arc<Base>, CliError> {
         let record = Record {
             directory: self.record.directory.clone(),
             project: self.record.project.clone(),
             version: self.record.version.clone(),
             seed: self.record.seed.clone(),
         };
-        Base::of(record, &self.arguments, &self.directory, command)
+        Base::of(record, &self.arguments, &self.directory, layout)
     }
 }
 

@@ -11,15 +11,14 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::arguments::{Earlier, ProjectArguments, existing};
 use super::disk::{read_error, read_record, write_error};
 use super::mounts::MountPoint;
-use super::project::{Earlier, ProjectArguments, existing};
 use super::scan::{self, Source};
 use super::store::{Placement, Store};
 use super::tree::{Content, Entry, StoredPath, Tree};
 use crate::error::CliError;
-use crate::run::Template;
-use crate::run::console::summary;
+use crate::output::summary;
 use crate::{files, output};
 
 pub(crate) use audited::{AuditBase, RecordedBase};
@@ -54,7 +53,7 @@ pub(crate) struct Base {
 }
 
 /// The project as it is now. Its files are stored, but no version uses them yet.
-pub(in crate::run) struct Scan {
+pub(crate) struct Scan {
     directory: PathBuf,
     store: Store,
     record: Record,
@@ -63,9 +62,18 @@ pub(in crate::run) struct Scan {
     served: Option<Record>,
 }
 
+/// Where an app keeps its data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// In its working directory.
+    Combined,
+    /// In a directory that its command names as `{data}`.
+    SeparateData,
+}
+
 /// One of the two versions in a switch.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::run) enum Stage {
+pub(crate) enum Stage {
     Serving,
     Next,
 }
@@ -97,17 +105,17 @@ impl Base {
     pub(crate) fn record(
         arguments: &ProjectArguments,
         directory: &Path,
-        command: &Template,
+        layout: Layout,
     ) -> Result<Arc<Self>, CliError> {
-        Scan::new(arguments, directory)?.adopt(arguments, command)
+        Scan::new(arguments, directory)?.adopt(arguments, layout)
     }
 
     /// The files of a version that [`Scan::stage`] has recorded.
-    pub(in crate::run) fn open(
+    pub(crate) fn open(
         stage: Stage,
         arguments: &ProjectArguments,
         directory: &Path,
-        command: &Template,
+        layout: Layout,
     ) -> Result<Arc<Self>, CliError> {
         let path = directory.join(match stage {
             Stage::Serving => RECORD_FILE,
@@ -115,22 +123,22 @@ impl Base {
         });
         let why = "it is missing".to_owned();
         let record = read_record(&path)?.ok_or(CliError::DamagedData { path, why })?;
-        Self::of(record, arguments, directory, command)
+        Self::of(record, arguments, directory, layout)
     }
 
     /// The files of the version that serves. A service that an early release created has none.
-    pub(in crate::run) fn serving(
+    pub(crate) fn serving(
         arguments: &ProjectArguments,
         directory: &Path,
-        command: &Template,
+        layout: Layout,
     ) -> Result<Option<Arc<Self>>, CliError> {
         let record: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
-        let base = record.map(|record| Self::of(record, arguments, directory, command));
+        let base = record.map(|record| Self::of(record, arguments, directory, layout));
         base.transpose()
     }
 
     /// Makes the files of the next version those of the service.
-    pub(in crate::run) fn promote(directory: &Path) -> Result<(), CliError> {
+    pub(crate) fn promote(directory: &Path) -> Result<(), CliError> {
         files::move_over(&directory.join(NEXT_FILE), &directory.join(RECORD_FILE))
     }
 
@@ -138,10 +146,10 @@ impl Base {
         record: Record,
         arguments: &ProjectArguments,
         directory: &Path,
-        command: &Template,
+        layout: Layout,
     ) -> Result<Arc<Self>, CliError> {
         let project = record.project.as_ref().map(StoredPath::to_path);
-        let (working, data) = if project.is_some() && command.names_data() {
+        let (working, data) = if project.is_some() && layout == Layout::SeparateData {
             (record.version, Some(record.seed))
         } else {
             (record.version.overlaid(&record.seed), None)
@@ -160,13 +168,13 @@ impl Base {
     }
 
     /// Drops the record, so that the next one is a first record.
-    pub(in crate::run) fn forget(directory: &Path) -> Result<(), CliError> {
+    pub(crate) fn forget(directory: &Path) -> Result<(), CliError> {
         Self::confirm(directory)?;
         super::remove(&directory.join(RECORD_FILE))
     }
 
     /// Makes the recorded project the default of later runs.
-    pub(in crate::run) fn confirm(directory: &Path) -> Result<(), CliError> {
+    pub(crate) fn confirm(directory: &Path) -> Result<(), CliError> {
         super::remove(&directory.join(SERVED_FILE))?;
         super::remove(&directory.join(FALLBACK_FILE))
     }
@@ -182,11 +190,11 @@ impl Base {
     }
 
     /// The directories that are used in place, relative to the project.
-    pub(in crate::run) fn linked(&self) -> &[PathBuf] {
+    pub(crate) fn linked(&self) -> &[PathBuf] {
         &self.linked
     }
 
-    pub(in crate::run) fn directory(&self) -> &Path {
+    pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }
 
@@ -205,10 +213,7 @@ impl Base {
 
 impl Scan {
     /// Stores the project's files in the existing `directory`, and the seed if there is no record.
-    pub(in crate::run) fn new(
-        arguments: &ProjectArguments,
-        directory: &Path,
-    ) -> Result<Self, CliError> {
+    pub(crate) fn new(arguments: &ProjectArguments, directory: &Path) -> Result<Self, CliError> {
         let real = fs::canonicalize(directory).map_err(read_error(directory))?;
         let earlier: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
         let project = choose_project(arguments, &real, earlier.as_ref())?;
@@ -228,16 +233,16 @@ impl Scan {
     }
 
     /// What differs from the files with which the service was last ready.
-    pub(in crate::run) fn edits(&self) -> Vec<String> {
+    pub(crate) fn edits(&self) -> Vec<String> {
         let served = self.served.as_ref().or(self.earlier.as_ref());
         served.map_or_else(Vec::new, |it| self.record.version.edits_since(&it.version))
     }
 
     /// Makes these files those of the serving version, and reports the edits.
-    pub(in crate::run) fn adopt(
+    pub(crate) fn adopt(
         mut self,
         arguments: &ProjectArguments,
-        command: &Template,
+        layout: Layout,
     ) -> Result<Arc<Base>, CliError> {
         if let Some(earlier) = self.earlier.take() {
             let (before, now) = (&earlier.version, &self.record.version);
@@ -251,11 +256,11 @@ impl Scan {
         }
         self.write(RECORD_FILE, &self.record)?;
         self.retain(self.served.as_ref())?;
-        Base::of(self.record, arguments, &self.directory, command)
+        Base::of(self.record, arguments, &self.directory, layout)
     }
 
     /// Records these files as the next version, and keeps those that last served.
-    pub(in crate::run) fn stage(self) -> Result<(), CliError> {
+    pub(crate) fn stage(self) -> Result<(), CliError> {
         let served = self.served.as_ref().or(self.earlier.as_ref());
         // The project is not read again if the switch is interrupted.
         self.store.sync(&self.record.version)?;

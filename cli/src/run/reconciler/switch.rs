@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_sidecar::status::{AppVersionStatus, Status, VersionPhase};
+use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 
-use super::Director;
+use super::Reconciler;
 use crate::error::CliError;
 use crate::run::readiness::serves;
 use crate::run::version::{self, Version};
@@ -26,7 +26,7 @@ impl From<CliError> for Refusal {
     }
 }
 
-impl Director {
+impl Reconciler {
     /// Whether an earlier run has approved the switch that this one is to make.
     pub(super) fn is_switch_approved(&self) -> bool {
         let pending = self.pending().unwrap_or_default();

@@ -16,14 +16,14 @@ use nix::unistd::{getegid, geteuid};
 use serde::{Deserialize, Serialize};
 
 use super::disk::{remove, set_time};
+use crate::executable;
 use crate::output;
-use crate::run::app::this_program;
 
 const NOTHING: Option<&str> = None;
 
 /// What a guard mounts.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in crate::run) struct Mounts {
+pub(crate) struct Mounts {
     pub(super) project: PathBuf,
     pub(super) view: PathBuf,
     /// The replica's directory. It may lie inside the project, which the view hides.
@@ -50,7 +50,7 @@ pub(super) struct MountPoint {
 
 impl Mounts {
     /// The arguments that make `byz guard` enter the namespace.
-    pub(in crate::run) fn arguments(&self) -> Vec<String> {
+    pub(crate) fn arguments(&self) -> Vec<String> {
         let without_layers = Self {
             layers: Vec::new(),
             ..self.clone()
@@ -63,7 +63,7 @@ impl Mounts {
     }
 
     /// Reads the values of [`Mounts::arguments`].
-    pub(in crate::run) fn parse(values: &[String]) -> io::Result<Option<Self>> {
+    pub(crate) fn parse(values: &[String]) -> io::Result<Option<Self>> {
         let Some((first, layers)) = values.split_first() else {
             return Ok(None);
         };
@@ -75,7 +75,7 @@ impl Mounts {
     }
 
     /// Moves this process, which must have one thread, into a new namespace and into the view.
-    pub(in crate::run) fn enter(&self) -> io::Result<()> {
+    pub(crate) fn enter(&self) -> io::Result<()> {
         enter_namespace()?;
         let receive_only = MsFlags::MS_REC | MsFlags::MS_SLAVE;
         mount(NOTHING, "/", NOTHING, receive_only, NOTHING)?;
@@ -116,7 +116,7 @@ impl MountPoint {
             point: point.path.clone(),
             layers: Vec::new(),
         };
-        let mut guard = Command::new(this_program());
+        let mut guard = Command::new(executable::path());
         guard.arg("guard").args(trial.arguments());
         guard.args(["--probe", "--pid-file", "-", "--", "-"]);
         let output = guard.stdin(Stdio::null()).output()?;

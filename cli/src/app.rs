@@ -1,0 +1,15 @@
+//! Runs an app on this machine, for `byz run`, `byz doctor`, `byz audit --replay` and `byz bench`.
+
+pub(crate) mod command;
+pub(crate) mod control;
+pub(crate) mod guard;
+pub(crate) mod instance;
+pub(crate) mod launch;
+pub(crate) mod launcher;
+mod log_file;
+pub(crate) mod process;
+mod process_group;
+pub(crate) mod shared_files;
+pub(crate) mod transcript;
+mod wrappers;
+mod write_log;
