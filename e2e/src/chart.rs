@@ -1,4 +1,4 @@
-//! The operator's chart: installed once for all stories, upgraded by those that are about that.
+//! The operator's chart: installed once for all tests, upgraded by those that are about that.
 
 use std::fs::File;
 use std::io::Write as _;

@@ -12,7 +12,7 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::door::Door;
+use crate::endpoint::Endpoint;
 
 /// A request that no gateway answers for so long has failed.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
@@ -51,11 +51,11 @@ pub struct Customer {
 
 impl Customer {
     /// Starts; accounts are named after `name`, which no other customer of the service may have.
-    pub fn start(door: Arc<Door>, policy: Policy, name: &str) -> Self {
+    pub fn start(endpoint: Arc<Endpoint>, policy: Policy, name: &str) -> Self {
         let (stop, stopped) = watch::channel(false);
         let (counter, progress) = watch::channel(0);
         let name = name.to_owned();
-        let task = tokio::spawn(shop(door, policy, name, stopped, counter));
+        let task = tokio::spawn(shop(endpoint, policy, name, stopped, counter));
         Self {
             stop,
             progress,
@@ -84,7 +84,7 @@ impl Customer {
         self.task.await.expect("the customer keeps count")
     }
 
-    /// Stops, and checks what every story demands: no request failed, every answer verified.
+    /// Stops, and checks what every test demands: no request failed, every answer verified.
     pub async fn satisfied(self) -> Tally {
         let tally = self.leave().await;
         println!(
@@ -110,7 +110,7 @@ impl Customer {
 }
 
 async fn shop(
-    door: Arc<Door>,
+    endpoint: Arc<Endpoint>,
     policy: Policy,
     name: String,
     stopped: watch::Receiver<bool>,
@@ -122,7 +122,7 @@ async fn shop(
         let body = json!({"owner": owner, "opening": 10});
         let call = Call::post("/accounts", &body, owner);
         let started = Instant::now();
-        match persist(&door, &policy, &call, &mut tally.refusals).await {
+        match persist(&endpoint, &policy, &call, &mut tally.refusals).await {
             Ok(answer) if answer.status() == 201 => tally.acknowledged += 1,
             Ok(answer) => tally.failed.push(format!("{call:?}: {}", answer.status())),
             Err(last) => tally.failed.push(format!("{call:?}: {last:?}")),
@@ -136,7 +136,7 @@ async fn shop(
 
 /// Sends a request until an answer verifies.
 pub async fn persist(
-    door: &Door,
+    endpoint: &Endpoint,
     policy: &Policy,
     call: &Call,
     refusals: &mut BTreeMap<Refusal, usize>,
@@ -144,7 +144,7 @@ pub async fn persist(
     let started = Instant::now();
     for tries in 1.. {
         // A fresh client, and so a fresh connection: a kept one leads to the same replica again.
-        let client = Client::new(vec![door.url()], policy.clone());
+        let client = Client::new(vec![endpoint.url()], policy.clone());
         let refusal = match client.once(call, 0).await {
             Ok(verified) => {
                 return Ok(Acknowledged {
@@ -160,7 +160,7 @@ pub async fn persist(
         if started.elapsed() > REQUEST_TIMEOUT {
             return Err(refusal);
         }
-        door.turn();
+        endpoint.fail_over();
         tokio::time::sleep(PAUSE).await;
     }
     unreachable!("the loop ends with an answer or the deadline")

@@ -1,11 +1,11 @@
-//! Stories on a real Kubernetes cluster, told through its API as a user would.
+//! The harness of the end-to-end tests, which use a Kubernetes cluster through its API.
 //!
 //! Everything goes through `kubectl` and `helm` with the context that was given, so the same
-//! stories run on kind and on any other cluster that has the images. What cannot be done from
+//! tests run on kind and on any other cluster that has the images. What cannot be done from
 //! outside (killing one process in a container without a shell) does a pod of `byzantine-e2e-tool`.
-//! The stories on several nodes need kind, and reach its nodes through Docker.
+//! The tests on several nodes need kind, and reach its nodes through Docker.
 //! Nothing here sleeps where it can wait for an event, and whatever is not as it should be ends the
-//! story with a panic that says what was seen.
+//! test with a panic that says what was seen.
 
 #![allow(
     missing_docs,
@@ -20,7 +20,7 @@ pub mod command;
 mod consent;
 pub mod customer;
 pub mod dns;
-pub mod door;
+pub mod endpoint;
 pub mod forward;
 pub mod kind;
 pub mod namespace;

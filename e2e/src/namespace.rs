@@ -1,9 +1,9 @@
-//! A namespace under the restricted Pod Security standard, gone when the story is over.
+//! A namespace under the restricted Pod Security standard, gone when the test is over.
 
 use crate::chart;
 use crate::cluster::Cluster;
 
-/// A namespace of one story.
+/// A namespace of one test.
 #[derive(Debug)]
 pub struct Namespace {
     name: String,

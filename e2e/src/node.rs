@@ -14,12 +14,12 @@ const NAMESPACE: &str = "byzantine-e2e-node";
 /// The sidecar's program in the ordinary image and in the one with the liars.
 pub const SIDECARS: [&str; 2] = ["byzantine-sidecar", "byzantine-sidecar-test"];
 
-/// A privileged pod on the node; gone when the story is over.
+/// A privileged pod on the node; gone when the test is over.
 #[derive(Debug)]
 pub struct Node(Cluster);
 
 impl Node {
-    /// Starts the pod. On a cluster with several nodes the stories need one on each, so they
+    /// Starts the pod. On a cluster with several nodes the tests need one on each, so they
     /// run on clusters with one.
     pub fn enter() -> Self {
         let cluster = chart::installed();

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::door::Door;
+use crate::endpoint::Endpoint;
 use crate::service::{LIMIT, Service};
 
 const OPENING: u64 = 1_000_000;
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// A client that follows epochs.
 #[derive(Debug)]
 pub struct Follower {
-    door: Arc<Door>,
+    endpoint: Arc<Endpoint>,
     policy: Policy,
 }
 
@@ -40,7 +40,7 @@ impl Follower {
     /// A client that has only the policy of epoch 0.
     pub fn of(service: &Service) -> Self {
         Self {
-            door: service.door(),
+            endpoint: service.endpoint(),
             policy: service.policy(),
         }
     }
@@ -58,20 +58,23 @@ impl Follower {
                 assert_eq!(error, "E_ORIGIN", "{}", call.key);
                 self.follow().await;
             }
-            self.door.turn();
+            self.endpoint.fail_over();
             tokio::time::sleep(PAUSE).await;
         }
     }
 
     /// Sends a request once, on a new connection.
     pub async fn once(&self, call: &Call) -> Result<Verified, Refusal> {
-        let client = Client::new(vec![self.door.url()], self.policy.clone());
+        let client = Client::new(vec![self.endpoint.url()], self.policy.clone());
         client.once(call, 0).await
     }
 
     async fn follow(&mut self) {
         let epoch = self.policy.origin().epoch().expect("it has an epoch");
-        let url = format!("{}/.well-known/byzantine/epoch/{epoch}", self.door.url());
+        let url = format!(
+            "{}/.well-known/byzantine/epoch/{epoch}",
+            self.endpoint.url()
+        );
         let page = Http::default().get(&url, Duration::from_secs(5)).await;
         if let Some(page) = page.ok().filter(|page| page.status == 200) {
             let proof = Reconfiguration::parse(&page.text()).expect("the proof parses");

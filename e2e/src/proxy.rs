@@ -10,7 +10,7 @@ use byzantine_acceptance::programs::program;
 use http::Request;
 use http_body_util::Full;
 
-use crate::door::Door;
+use crate::endpoint::Endpoint;
 use crate::service::{LIMIT, Service};
 
 /// A running proxy. Dropping it ends the process.
@@ -19,7 +19,7 @@ pub struct Proxy {
     process: Child,
     url: String,
     http: Http,
-    _door: Arc<Door>,
+    _endpoint: Arc<Endpoint>,
     _directory: tempfile::TempDir,
 }
 
@@ -29,10 +29,13 @@ impl Proxy {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let policy = directory.path().join("policy");
         std::fs::write(&policy, service.policy().to_string()).expect("the policy can be written");
-        let door = service.door();
+        let endpoint = service.endpoint();
         let mut command = Command::new(program("byz"));
         command.args(["proxy", "--listen=127.0.0.1:0", "--policy"]);
-        command.arg(policy).arg(door.url()).stdout(Stdio::piped());
+        command
+            .arg(policy)
+            .arg(endpoint.url())
+            .stdout(Stdio::piped());
         let mut process = command.spawn().expect("byz starts");
         let output = BufReader::new(process.stdout.take().expect("its output is piped"));
         let line = output.lines().next().and_then(Result::ok);
@@ -43,7 +46,7 @@ impl Proxy {
             url: url.expect("byz proxy prints its address").to_owned(),
             process,
             http: Http::default(),
-            _door: door,
+            _endpoint: endpoint,
             _directory: directory,
         }
     }

@@ -8,7 +8,7 @@ use byzantine_proof::{Membership, Policy};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, eventually};
-use crate::door::Door;
+use crate::endpoint::Endpoint;
 use crate::forward::Forward;
 
 pub const ADMIN_PORT: u16 = 15082;
@@ -182,11 +182,11 @@ impl Service {
         Policy::of(&membership)
     }
 
-    pub fn door(&self) -> Arc<Door> {
+    pub fn endpoint(&self) -> Arc<Endpoint> {
         let replicas = self.object()["status"]["replicas"].as_u64().unwrap_or(4);
         let replicas = usize::try_from(replicas).expect("services have few replicas");
-        let door = Door::to(self.cluster, &self.namespace, &self.name, replicas);
-        Arc::new(door)
+        let endpoint = Endpoint::to(self.cluster, &self.namespace, &self.name, replicas);
+        Arc::new(endpoint)
     }
 
     pub fn pod(&self, replica: u64) -> String {

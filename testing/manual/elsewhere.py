@@ -8,7 +8,7 @@ from blocks import Block, ManualError
 
 STEPS = "xtask/src/ci.rs"
 NIGHTLY_STEPS = "xtask/src/nightly.rs"
-CLUSTER_TASK = "xtask/src/stories.rs"
+CLUSTER_TASK = "xtask/src/e2e.rs"
 CLUSTER_STEP = ["cargo", "xtask", "e2e"]
 CLUSTER_CALL = "testing/manual/run.py --kubernetes"
 

@@ -21,7 +21,7 @@ const BROWSERS: &[&str] = &["js-client", "bank-page"];
 const STEPS: &[Step] = &[
     step("programs", 25, "cargo build --locked --workspace --bins --examples").lane(Side),
     step("test-programs", 25, "cargo test --locked --workspace --no-run --tests && \
-        cargo test --locked --workspace --no-run --test acceptance --test abuse --test stories \
+        cargo test --locked --workspace --no-run --test acceptance --test abuse --test e2e \
         --test fixtures").lane(Side).needs(&["programs"]),
     step("e2e", 55, "cargo xtask e2e").lane(Side).needs(BUILT).after(BROWSERS),
 
@@ -44,7 +44,7 @@ const STEPS: &[Step] = &[
         .lane(Idle).needs(&["installation"]),
     // Clippy reuses the macros and the C libraries of the debug build.
     step("lints", 20, "cargo clippy --locked --workspace --all-targets -- --deny warnings && \
-        cargo clippy --locked --workspace --test acceptance --test abuse --test stories \
+        cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
         --test fixtures --test releases -- --deny warnings"),
     step("api", 15, "cargo xtask api"),
     step("windows", 15, "cargo clippy --locked --package byz --target x86_64-pc-windows-gnu -- \

@@ -12,10 +12,12 @@ mod command;
 mod demo;
 mod directions;
 mod documents;
+mod e2e;
 mod fuzz;
 mod helm_test;
 mod images;
 mod kind;
+mod legacy;
 mod nightly;
 mod options;
 mod release;
@@ -23,7 +25,6 @@ mod releases;
 mod rules;
 mod scratch;
 mod steps;
-mod stories;
 mod suite;
 mod tools;
 
@@ -62,6 +63,7 @@ Usage: cargo xtask TASK
                                  (all take --programs DIR: use the programs from there, and
                                  --against-release: fail on speed only if the last release is faster)
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
+  e2e --ignored [WORD]           the long ones
   e2e --nodes [WORD]             those that need kind with four nodes
   helm-test --in-container       `helm test` on kind, with images from the Dockerfile's compile stage
   helm-test --release [FOLDER]   `helm test` on kind, with a new release or the one in FOLDER
@@ -98,7 +100,7 @@ fn main() -> ExitCode {
         Some("releases") => releases::run(&rest),
         Some(name) if let Some(profile) = bench::profile(name) => bench::run(name, profile, &rest),
         Some("api") => api::run(&rest),
-        Some("e2e") => stories::run(&rest),
+        Some("e2e") => e2e::run(&rest),
         Some("images") => images::run(&rest).map(drop),
         Some("release") => release::run(&rest),
         Some("kind") => kind::run(&rest),

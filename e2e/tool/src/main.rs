@@ -1,10 +1,10 @@
-//! What the end-to-end stories cannot do from outside a cluster, run in a pod of its own.
+//! What the end-to-end tests cannot do from outside a cluster, run in a pod of its own.
 //!
 //! `pause` waits for the end, and `kubectl exec` does the rest: `kill`, `write`, `remove`, `read`
-//! and `search` need the node's process namespace and privileges; `knock` is an intruder's and
+//! and `search` need the node's process namespace and privileges; `probe` is an intruder's and
 //! needs none.
 
-mod knock;
+mod probe;
 mod processes;
 mod search;
 
@@ -34,7 +34,7 @@ usage: byzantine-e2e-tool pause
        byzantine-e2e-tool read POD_UID PROGRAM FILE
        byzantine-e2e-tool remove POD_UID PROGRAM FILE
        byzantine-e2e-tool search PROGRAM HEX...             bytes in the files that it has open
-       byzantine-e2e-tool knock HOST:PORT                   TLS with a key that nobody pinned";
+       byzantine-e2e-tool probe HOST:PORT                   TLS with a key that nobody pinned";
 
 fn run(words: &[&str]) -> Result<String, String> {
     match words {
@@ -44,7 +44,7 @@ fn run(words: &[&str]) -> Result<String, String> {
         ["remove", pod, program, file] => processes::find(pod, program)?.remove(file),
         ["read", pod, program, file] => processes::find(pod, program)?.read(file),
         ["search", program, needles @ ..] => search::search(program, needles),
-        ["knock", address] => knock::knock(address),
+        ["probe", address] => probe::probe(address),
         _ => Err(USAGE.to_owned()),
     }
 }

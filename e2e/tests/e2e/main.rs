@@ -1,0 +1,30 @@
+//! Tests on a real cluster: `cargo xtask e2e` finds the cluster, gives it the images, and runs them.
+//! They share one operator, and each leaves nothing behind. A test has the cluster to itself unless
+//! `.config/nextest.toml` puts it in the group `cluster`.
+//!
+//! Each module tests one feature. A long test has `#[ignore = "long"]`, and runs nightly.
+
+mod accountability;
+mod adoption;
+mod app_faults;
+mod bad_input;
+mod banks;
+mod chart;
+mod conditions;
+mod deployment_tools;
+mod error_isolation;
+mod faults;
+mod installation;
+mod launcher;
+mod nodes;
+mod operations;
+mod ownership;
+mod prometheus;
+mod reconfiguration;
+mod recovery;
+mod release;
+mod rollouts;
+mod security;
+mod several_operators;
+mod switch;
+mod unmodified;
