@@ -13,6 +13,7 @@ mod documented;
 mod epochs;
 mod flips;
 mod generated;
+mod guide;
 mod history;
 mod hostile;
 mod legacy;
