@@ -21,7 +21,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde::Serialize;
+use byzantine_config::StateRoot;
 
 use crate::error::CliError;
 use crate::files;
@@ -49,14 +49,6 @@ const LAYERS: &str = "layers";
 
 /// Holds unchanged copies of the app's directories, against which snapshots are taken.
 const PRISTINE: &str = "pristine";
-
-/// A directory of which the sidecar takes snapshots, as its configuration names it.
-#[derive(Serialize)]
-pub(crate) struct Root {
-    name: &'static str,
-    path: PathBuf,
-    base: PathBuf,
-}
 
 /// The files that [`ProjectCopy::update`] last put in the working directory.
 const APPLIED: &str = "applied.json";
@@ -98,7 +90,7 @@ impl ProjectCopy {
     }
 
     /// Writes the base beside each of the app's directories, which the sidecar restores from it.
-    pub(crate) fn prepare_roots(&self) -> Result<Vec<Root>, CliError> {
+    pub(crate) fn prepare_roots(&self) -> Result<Vec<StateRoot>, CliError> {
         let pristine = self.directory.join(PRISTINE);
         remove(&pristine)?;
         let root = |(name, tree): (&'static str, &Tree)| {
@@ -107,7 +99,7 @@ impl ProjectCopy {
             self.base
                 .store()
                 .check_out(tree, &self.placement(&path), &base)?;
-            Ok(Root { name, path, base })
+            Ok(StateRoot::new(name, path, Some(base)))
         };
         self.trees().map(root).collect()
     }

@@ -1,6 +1,5 @@
 //! Why a sidecar cannot start or had to stop; every message says what to do next.
 
-mod config;
 mod keystore;
 mod ledger;
 mod snapshot;
@@ -10,8 +9,7 @@ use std::path::PathBuf;
 
 use byzantine_proof::ProofError;
 
-pub use config::ConfigError;
-pub(crate) use config::MAX_CONFIG_BYTES;
+pub use byzantine_config::ConfigError;
 pub use keystore::KeystoreError;
 pub use ledger::LedgerError;
 pub use snapshot::SnapshotError;

@@ -12,25 +12,26 @@ const MAY_LINK: &str = "
     byzantine-files:
     byzantine-journal:
     byzantine-determinism:
-    byzantine-resource:
+    byzantine-config: proof
+    byzantine-resource: config proof
     byzantine-status:
     byzantine-version:
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
     byzantine-recovery: consensus proof
-    byzantine-sidecar: consensus determinism evidence files journal proof recovery status version
-    byzantine-adversary: sidecar consensus determinism evidence files journal proof recovery status version
-    byzantine-migration: sidecar consensus determinism evidence files journal proof recovery status version
-    byz: adversary migration resource sidecar consensus determinism evidence files journal proof recovery status version
-    byzantine-acceptance: adversary sidecar consensus determinism evidence files journal proof recovery status version
+    byzantine-sidecar: config consensus determinism evidence files journal proof recovery status version
+    byzantine-adversary: sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-migration: sidecar config consensus determinism evidence files journal proof recovery status version
+    byz: adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-acceptance: adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
     byzantine-imports:
     byzantine-models:
-    byzantine-operator: consensus determinism evidence resource proof version
+    byzantine-operator: config consensus determinism evidence resource proof version
     byzantine-simulator: consensus evidence journal proof recovery
-    byzantine-e2e: acceptance adversary sidecar consensus determinism evidence files journal proof recovery status version
+    byzantine-e2e: acceptance adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-e2e-tool:
-    byzantine-fuzzing: index migration resource sidecar simulator consensus determinism evidence files journal proof recovery status version
+    byzantine-fuzzing: index migration resource sidecar simulator config consensus determinism evidence files journal proof recovery status version
     bank: proof
     index: consensus evidence proof
     wallet:

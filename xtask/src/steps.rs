@@ -21,7 +21,8 @@ const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
 
 /// Leaves the crates of the workspace that are shipped.
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
-     --exclude 'byzantine-e2e*' --exclude byzantine-fuzzing --exclude byzantine-models \
+     --exclude 'byzantine-e2e*' --exclude byzantine-fuzzing --exclude byzantine-imports \
+     --exclude byzantine-models \
      --exclude byzantine-simulator --exclude index --exclude bank --exclude wallet --exclude xtask";
 
 /// Runs or lists the steps that `arguments` name, or all steps.

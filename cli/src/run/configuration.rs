@@ -1,10 +1,11 @@
 //! The sidecars' configuration files.
 
+use std::net::{Ipv4Addr, SocketAddr};
+
+use byzantine_config::{self as config, ConfigFile, Listen, Log, LogFormat};
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_resource::{Determinism, MAX_REPLICAS, add_state_logs, add_stop_settings};
-use byzantine_sidecar::Config;
+use byzantine_resource::{Determinism, MAX_REPLICAS};
 use byzantine_sidecar::executor::determinism::Inputs;
-use serde_json::{Value, json};
 
 use super::directory::RunDirectory;
 use super::plan::Plan;
@@ -20,55 +21,60 @@ use crate::files;
 /// [`CliError::Write`], or what the sidecar would refuse.
 pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<(), CliError> {
     let Version { label, plan, run } = version;
-    let mut config = configuration(plan, run, replica, app_port);
-    if label != INITIAL_VERSION {
-        config["app"]["version"] = json!(label);
+    let mut file = configuration(plan, run, replica, app_port);
+    let (config, home) = (&mut file.config, run.replica(replica));
+    config.app.version = (label != INITIAL_VERSION).then(|| label.clone());
+    if let (Some(directory), Some(copy)) = (&mut config.directory, run.project_copy(replica)) {
+        directory.roots = copy.prepare_roots()?;
+        directory.control = Control::of(&home).socket().into();
+        directory.displaced = home.0.join("displaced");
     }
-    if let Some(view) = run
-        .project_copy(replica)
-        .filter(|_| plan.has_directory_state())
-    {
-        let (replica, section) = (run.replica(replica), &mut config["directory"]);
-        section["roots"] = json!(view.prepare_roots()?);
-        section["control"] = json!(Control::of(&replica).socket());
-        section["displaced"] = json!(replica.0.join("displaced"));
-    }
-    let text = serde_json::to_vec_pretty(&config).expect("it is JSON already");
-    let read: Config = serde_json::from_value(config).expect("a manifest's settings are known");
-    read.check()
-        .map_err(byzantine_sidecar::SidecarError::from)?;
+    let checked = config.check();
+    checked.map_err(byzantine_sidecar::SidecarError::from)?;
     let behavior = super::creation::behavior(&plan.directory)?;
-    Inputs::open_with(&read.app, behavior.unwrap_or_default())?;
-    files::write_atomically(&run.replica(replica).configuration(), &text)
+    Inputs::open_with(&config.app, behavior.unwrap_or_default())?;
+    let path = home.configuration();
+    match serde_json::to_vec_pretty(&file) {
+        Ok(text) => files::write_atomically(&path, &text),
+        Err(error) => Err(CliError::Write {
+            path,
+            source: error.into(),
+        }),
+    }
 }
 
-fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16) -> Value {
-    let (directory, spec) = (run.replica(replica), &plan.service.spec);
-    let local = |port: u16| format!("127.0.0.1:{port}");
+fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16) -> ConfigFile {
+    let (home, spec) = (run.replica(replica), &plan.service.spec);
+    let local = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let mut file = spec.sidecar_config(&spec.http, &plan.service.metadata.annotations);
+    let config = &mut file.config;
+    config.app.address = local(app_port).to_string();
+    config.app.instance_file = Some(home.instance());
+    config.app.secret = run.secret();
+    let is_provided = spec.app.determinism() == Determinism::Provided;
+    config.app.determinism = is_provided.then(|| config::Determinism {
+        library: run.library(replica),
+        page: home.page(),
+        start: run.created(),
+    });
+    config.replica = u8::try_from(replica).unwrap_or(config::UNNUMBERED);
+    config.membership = run.membership_file();
+    config.keys = home.keys();
+    config.data = home.ledger();
     let first = plan.port_of(replica);
-    let mut config = spec.sidecar_settings(&spec.http);
-    add_stop_settings(&plan.service.metadata.annotations, &mut config);
-    add_state_logs(&plan.service.metadata.annotations, &mut config);
-    config["app"]["address"] = json!(local(app_port));
-    config["app"]["instanceFile"] = json!(directory.instance());
-    config["app"]["secret"] = json!(run.secret());
-    if spec.app.determinism() == Determinism::Provided {
-        let (library, page) = (run.library(replica), directory.page());
-        config["app"]["determinism"] =
-            json!({"library": library, "page": page, "start": run.created()});
-    }
-    config["replica"] = json!(replica);
-    config["membership"] = json!(run.membership_file());
-    config["keys"] = json!(directory.keys());
-    config["data"] = json!(directory.ledger());
-    config["listen"] =
-        json!({"http": local(first), "peer": local(first + 1), "admin": local(first + 2)});
+    config.listen = Listen {
+        http: local(first),
+        peer: local(first + 1),
+        admin: local(first + 2),
+    };
     let gateways = (0..plan.replicas().max(replica + 1)).map(|other| plan.port_of(other));
-    config["http"]["loopbackPorts"] = gateways.collect();
+    config.http.loopback_ports = gateways.collect();
     // Addresses in a configuration would outlast --port, so every number that may join is listed.
-    let peers = 0..MAX_REPLICAS as usize;
-    let peers = peers.map(|other| local(plan.port_of(other).saturating_add(1)));
-    config["peers"] = peers.collect();
-    config["log"] = json!({"format": "text", "level": plan.log_level});
-    config
+    let peers = (0..MAX_REPLICAS as usize).map(|other| plan.port_of(other).saturating_add(1));
+    config.peers = peers.map(|port| local(port).to_string()).collect();
+    config.log = Log {
+        format: LogFormat::Text,
+        level: plan.log_level.clone(),
+    };
+    file
 }

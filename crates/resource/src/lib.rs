@@ -13,6 +13,7 @@ mod error;
 mod exposure;
 pub mod format;
 mod http;
+mod legacy;
 mod members;
 mod problem;
 mod proofs;
@@ -55,8 +56,8 @@ pub use service::{
 };
 pub use sidecar::{LogFormat, Sidecar};
 pub use spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
-pub use state_logs::{STATE_LOGS_ANNOTATION, add_state_logs};
-pub use stopping::{CRASH_SAFE_ANNOTATION, STOP_GRACE_ANNOTATION, add_stop_settings};
+pub use state_logs::STATE_LOGS_ANNOTATION;
+pub use stopping::{CRASH_SAFE_ANNOTATION, STOP_GRACE_ANNOTATION};
 pub use storage::{LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};

@@ -1,69 +1,149 @@
-//! What a sidecar's configuration takes from a manifest, here and on Kubernetes.
+//! What a sidecar's configuration takes from a manifest, under `byz run` and on Kubernetes.
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
 
+use byzantine_config::{self as config, Config, ConfigFile, Spelling};
+
+use crate::application::{Application, Replay, State, StateType};
 use crate::http::Http;
+use crate::proofs::Transport;
+use crate::sidecar::LogFormat;
 use crate::spec::Spec;
+use crate::text::DurationText;
+use crate::{state_logs, stopping};
 
 impl Spec {
-    /// The parts `app`, `http`, `consensus`, `proofs` and `storage` of a sidecar's configuration,
-    /// without addresses, and what the manifest sets of `directory`.
-    /// `http` may be older than the spec's: it changes for all replicas at once
-    /// or not at all.
-    pub fn sidecar_settings(&self, http: &Http) -> Value {
-        let (app, consensus) = (&self.app, &self.consensus);
-        let mut settings = json!({
-            "app": {
-                "healthPath": app.health_path,
-                "timeout": app.timeout,
-                "concurrentReads": app.concurrent_reads,
-                "state": {
-                    "type": app.state.kind,
-                    "appliedPath": app.state.applied_path,
-                    "snapshotPath": app.state.snapshot_path,
-                },
-            },
-            "http": {
-                "maxBodyBytes": http.max_body_bytes,
-                "keyRetention": http.key_retention,
-                "dropRequestHeaders": http.drop_request_headers,
-                "dropResponseHeaders": http.drop_response_headers,
-                "unorderedPaths": http.unordered_paths,
-                "corsAllowOrigins": self.http.cors.allow_origins,
-            },
-            "consensus": {
-                "requestTimeout": consensus.request_timeout,
-                "checkpointInterval": consensus.checkpoint_interval,
-                "clockBound": consensus.clock_bound,
-            },
-            "proofs": {"transport": self.proofs.transport},
-            "storage": {"keepBodies": self.storage.ledger.keep_bodies},
-        });
-        // Only when set: sidecars of earlier releases refuse fields that they do not know.
-        if let Some(replay) = app.state.replay {
-            settings["replay"] = json!(replay);
+    /// A sidecar's configuration with all that the spec and the manifest's annotations decide.
+    /// Paths, addresses and the replica's number are empty: they depend on where it runs.
+    ///
+    /// `http` may be older than the spec's, because it changes for all replicas at once.
+    pub fn sidecar_config(
+        &self,
+        http: &Http,
+        annotations: &BTreeMap<String, String>,
+    ) -> ConfigFile {
+        let state = &self.app.state;
+        let mut config = Config::new(app(&self.app));
+        config.http = self.http_section(http);
+        config.consensus = config::Consensus {
+            request_timeout: duration(&self.consensus.request_timeout),
+            checkpoint_interval: self.consensus.checkpoint_interval,
+            clock_bound: duration(&self.consensus.clock_bound),
+        };
+        config.proofs.transport = self.proofs.transport.into();
+        config.storage.keep_bodies = duration(&self.storage.ledger.keep_bodies);
+        config.replay = state.replay.map(Into::into);
+        let has_directory = state.kind == StateType::Directory;
+        config.directory = has_directory.then(|| directory(state, annotations));
+        config.log.format = self.sidecar.log_format.into();
+        config.log.level.clone_from(&self.sidecar.log_level);
+        ConfigFile::new(config, self.spelling(http, annotations))
+    }
+
+    fn http_section(&self, http: &Http) -> config::Http {
+        config::Http {
+            max_body_bytes: usize::try_from(http.max_body_bytes).unwrap_or(usize::MAX),
+            key_retention: duration(&http.key_retention),
+            drop_request_headers: http.drop_request_headers.clone(),
+            drop_response_headers: http.drop_response_headers.clone(),
+            unordered_paths: http.unordered_paths.clone(),
+            hosts: http.hosts.clone(),
+            client_signatures: http.client_signatures,
+            public_ledger: http.public_ledger,
+            // Replicas need not agree on these, so the spec's apply at once.
+            cors_allow_origins: self.http.cors.allow_origins.clone(),
+            loopback_ports: Vec::new(),
+            gateways: Vec::new(),
         }
-        if !app.read_only_paths.is_empty() {
-            settings["app"]["readOnlyPaths"] = json!(app.read_only_paths);
+    }
+
+    fn spelling(&self, http: &Http, annotations: &BTreeMap<String, String>) -> Spelling {
+        let mut spelling = Spelling::default();
+        spelling.app_timeout = Some(self.app.timeout.to_string());
+        spelling.key_retention = Some(http.key_retention.to_string());
+        spelling.request_timeout = Some(self.consensus.request_timeout.to_string());
+        spelling.clock_bound = Some(self.consensus.clock_bound.to_string());
+        spelling.keep_bodies = Some(self.storage.ledger.keep_bodies.to_string());
+        spelling.stop_grace = stopping::grace(annotations).map(|it| it.to_string());
+        spelling.states_restart_every = self.app.state.restart_every.is_some();
+        spelling
+    }
+}
+
+fn app(app: &Application) -> config::App {
+    config::App {
+        health_path: app.health_path.clone(),
+        timeout: duration(&app.timeout),
+        concurrent_reads: app.concurrent_reads,
+        read_only_paths: app.read_only_paths.clone(),
+        tentative_execution: app.tentative_execution,
+        state: config::AppState {
+            kind: app.state.kind.into(),
+            applied_path: app.state.applied_path.clone(),
+            snapshot_path: app.state.snapshot_path.clone(),
+        },
+        address: String::new(),
+        instance_file: None,
+        secret: PathBuf::new(),
+        determinism: None,
+        version: None,
+    }
+}
+
+fn directory(state: &State, annotations: &BTreeMap<String, String>) -> config::StateDirectory {
+    let mut directory = config::StateDirectory::default();
+    directory.exclude.clone_from(&state.exclude);
+    let logs = state_logs::patterns(annotations).into_iter();
+    directory.logs = logs.map(str::to_owned).collect();
+    directory.restart_every = state.restart_every.unwrap_or(directory.restart_every);
+    directory.stop_grace =
+        stopping::grace(annotations).map_or(directory.stop_grace, |it| duration(&it));
+    directory.crash_safe = stopping::is_crash_safe(annotations);
+    directory
+}
+
+/// Validation has refused a text that is no duration.
+fn duration(text: &DurationText) -> Duration {
+    text.duration().unwrap_or_default()
+}
+
+impl From<StateType> for config::StateKind {
+    fn from(kind: StateType) -> Self {
+        match kind {
+            StateType::None => Self::None,
+            StateType::Memory => Self::Memory,
+            StateType::Durable => Self::Durable,
+            StateType::Directory => Self::Directory,
         }
-        if app.tentative_execution {
-            settings["app"]["tentativeExecution"] = json!(true);
+    }
+}
+
+impl From<Replay> for config::ReplayCheck {
+    fn from(replay: Replay) -> Self {
+        match replay {
+            Replay::Strict => Self::Strict,
+            Replay::Report => Self::Report,
         }
-        if http.public_ledger {
-            settings["http"]["publicLedger"] = json!(true);
+    }
+}
+
+impl From<Transport> for config::ProofTransport {
+    fn from(transport: Transport) -> Self {
+        match transport {
+            Transport::Auto => Self::Auto,
+            Transport::Inline => Self::Inline,
+            Transport::Link => Self::Link,
         }
-        if !app.state.exclude.is_empty() {
-            settings["directory"]["exclude"] = json!(app.state.exclude);
+    }
+}
+
+impl From<LogFormat> for config::LogFormat {
+    fn from(format: LogFormat) -> Self {
+        match format {
+            LogFormat::Json => Self::Json,
+            LogFormat::Text => Self::Text,
         }
-        if let Some(calls) = app.state.restart_every {
-            settings["directory"]["restartEvery"] = json!(calls);
-        }
-        if http.client_signatures {
-            settings["http"]["clientSignatures"] = json!(true);
-        }
-        if !http.hosts.is_empty() {
-            settings["http"]["hosts"] = json!(http.hosts);
-        }
-        settings
     }
 }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
-
 use crate::application::StateType;
 use crate::format::Format;
 use crate::problem::Problem;
@@ -13,14 +11,6 @@ pub const STATE_LOGS_ANNOTATION: &str = "byzantine.dev/state-logs";
 
 /// As for `state.exclude`.
 const MAX_PATTERNS: usize = 64;
-
-/// Adds to a sidecar's configuration the log files that the annotations of a valid service name.
-pub fn add_state_logs(annotations: &BTreeMap<String, String>, config: &mut Value) {
-    let patterns = patterns(annotations);
-    if !patterns.is_empty() {
-        config["directory"]["logs"] = json!(patterns);
-    }
-}
 
 pub(crate) fn problem(annotations: &BTreeMap<String, String>, state: StateType) -> Option<Problem> {
     let patterns = patterns(annotations);
@@ -50,7 +40,7 @@ pub(crate) fn problem(annotations: &BTreeMap<String, String>, state: StateType) 
     Some(Problem::new(path, format!("{pattern:?}"), why, next))
 }
 
-fn patterns(annotations: &BTreeMap<String, String>) -> Vec<&str> {
+pub(crate) fn patterns(annotations: &BTreeMap<String, String>) -> Vec<&str> {
     let text = annotations.get(STATE_LOGS_ANNOTATION);
     let patterns = text.into_iter().flat_map(|it| it.split([',', '\n']));
     patterns
@@ -75,11 +65,7 @@ mod tests {
                 "{text}"
             );
         }
-        let mut config = json!({});
-        add_state_logs(&with(" "), &mut config);
-        assert_eq!(config, json!({}));
-        add_state_logs(&valid, &mut config);
-        let logs = json!(["*.log", "logs/", "!logs/state"]);
-        assert_eq!(config["directory"]["logs"], logs);
+        assert_eq!(patterns(&with(" ")), [""; 0]);
+        assert_eq!(patterns(&valid), ["*.log", "logs/", "!logs/state"]);
     }
 }

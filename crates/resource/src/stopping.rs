@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use crate::application::StateType;
 use crate::problem::Problem;
+use crate::text::DurationText;
 
 /// How long a `Directory` app may take to exit after SIGTERM, such as `30s`.
 pub const STOP_GRACE_ANNOTATION: &str = "byzantine.dev/stop-grace";
@@ -17,17 +16,15 @@ pub const CRASH_SAFE_ANNOTATION: &str = "byzantine.dev/crash-safe";
 
 const GRACE: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_mins(10);
 
-/// Adds to a sidecar's configuration what the annotations of a valid service set.
-pub fn add_stop_settings(annotations: &BTreeMap<String, String>, config: &mut Value) {
-    if let Some(grace) = annotations.get(STOP_GRACE_ANNOTATION) {
-        config["directory"]["stopGrace"] = json!(grace);
-    }
-    if annotations
-        .get(CRASH_SAFE_ANNOTATION)
-        .is_some_and(|it| it == "true")
-    {
-        config["directory"]["crashSafe"] = json!(true);
-    }
+pub(crate) fn grace(annotations: &BTreeMap<String, String>) -> Option<DurationText> {
+    annotations
+        .get(STOP_GRACE_ANNOTATION)
+        .map(DurationText::new)
+}
+
+pub(crate) fn is_crash_safe(annotations: &BTreeMap<String, String>) -> bool {
+    let value = annotations.get(CRASH_SAFE_ANNOTATION);
+    value.is_some_and(|it| it == "true")
 }
 
 pub(crate) fn problems(annotations: &BTreeMap<String, String>, state: StateType) -> Vec<Problem> {
@@ -74,13 +71,8 @@ mod tests {
             let found = problems(&annotations(grace, safe), StateType::Directory);
             assert_eq!(found.len(), 2, "{grace} {safe}");
         }
-        let mut config = json!({});
-        add_stop_settings(&BTreeMap::new(), &mut config);
-        assert_eq!(config, json!({}));
-        add_stop_settings(&valid, &mut config);
-        assert_eq!(
-            config["directory"],
-            json!({"stopGrace": "30s", "crashSafe": true})
-        );
+        assert_eq!(grace(&BTreeMap::new()), None);
+        assert_eq!(grace(&valid), Some(DurationText::new("30s")));
+        assert!(is_crash_safe(&valid) && !is_crash_safe(&annotations("30s", "false")));
     }
 }

@@ -1,14 +1,16 @@
 //! The sidecars' configuration.
 
 use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 
-use byzantine_resource::{Determinism, Http, StateType, add_state_logs, add_stop_settings};
-use serde_json::{Value, json};
+use byzantine_config::{Enrolment, Listen};
+use byzantine_resource::{Determinism, Http};
+use serde_json::json;
 
 use super::{Origins, Parts, Subject, launcher, pod, secret, seed, state_directory};
 use crate::names;
-use crate::object::{Kind, Object, compact};
-use crate::settings::Settings;
+use crate::object::{Kind, Object};
 
 /// The key of the newest configuration.
 const NEWEST: &str = "sidecar.yaml";
@@ -35,61 +37,46 @@ pub(crate) fn peer_address(subject: Subject<'_>, ordinal: u32) -> String {
 
 /// A replica's configuration, as YAML.
 pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origins<'_>) -> String {
-    let spec = &subject.service.spec;
-    let mut config = spec.sidecar_settings(origins.http);
-    config["app"]["address"] = json!(format!("127.0.0.1:{}", spec.app.port));
-    config["app"]["secret"] = json!(format!("{}/{}", secret::DIRECTORY, secret::KEY));
-    config["app"]["determinism"] = determinism(subject, origins.start);
-    config["app"]["version"] = json!(origins.later_version());
-    if spec.app.uses_launcher() {
-        config["launcher"] = json!(launcher::PROGRAM);
+    let (spec, metadata) = (&subject.service.spec, &subject.service.metadata);
+    let annotations = metadata.annotations.clone().unwrap_or_default();
+    let mut file = spec.sidecar_config(origins.http, &annotations);
+    let config = &mut file.config;
+    config.app.address = format!("127.0.0.1:{}", spec.app.port);
+    config.app.secret = Path::new(secret::DIRECTORY).join(secret::KEY);
+    config.app.determinism = determinism(subject, origins.start);
+    config.app.version = origins.later_version().map(str::to_owned);
+    config.launcher = spec.app.uses_launcher().then(|| launcher::PROGRAM.into());
+    if let Some(directory) = &mut config.directory {
+        state_directory::configure(directory, Parts::of(spec).seed.map(|_| seed::base()));
     }
-    if spec.app.state.kind == StateType::Directory {
-        state_directory::configure(&mut config);
-        if let Some(annotations) = &subject.service.metadata.annotations {
-            add_stop_settings(annotations, &mut config);
-            add_state_logs(annotations, &mut config);
-        }
-    }
-    if Parts::of(spec).seed.is_some() {
-        seed::configure(&mut config);
-    }
-    if !spec.service.gateways.is_empty() {
-        config["http"]["gateways"] = json!(spec.service.gateways);
-    }
-    config["membership"] = json!("/var/lib/byzantine/membership");
-    config["keys"] = json!("/var/lib/byzantine/keys");
-    config["data"] = json!("/var/lib/byzantine/data");
-    config["listen"] = json!({
-        "http": format!("0.0.0.0:{}", names::HTTP_PORT),
-        "peer": format!("0.0.0.0:{}", names::PEER_PORT),
-        "admin": format!("0.0.0.0:{}", names::ADMIN_PORT),
-    });
+    config.http.gateways.clone_from(&spec.service.gateways);
+    config.membership = "/var/lib/byzantine/membership".into();
+    config.keys = "/var/lib/byzantine/keys".into();
+    config.data = "/var/lib/byzantine/data".into();
+    let everywhere = |port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
+    config.listen = Listen {
+        http: everywhere(names::HTTP_PORT),
+        peer: everywhere(names::PEER_PORT),
+        admin: everywhere(names::ADMIN_PORT),
+    };
     let peers = 0..origins.replicas.max(ordinal + 1);
-    config["peers"] = peers.map(|peer| peer_address(subject, peer)).collect();
-    config["log"] = json!({"format": spec.sidecar.log_format, "level": spec.sidecar.log_level});
-    config["enrolment"] = enrolment(&subject.service.origin_stem(), subject.settings);
-    serde_yaml::to_string(&compact(config)).expect("a configuration is plain data")
+    config.peers = peers.map(|peer| peer_address(subject, peer)).collect();
+    config.enrolment = Some(Enrolment {
+        url: subject.settings.enrolment_url(),
+        ca_file: "/etc/byzantine/ca.crt".into(),
+        token_file: "/var/run/secrets/byzantine/token".into(),
+        service: subject.service.origin_stem(),
+    });
+    serde_yaml::to_string(&file).expect("a configuration is plain data")
 }
 
 /// Where an unmodified app's time and randomness are, and the time at which it starts.
-fn determinism(subject: Subject<'_>, start: i64) -> Value {
-    match subject.service.spec.app.determinism() {
-        Determinism::Own => Value::Null,
-        Determinism::Provided => json!({
-            "library": pod::LIBRARY,
-            "page": pod::PAGE,
-            "start": start,
-        }),
-    }
-}
-
-fn enrolment(service: &str, settings: &Settings) -> Value {
-    json!({
-        "url": settings.enrolment_url(),
-        "caFile": "/etc/byzantine/ca.crt",
-        "tokenFile": "/var/run/secrets/byzantine/token",
-        "service": service,
+fn determinism(subject: Subject<'_>, start: i64) -> Option<byzantine_config::Determinism> {
+    let is_provided = subject.service.spec.app.determinism() == Determinism::Provided;
+    is_provided.then(|| byzantine_config::Determinism {
+        library: pod::LIBRARY.into(),
+        page: pod::PAGE.into(),
+        start: u64::try_from(start).unwrap_or_default(),
     })
 }
 

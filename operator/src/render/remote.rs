@@ -1,6 +1,6 @@
 //! What lets replicas that run elsewhere reach the local ones.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Subject, append};
 use crate::names;
@@ -31,7 +31,6 @@ pub(crate) fn open_peer_port(policy: &mut Object) {
 
 /// The address that a sidecar's configuration has for a replica.
 pub(crate) fn peer_in(config: &str, ordinal: u32) -> Option<String> {
-    let config: Value = serde_yaml::from_str(config).ok()?;
-    let address = config["peers"].get(usize::try_from(ordinal).ok()?)?;
-    address.as_str().map(str::to_owned)
+    let config: byzantine_config::Config = serde_yaml::from_str(config).ok()?;
+    config.peers.get(usize::try_from(ordinal).ok()?).cloned()
 }

@@ -53,9 +53,9 @@ pub(crate) fn name(service: &str) -> String {
     format!("{service}-seed")
 }
 
-/// Makes the seed the base of the app's directory.
-pub(super) fn configure(config: &mut Value) {
-    config["directory"]["roots"][0]["base"] = json!(format!("{HOME}/files"));
+/// Where a replica has the seed, which is the base of the app's directory.
+pub(super) fn base() -> std::path::PathBuf {
+    format!("{HOME}/files").into()
 }
 
 /// Changes a replica's template so that the app starts only when the seed is there.

@@ -3,6 +3,9 @@
 //! The app mounts only a subdirectory. The volume's root is not state: it holds `lost+found` and
 //! displaced files, and its owner and mode depend on the storage driver.
 
+use std::path::{Path, PathBuf};
+
+use byzantine_config::{StateDirectory, StateRoot};
 use byzantine_resource::Application;
 use serde_json::{Value, json};
 
@@ -15,12 +18,11 @@ const MOUNT: &str = "/var/lib/byzantine-app";
 /// because the kubelet would create it as root.
 const STATE: &str = "state";
 
-/// Adds the paths to the sidecar's configuration.
-pub(super) fn configure(config: &mut Value) {
-    let directory = &mut config["directory"];
-    directory["control"] = json!(launcher::CONTROL);
-    directory["displaced"] = json!(format!("{MOUNT}/displaced"));
-    directory["roots"] = json!([{"name": "data", "path": format!("{MOUNT}/{STATE}")}]);
+/// Adds the paths to the sidecar's configuration. `base` has the files before the app's first start.
+pub(super) fn configure(directory: &mut StateDirectory, base: Option<PathBuf>) {
+    directory.control = launcher::CONTROL.into();
+    directory.displaced = Path::new(MOUNT).join("displaced");
+    directory.roots = vec![StateRoot::new("data", Path::new(MOUNT).join(STATE), base)];
 }
 
 /// Changes a pod so that both containers share the app's directory.

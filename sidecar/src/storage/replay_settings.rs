@@ -97,11 +97,7 @@ impl LedgerDescription {
         let mut config = settings.config(Path::new(""), 0, Duration::from_secs(1));
         if let Some(directory) = &mut config.directory {
             // The roots are the auditor's own, and the check needs one.
-            directory.roots.push(StateRoot {
-                name: "app".to_owned(),
-                path: "app".into(),
-                base: None,
-            });
+            directory.roots = vec![StateRoot::new("app", "app".into(), None)];
         }
         config.check().map_err(|error| error.to_string())?;
         Ok(description)
@@ -196,15 +192,13 @@ impl ReplaySettings {
             proofs: Proofs::default(),
             storage: Storage::default(),
             replay: None,
-            directory: self.restart_every.map(|restart_every| StateDirectory {
-                roots: Vec::new(),
-                control: place.join("control.sock"),
-                displaced: place.join("displaced"),
-                exclude: self.exclude.clone(),
-                logs: Vec::new(),
-                restart_every,
-                stop_grace: StateDirectory::DEFAULT_STOP_GRACE,
-                crash_safe: false,
+            directory: self.restart_every.map(|restart_every| {
+                let mut directory = StateDirectory::default();
+                directory.control = place.join("control.sock");
+                directory.displaced = place.join("displaced");
+                directory.exclude.clone_from(&self.exclude);
+                directory.restart_every = restart_every;
+                directory
             }),
             launcher: None,
             log: Log::default(),

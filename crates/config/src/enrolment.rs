@@ -6,7 +6,7 @@ use byzantine_proof::ServiceName;
 use http::Uri;
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigError, refused};
+use crate::error::{ConfigError, refused};
 
 const HTTPS_PORT: u16 = 443;
 
@@ -49,7 +49,7 @@ impl Enrolment {
             .map_err(|_| refused("enrolment.service", &self.service, rule))
     }
 
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
         self.server()?;
         self.service_name().map(drop)
     }

@@ -47,3 +47,12 @@ pub enum ConfigError {
         rule: &'static str,
     },
 }
+
+pub(crate) fn refused(
+    field: &'static str,
+    found: &impl std::fmt::Display,
+    rule: &'static str,
+) -> ConfigError {
+    let found = found.to_string();
+    ConfigError::Field { field, found, rule }
+}

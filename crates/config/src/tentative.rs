@@ -1,15 +1,16 @@
 //! Which requests the app may receive before they commit.
 
-use super::{App, ConfigError, StateKind, refused};
+use crate::app::{App, StateKind};
+use crate::error::{ConfigError, refused};
 
 impl App {
     /// Whether [`App::has_no_effect`] is true of any request.
-    pub(crate) fn executes_tentatively(&self) -> bool {
+    pub fn executes_tentatively(&self) -> bool {
         self.tentative_execution || (!self.read_only_paths.is_empty() && !self.stores_ordinals())
     }
 
     /// Rule 57: whether a call leaves no trace if its batch does not commit.
-    pub(crate) fn has_no_effect(&self, method: &str, target: &str) -> bool {
+    pub fn has_no_effect(&self, method: &str, target: &str) -> bool {
         self.tentative_execution
             || (self.declares_read_only(method, target) && !self.stores_ordinals())
     }
@@ -20,7 +21,7 @@ impl App {
         self.state.kind == StateKind::Durable
     }
 
-    pub(super) fn check_tentative_execution(&self) -> Result<(), ConfigError> {
+    pub(crate) fn check_tentative_execution(&self) -> Result<(), ConfigError> {
         let rule = match (self.tentative_execution, self.state.kind, &self.determinism) {
             (false, ..) | (true, StateKind::None, None) => return Ok(()),
             (true, StateKind::None, Some(_)) => {

@@ -1,6 +1,7 @@
 //! Which requests an app has declared to change nothing.
 
-use super::{App, ConfigError, refused};
+use crate::app::App;
+use crate::error::{ConfigError, refused};
 
 /// What lets an app's router arrive at another path than the one that was compared.
 const AMBIGUOUS: [&str; 7] = ["..", "\\", ";", "%2e", "%2f", "%5c", "%25"];
@@ -19,7 +20,7 @@ impl App {
             && !is_ambiguous(path)
     }
 
-    pub(super) fn check_read_only_paths(&self) -> Result<(), ConfigError> {
+    pub(crate) fn check_read_only_paths(&self) -> Result<(), ConfigError> {
         for path in &self.read_only_paths {
             if !path.starts_with('/') {
                 let rule = "a path must start with /";

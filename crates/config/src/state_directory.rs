@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigError, refused};
+use crate::error::{ConfigError, refused};
 
 /// The calls between two restart points, by default.
-const DEFAULT_RESTART_EVERY: u64 = 5000;
+pub(crate) const DEFAULT_RESTART_EVERY: u64 = 5000;
 
 /// The fewest calls between two restart points.
 const MIN_RESTART_EVERY: u64 = 10;
@@ -39,7 +39,7 @@ pub struct StateDirectory {
     #[serde(default = "default_restart_every")]
     pub restart_every: u64,
     /// How long the app may take to exit after SIGTERM before it is killed.
-    #[serde(default = "default_stop_grace", with = "super::duration_text")]
+    #[serde(default = "default_stop_grace", with = "crate::duration_text")]
     #[serde(skip_serializing_if = "is_default_stop_grace")]
     pub stop_grace: Duration,
     /// Whether the files hold every acknowledged write at every moment, however the app ends.
@@ -61,10 +61,34 @@ pub struct StateRoot {
     pub base: Option<PathBuf>,
 }
 
-impl StateDirectory {
-    pub(crate) const DEFAULT_STOP_GRACE: Duration = Duration::from_secs(10);
+impl StateRoot {
+    /// The root with these values.
+    pub fn new(name: impl Into<String>, path: PathBuf, base: Option<PathBuf>) -> Self {
+        let name = name.into();
+        Self { name, path, base }
+    }
+}
 
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+/// Every setting has its default. `roots`, `control` and `displaced` have none, and are empty.
+impl Default for StateDirectory {
+    fn default() -> Self {
+        Self {
+            roots: Vec::new(),
+            control: PathBuf::new(),
+            displaced: PathBuf::new(),
+            exclude: Vec::new(),
+            logs: Vec::new(),
+            restart_every: DEFAULT_RESTART_EVERY,
+            stop_grace: Self::DEFAULT_STOP_GRACE,
+            crash_safe: false,
+        }
+    }
+}
+
+impl StateDirectory {
+    const DEFAULT_STOP_GRACE: Duration = Duration::from_secs(10);
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
         if self.restart_every < MIN_RESTART_EVERY {
             let rule = "at least 10 calls must lie between two restart points";
             return Err(refused("directory.restartEvery", &self.restart_every, rule));

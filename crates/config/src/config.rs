@@ -1,0 +1,131 @@
+//! The whole configuration, and reading it from a file.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::app::{App, ReplayCheck};
+use crate::enrolment::Enrolment;
+use crate::error::{ConfigError, MAX_CONFIG_BYTES};
+use crate::sections::{Consensus, Http, Log, Proofs, Storage};
+use crate::state_directory::StateDirectory;
+
+/// The number of a replica that was not told its number; no membership is so large.
+pub const UNNUMBERED: u8 = u8::MAX;
+
+/// Everything one replica needs to know.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Config {
+    /// This replica's number in the membership; may be given with `--replica` instead.
+    #[serde(default = "unnumbered")]
+    pub replica: u8,
+    /// The file with the membership's text; with `enrolment`, where it is kept once learned.
+    pub membership: PathBuf,
+    /// The directory with the secret keys; with `enrolment`, they are made there at first.
+    pub keys: PathBuf,
+    /// The directory with journal, ledger and lock; one per replica.
+    pub data: PathBuf,
+    /// Where to listen.
+    pub listen: Listen,
+    /// `host:port` of every replica's peer port, by replica number (its own included).
+    pub peers: Vec<String>,
+    /// The app beside this sidecar.
+    pub app: App,
+    /// How HTTP is treated; equal on all replicas.
+    #[serde(default)]
+    pub http: Http,
+    /// The agreement's clocks; equal on all replicas.
+    #[serde(default)]
+    pub consensus: Consensus,
+    /// How proofs travel.
+    #[serde(default)]
+    pub proofs: Proofs,
+    /// What is kept on disk.
+    #[serde(default)]
+    pub storage: Storage,
+    /// What happens when a replayed write gives another response than the certified one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replay: Option<ReplayCheck>,
+    /// The files of a `Directory` app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<StateDirectory>,
+    /// Where the sidecar installs the launcher, the entrypoint of the app's container.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub launcher: Option<PathBuf>,
+    /// What is logged, and how.
+    #[serde(default)]
+    pub log: Log,
+    /// How to become a member; absent where keys and membership are given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enrolment: Option<Enrolment>,
+}
+
+/// The sockets to listen on; port 0 takes a free one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Listen {
+    /// The gateway: HTTP/1.1 and h2c for clients.
+    pub http: SocketAddr,
+    /// The other replicas: TLS 1.3.
+    pub peer: SocketAddr,
+    /// Read-only administration: metrics, health, status.
+    pub admin: SocketAddr,
+}
+
+impl Config {
+    /// The configuration for this app, with every default. Its paths and addresses are empty.
+    pub fn new(app: App) -> Self {
+        let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+        Self {
+            replica: UNNUMBERED,
+            membership: PathBuf::new(),
+            keys: PathBuf::new(),
+            data: PathBuf::new(),
+            listen: Listen {
+                http: nowhere,
+                peer: nowhere,
+                admin: nowhere,
+            },
+            peers: Vec::new(),
+            app,
+            http: Http::default(),
+            consensus: Consensus::default(),
+            proofs: Proofs::default(),
+            storage: Storage::default(),
+            replay: None,
+            directory: None,
+            launcher: None,
+            log: Log::default(),
+            enrolment: None,
+        }
+    }
+}
+
+/// Reads a configuration file, without checking its values.
+///
+/// # Errors
+/// Any [`ConfigError`] about the file.
+pub fn read<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigError> {
+    let unreadable = |source| ConfigError::Unreadable {
+        path: path.to_owned(),
+        source,
+    };
+    let bytes = std::fs::metadata(path).map_err(unreadable)?.len();
+    if bytes > MAX_CONFIG_BYTES {
+        let path = path.to_owned();
+        return Err(ConfigError::TooLarge { path, bytes });
+    }
+    let text = std::fs::read_to_string(path).map_err(unreadable)?;
+    serde_yaml::from_str(&text).map_err(|source| ConfigError::Malformed {
+        path: path.to_owned(),
+        source,
+    })
+}
+
+fn unnumbered() -> u8 {
+    UNNUMBERED
+}

@@ -1,0 +1,27 @@
+//! The sidecar's configuration file: JSON or YAML, camelCase, unknown fields refused.
+//!
+//! `byz run` and the operator write it as a [`ConfigFile`], and `byzantine-sidecar --config FILE`
+//! reads it. Defaults are those of the resource, so that an absent field means the
+//! same everywhere.
+
+mod app;
+mod check;
+mod config;
+mod duration_text;
+mod enrolment;
+mod error;
+mod file;
+mod read_only;
+mod sections;
+mod state_directory;
+mod tentative;
+
+pub use app::{APP_VOLUME_VARIABLE, App, AppState, Determinism, ReplayCheck, StateKind};
+pub use config::{Config, Listen, UNNUMBERED, read};
+pub use enrolment::Enrolment;
+pub use error::ConfigError;
+pub use file::{ConfigFile, Spelling};
+pub use sections::{
+    Consensus, Http, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, Storage,
+};
+pub use state_directory::{StateDirectory, StateRoot};
