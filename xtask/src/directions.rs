@@ -16,18 +16,19 @@ const MAY_LINK: &str = "
     byzantine-resource: config proof
     byzantine-status:
     byzantine-version:
+    byzantine-switch: config proof resource status
     byzantine-consensus: proof
     byzantine-evidence: consensus proof
     byzantine-recovery: consensus proof
     byzantine-sidecar: config consensus determinism evidence files journal proof recovery status version
     byzantine-adversary: sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-migration: sidecar config consensus determinism evidence files journal proof recovery status version
-    byz: adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status version
+    byz: adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status switch version
     byzantine-acceptance: adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
     byzantine-imports:
     byzantine-models:
-    byzantine-operator: config consensus determinism evidence resource proof version
+    byzantine-operator: config consensus determinism evidence resource proof status switch version
     byzantine-simulator: consensus evidence journal proof recovery
     byzantine-e2e: acceptance adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-e2e-tool:
@@ -43,7 +44,8 @@ const IMPURE: &str = "
     byzantine-evidence: tokio hyper rustls rand getrandom
     byzantine-journal: tokio hyper rustls rand
     byzantine-proof: tokio hyper rustls rand getrandom
-    byzantine-recovery: tokio hyper rustls rand getrandom";
+    byzantine-recovery: tokio hyper rustls rand getrandom
+    byzantine-switch: tokio hyper rustls rand getrandom";
 
 /// Looks at what every crate links.
 pub(crate) fn check() -> Done {

@@ -7,8 +7,9 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use byzantine_proof::{Configuration, Handover, INITIAL_VERSION};
-use byzantine_resource::{Application, ReplicaOverride, StateType};
+use byzantine_proof::{Configuration, INITIAL_VERSION};
+use byzantine_resource::{Application, ReplicaOverride};
+use byzantine_switch::Terms;
 use serde::{Deserialize, Serialize};
 
 use super::changes::{self, Changes};
@@ -173,15 +174,10 @@ impl Version {
         ))
     }
 
-    /// How this version gets its state from `old`.
-    pub(super) fn handover(&self, old: &Self) -> Handover {
-        let [old, new] = [old, self].map(|version| &version.plan.service.spec.app.state);
-        match new.kind {
-            StateType::None => Handover::Nothing,
-            StateType::Directory => Handover::Snapshot,
-            _ if old.snapshot_path.is_some() && new.snapshot_path.is_some() => Handover::Snapshot,
-            _ => Handover::Replay,
-        }
+    /// The terms that the manifest sets for a switch from `old` to this version.
+    pub(super) fn terms(&self, old: &Self) -> Terms {
+        let [old, new] = [old, self].map(|version| &version.plan.service.spec);
+        Terms::new(&old.app.state, &new.app.state, &new.rollout)
     }
 
     /// Whether a replica last ran this version.

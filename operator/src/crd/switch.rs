@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use byzantine_switch::Stage;
+
 /// The start of the version label of the pause at which a Deployment is released.
 pub(crate) const RELEASE_PREFIX: &str = "release.";
 
@@ -35,28 +37,10 @@ pub struct SwitchStatus {
     pub detail: String,
 }
 
-/// How far a switch is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Stage {
-    /// The old version takes a snapshot for the trial.
-    Preparing,
-    /// One replica tries the new version.
-    Testing,
-    /// The members order the pause, and take the snapshot to hand over.
-    Pausing,
-    /// All replicas start the new version.
-    Loading,
-    /// The new version serves.
-    Switched,
-    /// The old version serves.
-    #[default]
-    Refused,
-}
-
 impl SwitchStatus {
     /// Whether it has no outcome yet.
     pub fn is_active(&self) -> bool {
-        !matches!(self.stage, Stage::Switched | Stage::Refused)
+        self.stage.is_active()
     }
 
     /// Whether it is the final pause of a service that releases its Deployment.

@@ -1,13 +1,11 @@
-//! Switches the app to a new version: a trial on one replica, a pause, and then all others.
-//!
-//! The operator only starts pods and approves the pause. The members decide whether it ends with
-//! the new version or the old one, and the pods follow that decision.
+//! Describes the cluster to the [`Planner`] of an app switch, and records what it decides.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_resource::{Spec, StateType};
+use byzantine_proof::Configuration;
+use byzantine_resource::Spec;
+use byzantine_status::AppVersionStatus;
+use byzantine_switch::{Attempt, Planner, Replica, Terms};
 use serde_json::json;
 
 use super::succession::reconfigurable;
@@ -82,7 +80,7 @@ fn begin(
     last: Option<&SwitchStatus>,
 ) -> Result<SwitchStatus, Hold> {
     let observed = situation.observed;
-    let (spec, facts) = (&observed.service.spec, observed.facts());
+    let spec = &observed.service.spec;
     let generation = observed.service.metadata.generation.unwrap_or_default();
     // An edit of a ConfigMap or a Deployment changes the version, and not the generation.
     let refused = last.filter(|it| it.stage == Stage::Refused && it.generation == generation);
@@ -92,205 +90,138 @@ fn begin(
     if spec.is_distributed() {
         return Err(Hold::Distributed);
     }
-    handover(spec).ok_or(Hold::Replay)?;
+    terms(spec).handover().map_err(|_| Hold::Replay)?;
     let current = reconfigurable(situation).map_err(Hold::Hindrance)?;
     if spec.paused {
         return Err(Hold::Hindrance(Hindrance::Paused));
     }
-    let members = 0..situation.sizes.replicas;
-    let is_well = |ordinal: u32| {
-        situation.pods.get(&ordinal).is_some_and(|pod| pod.ready) && facts.is_caught_up(ordinal)
-    };
+    let replicas = replicas(situation, None);
+    // The operator begins no change of any kind while a member is unwell or another is under way.
     let idle = course.step == Step::UpToDate && succession.next.is_none();
-    if !idle || situation.is_changing_versions() || !members.clone().all(is_well) {
+    if !idle || situation.is_changing_versions() || !replicas.iter().all(|it| it.serves) {
         return Err(Hold::Busy);
     }
-    let primary = facts.view().map(|(_, primary)| primary);
-    let backups = members.filter(|it| Some(*it) != primary);
-    let trial = backups.max_by_key(|it| (AppVersion::is_common(spec, *it), *it));
-    // Rule 45: a single provider has no trial, so it names a replica that does not exist.
-    let (stage, trial) = match situation.sizes.replicas {
-        1 => (Stage::Pausing, 1),
-        _ => (Stage::Preparing, trial.ok_or(Hold::Busy)?),
-    };
+    let planner = Planner::new(terms(spec), current, &replicas, time(observed.now));
+    let attempt = planner.begin(&format!("v{}.{generation}", observed.now));
+    let attempt = attempt.map_err(|_| Hold::Busy)?;
     Ok(SwitchStatus {
-        stage,
+        stage: attempt.stage,
         since: observed.now,
-        version: format!("v{}.{generation}", observed.now),
-        from: current.app().to_owned(),
+        version: attempt.version,
+        from: attempt.from,
         wanted: wanted(situation),
         generation,
-        configuration: current.number(),
-        trial,
-        detail: String::new(),
+        configuration: attempt.configuration,
+        trial: attempt.trial,
+        detail: attempt.detail,
     })
 }
 
 fn advance(
     situation: &Situation<'_>,
     current: &Configuration,
-    mut attempt: SwitchStatus,
+    mut status: SwitchStatus,
 ) -> SwitchStatus {
-    if attempt.stage == Stage::Loading || current.number() > attempt.configuration {
-        let found = failure(situation, &attempt);
-        attempt.detail = found.unwrap_or(attempt.detail);
+    let observed = situation.observed;
+    let mut attempt = Attempt::default();
+    (attempt.stage, attempt.since) = (status.stage, time(status.since));
+    (attempt.configuration, attempt.trial) = (status.configuration, status.trial);
+    attempt.version.clone_from(&status.version);
+    attempt.from.clone_from(&status.from);
+    attempt.detail.clone_from(&status.detail);
+
+    let replicas = replicas(situation, Some(&status.version));
+    let terms = terms(&observed.service.spec);
+    let planner = Planner::new(terms, current, &replicas, time(observed.now));
+    let attempt = planner.advance(attempt, objection(situation, &status).as_deref());
+    if attempt.stage != status.stage {
+        (status.stage, status.since) = (attempt.stage, observed.now);
     }
-    let next = match current.switch() {
-        _ if current.app() == attempt.version => Ok(Stage::Switched),
-        Some(switch) if switch.version == attempt.version => {
-            let begun = attempt.stage == Stage::Loading || can_hand_over(situation, switch);
-            Ok(if begun {
-                Stage::Loading
-            } else {
-                Stage::Pausing
-            })
-        }
-        _ if current.number() == attempt.configuration => {
-            before_pause(situation, current, &attempt)
-        }
-        _ if attempt.detail.is_empty() => {
-            Err("no quorum had loaded the new version when the pause ended".to_owned())
-        }
-        _ => Err(attempt.detail.clone()),
-    };
-    let stage = next.unwrap_or_else(|detail| {
-        attempt.detail = detail;
-        Stage::Refused
-    });
-    if stage == Stage::Switched {
-        attempt.detail.clear();
-    }
-    if stage != attempt.stage {
-        (attempt.stage, attempt.since) = (stage, situation.observed.now);
-    }
-    attempt
+    status.detail = quoted(&attempt.detail.replace("\n  ", "; "));
+    status
 }
 
-/// The next stage while the old version still serves, or why the attempt ends.
-fn before_pause(
-    situation: &Situation<'_>,
-    current: &Configuration,
-    attempt: &SwitchStatus,
-) -> Result<Stage, String> {
-    let (observed, spec) = (situation.observed, &situation.observed.service.spec);
+/// Why the operator cannot go on with an attempt.
+fn objection(situation: &Situation<'_>, attempt: &SwitchStatus) -> Option<String> {
     let unchanged = attempt.wanted == wanted(situation) && situation.desired.held_back.app;
     // Once it is approved, the pause may be ordered whatever the spec says.
-    let next =
-        paused(spec, current, attempt).filter(|_| unchanged || attempt.stage == Stage::Pausing);
-    let next = next.ok_or("the spec changed during the trial")?;
-    if let Some(ordinal) = situation.old_sidecar() {
-        return Err(format!("the sidecar of r{ordinal} cannot reconfigure"));
+    if !unchanged && attempt.stage != Stage::Pausing {
+        return Some("the spec changed during the trial".to_owned());
     }
-    let stage = match attempt.stage {
-        Stage::Preparing => preparing(situation, &next, attempt.trial)?,
-        Stage::Testing => testing(situation, attempt)?,
-        stage => stage,
-    };
-    let waited = u64::try_from(observed.now - attempt.since).unwrap_or_default();
-    if stage != attempt.stage || Duration::from_secs(waited) <= max_pause(spec) {
-        return Ok(stage);
-    }
-    let pod = situation.pods.get(&attempt.trial);
-    let trouble = pod.and_then(|it| it.trouble.as_ref());
-    let cause = trouble.map(|it| format!(": {it}")).unwrap_or_default();
-    Err(format!(
-        "{stage:?} took longer than rollout.maxPause{cause}"
-    ))
+    let ordinal = situation.old_sidecar()?;
+    Some(format!("the sidecar of r{ordinal} cannot reconfigure"))
 }
 
-fn preparing(situation: &Situation<'_>, next: &Configuration, trial: u32) -> Result<Stage, String> {
-    let report = situation.observed.reports.get(&trial).filter(|report| {
-        let successor = report
-            .configuration
+/// The members. `new` is the label of the version that is being tried.
+fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
+    let (observed, facts) = (situation.observed, situation.observed.facts());
+    let primary = facts.view().map(|(_, primary)| primary);
+    let describe = |ordinal: u32| {
+        let (pod, report) = (situation.pods.get(&ordinal), observed.reports.get(&ordinal));
+        let trouble = pod.and_then(|it| it.trouble.as_ref());
+        let configuration = report.and_then(|it| it.configuration.as_ref());
+        let mut replica = Replica::default();
+        replica.serves = pod.is_some_and(|it| it.ready) && facts.is_caught_up(ordinal);
+        replica.is_primary = primary == Some(ordinal);
+        replica.is_overridden = !AppVersion::is_common(&observed.service.spec, ordinal);
+        replica.successor =
+            configuration.and_then(|it| Some(it.successor.as_ref()?.digest.clone()));
+        replica.app = report
+            .and_then(|it| it.app_version.as_ref())
+            .map(app_status);
+        replica.trouble = trouble.map(ToString::to_string);
+        // Until its sidecar reports the new label, the pod may be that of the old version.
+        let is_new = replica
+            .app
             .as_ref()
-            .and_then(|it| it.successor.as_ref());
-        successor.is_some_and(|it| it.digest == next.digest().to_string())
-    });
-    let by_snapshot = next
-        .switch()
-        .is_some_and(|it| it.handover == Handover::Snapshot);
-    match report.and_then(|it| it.app_version.as_ref()) {
-        Some(own) if own.phase == VersionPhase::Failed => Err(quoted(&own.detail)),
-        Some(own) if own.phase == VersionPhase::Prepared || !by_snapshot => Ok(Stage::Testing),
-        _ => Ok(Stage::Preparing),
-    }
+            .is_some_and(|it| Some(it.label.as_str()) == new);
+        replica.has_crashed = is_new
+            && matches!(
+                trouble,
+                Some(Trouble::Crashing { .. } | Trouble::Launcher { .. })
+            );
+        replica
+    };
+    (0..situation.sizes.replicas).map(describe).collect()
 }
 
-fn testing(situation: &Situation<'_>, attempt: &SwitchStatus) -> Result<Stage, String> {
-    let mut reports = versions(situation);
-    let own =
-        reports.find(|(ordinal, it)| *ordinal == attempt.trial && it.label == attempt.version);
-    let pod = situation.pods.get(&attempt.trial).filter(|_| own.is_some());
-    match (own, pod.and_then(|it| it.trouble.as_ref())) {
-        (Some((_, own)), _) if own.phase == VersionPhase::Passed => Ok(Stage::Pausing),
-        (Some((_, own)), _) if own.phase == VersionPhase::Failed => Err(quoted(&own.detail)),
-        (_, Some(trouble @ (Trouble::Crashing { .. } | Trouble::Launcher { .. }))) => {
-            Err(quoted(&trouble.to_string()))
-        }
-        _ => Ok(Stage::Testing),
+fn app_status(report: &VersionReport) -> AppVersionStatus {
+    use byzantine_status::VersionPhase as Phase;
+    AppVersionStatus {
+        label: report.label.clone(),
+        phase: match report.phase {
+            VersionPhase::Prepared => Phase::Prepared,
+            VersionPhase::Paused => Phase::Paused,
+            VersionPhase::Passed => Phase::Passed,
+            VersionPhase::Failed => Phase::Failed,
+            // The planner waits in all other phases.
+            VersionPhase::Other => Phase::Loading,
+        },
+        sequence: None,
+        snapshot: report.snapshot.clone(),
+        detail: quoted(&report.detail),
     }
-}
-
-/// Whether the old version may stop: a quorum has the same snapshot on disk, if one is needed.
-fn can_hand_over(situation: &Situation<'_>, switch: &Switch) -> bool {
-    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-    for (_, own) in versions(situation).filter(|(_, it)| it.phase == VersionPhase::Paused) {
-        if let Some(snapshot) = &own.snapshot {
-            *counts.entry(snapshot).or_default() += 1;
-        }
-    }
-    let quorum = situation.sizes.quorum();
-    switch.handover != Handover::Snapshot || counts.into_values().any(|count| count >= quorum)
-}
-
-/// What the sidecars say went wrong during the pause. It is shown, and decides nothing.
-fn failure(situation: &Situation<'_>, attempt: &SwitchStatus) -> Option<String> {
-    let mut all = versions(situation);
-    if let Some((ordinal, own)) = all.find(|(_, it)| it.phase == VersionPhase::Failed) {
-        return Some(format!("r{ordinal}: {}", quoted(&own.detail)));
-    }
-    let loaded = versions(situation)
-        .filter(|(_, it)| it.label == attempt.version && it.phase == VersionPhase::Passed);
-    let loaded = loaded.filter(|(ordinal, _)| *ordinal != attempt.trial);
-    let snapshots: BTreeSet<_> = loaded.filter_map(|(_, it)| it.snapshot.as_ref()).collect();
-    (snapshots.len() > 1).then(|| "the new version's snapshots differ between replicas".to_owned())
-}
-
-/// What the members say about their apps' versions.
-fn versions<'a>(
-    situation: &Situation<'a>,
-) -> impl Iterator<Item = (u32, &'a VersionReport)> + use<'a> {
-    let reports = situation.observed.reports.range(..situation.sizes.replicas);
-    reports.filter_map(|(ordinal, report)| Some((*ordinal, report.app_version.as_ref()?)))
 }
 
 /// The configuration that pauses the service for an attempt, unless one has followed already.
 fn paused(spec: &Spec, current: &Configuration, attempt: &SwitchStatus) -> Option<Configuration> {
-    let pause = if attempt.is_release() {
-        RELEASE_PAUSE
+    let terms = if attempt.is_release() {
+        terms(spec).lasting(RELEASE_PAUSE)
     } else {
-        max_pause(spec)
+        terms(spec)
     };
-    let switch = Switch {
-        version: attempt.version.clone(),
-        handover: handover(spec)?,
-        max_pause_ms: u64::try_from(pause.as_millis()).ok()?,
-    };
-    let next = current.successor(Change::Pause(switch)).ok();
+    let next = terms.pause(current, &attempt.version).ok();
     next.filter(|_| current.number() == attempt.configuration)
 }
 
-fn handover(spec: &Spec) -> Option<Handover> {
-    match spec.app.state.kind {
-        StateType::None => Some(Handover::Nothing),
-        StateType::Directory => Some(Handover::Snapshot),
-        _ if spec.app.state.snapshot_path.is_some() => Some(Handover::Snapshot),
-        _ => spec.rollout.replay.then_some(Handover::Replay),
-    }
+/// `spec.app.state` is not part of a version. A change of it reaches the old version's replicas
+/// before an attempt begins, so both versions have the spec's.
+fn terms(spec: &Spec) -> Terms {
+    Terms::new(&spec.app.state, &spec.app.state, &spec.rollout)
 }
 
-fn max_pause(spec: &Spec) -> Duration {
-    spec.rollout.max_pause.duration().unwrap_or_default()
+fn time(seconds: i64) -> Duration {
+    Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }
 
 /// Names the versions that the spec asks all members to run.

@@ -1,10 +1,10 @@
-//! Rules 45 to 47: the trial of a new app version, the pause, and the outcome.
+//! Carries out the stages of an app switch that [`Planner`] decides on.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
+use byzantine_proof::{Configuration, Handover};
+use byzantine_sidecar::telemetry::status::Status;
+use byzantine_switch::{Attempt, Planner, Replica, Stage, Terms};
 
 use super::Reconciler;
 use crate::error::CliError;
@@ -14,8 +14,20 @@ use crate::run::version::{self, Version};
 /// How long to wait for a replica that the others can spare.
 const SPARE_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// The sidecar ends a slow trial itself, with a better reason; this is for one that cannot.
-const TRIAL_MARGIN: Duration = Duration::from_secs(30);
+/// Whoever starts a switch here runs both versions, so asking for it is consent to a replay.
+const REPLAY_WARNING: &str = "warning: this switch replays every request into the new version, \
+    which thereby gets the old version's random numbers\n  On Kubernetes it would be refused without \
+    spec.rollout.replay: true.\n  next: set that field in the manifest, or give both versions a \
+    snapshot path";
+
+/// What stays the same during an attempt.
+struct Switching<'a> {
+    next: &'a Version,
+    terms: Terms,
+    /// The configuration in which this run took the attempt up.
+    first: Configuration,
+    started: Instant,
+}
 
 /// Why the old version keeps serving.
 struct Refusal(String);
@@ -66,138 +78,163 @@ impl Reconciler {
     }
 
     async fn attempt(&mut self, next: &Version) -> Result<(), Refusal> {
-        if !self.is_switch_approved() {
-            let paused = self.try_out(next).await?;
-            self.local.approve(&paused)?;
-        }
-        self.supervisor.expect_crashes(true);
-        while self.current.switch().is_none() && self.is_switch_approved() {
-            self.report("switching: pausing the service".to_owned())
-                .await;
-            self.tick().await;
-        }
-        let mut why = "the switch was withdrawn, or the pause ran out".to_owned();
-        while let Some(switch) = self.current.switch().cloned() {
-            let statuses = self.statuses().await;
-            if self.can_load(next, &switch, &statuses) {
-                let text = format!("switching: paused; starting {} on all replicas", next.label);
-                self.console.announce(text).await;
-                self.run_everywhere(next).await?;
+        let is_approved = self.is_switch_approved();
+        let first = if is_approved {
+            self.current.clone()
+        } else {
+            self.settled().await?
+        };
+        let switching = Switching {
+            next,
+            terms: next.terms(&self.serving).allowing_replay(),
+            first,
+            started: Instant::now(),
+        };
+        let mut attempt = if is_approved {
+            self.resume(&switching).await
+        } else {
+            self.begin(&switching).await?
+        };
+        loop {
+            let is_withdrawn = attempt.stage == Stage::Pausing && !self.is_switch_approved();
+            let objection = is_withdrawn.then_some("the switch was withdrawn");
+            let (replicas, before) = (self.replicas().await, attempt.stage);
+            attempt = self
+                .planner(&switching, &replicas)
+                .advance(attempt, objection);
+            match attempt.stage {
+                Stage::Switched => return Ok(()),
+                Stage::Refused => return Err(Refusal(attempt.detail)),
+                Stage::Loading => self.load(next).await?,
+                stage if stage != before => self.enter(&switching, &attempt).await?,
+                Stage::Pausing => self.report("switching: pausing the service".into()).await,
+                Stage::Preparing | Stage::Testing => {}
             }
-            why = self
-                .failure(next, &statuses)
-                .or_else(|| disagreement(next, &statuses))
-                .unwrap_or(why);
             self.tick().await;
         }
-        if self.current.app() == next.label {
+    }
+
+    async fn begin(&mut self, switching: &Switching<'_>) -> Result<Attempt, Refusal> {
+        let next = switching.next;
+        if next.terms(&self.serving).handover().is_err() {
+            self.console.announce(REPLAY_WARNING).await;
+        }
+        let attempt = loop {
+            let replicas = self.replicas().await;
+            let planner = self.planner(switching, &replicas);
+            match planner.begin(&next.label) {
+                Ok(attempt) => break attempt,
+                Err(hold) if switching.started.elapsed() > SPARE_TIMEOUT => {
+                    let why = format!("{hold}; repair or replace the others first");
+                    return Err(Refusal(why));
+                }
+                Err(hold) => self.report(format!("switching: {hold}")).await,
+            }
+            self.tick().await;
+        };
+        if attempt.configuration != switching.first.number() {
+            let why = "the service was reconfigured before the trial";
+            return Err(Refusal(why.to_owned()));
+        }
+        (0..self.size()).try_for_each(|replica| self.serving.forget_others(replica))?;
+        self.enter(switching, &attempt).await?;
+        Ok(attempt)
+    }
+
+    async fn resume(&self, switching: &Switching<'_>) -> Attempt {
+        self.supervisor.expect_crashes(true);
+        let members = (0..).zip(0..self.size());
+        let started = members.filter(|(_, replica)| switching.next.is_active(*replica));
+        let started: Vec<u32> = started.map(|(number, _)| number).collect();
+        let replicas = self.replicas().await;
+        let planner = self.planner(switching, &replicas);
+        planner.resume(&switching.next.label, &started)
+    }
+
+    /// Does what a stage before the pause begins with.
+    async fn enter(&mut self, switching: &Switching<'_>, attempt: &Attempt) -> Result<(), Refusal> {
+        let (next, trial) = (switching.next, attempt.trial as usize);
+        let paused = switching.terms.pause(&switching.first, &next.label);
+        let paused = paused.map_err(Refusal)?;
+        match attempt.stage {
+            Stage::Preparing => {
+                let members = self.member_files();
+                let proposed = members.iter().try_for_each(|it| it.propose(&paused));
+                proposed.map_err(CliError::from)?;
+                let state = match paused.switch().map(|it| it.handover) {
+                    Some(Handover::Snapshot) => "a snapshot",
+                    Some(Handover::Replay) => "a replay of all requests",
+                    Some(Handover::Nothing) | None => "no state",
+                };
+                let new = &next.label;
+                let text = format!("switching: trying {new} on replica {trial} with {state}");
+                self.console.announce(text).await;
+            }
+            Stage::Testing => {
+                self.supervisor.expect_crashes(true);
+                self.supervisor.stop(|replica| replica == trial).await;
+                self.supervisor.start(trial, next)?;
+            }
+            Stage::Pausing => {
+                if trial < self.size() {
+                    self.console.announce("switching: the trial passed").await;
+                }
+                self.local.approve(&paused)?;
+                self.supervisor.expect_crashes(true);
+            }
+            Stage::Loading | Stage::Switched | Stage::Refused => {}
+        }
+        Ok(())
+    }
+
+    async fn load(&mut self, next: &Version) -> Result<(), CliError> {
+        if (0..self.size()).all(|replica| next.is_active(replica)) {
             return Ok(());
         }
-        let statuses = self.statuses().await;
-        Err(Refusal(self.failure(next, &statuses).unwrap_or(why)))
-    }
-
-    /// Rule 45. Returns the paused configuration that may now be approved.
-    async fn try_out(&mut self, next: &Version) -> Result<Configuration, Refusal> {
-        let current = self.settled().await?;
-        let limit = next.plan.service.spec.rollout.max_pause.duration();
-        let (limit, handover) = (limit.unwrap_or_default(), next.handover(&self.serving));
-        let paused = current.successor(Change::Pause(Switch {
-            version: next.label.clone(),
-            handover,
-            max_pause_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
-        }));
-        let paused = paused.map_err(CliError::Succession)?;
-        if self.size() == 1 {
-            // A single provider has no replica to spare. The pause is its trial, and can be undone.
-            return Ok(self.serving.forget_others(0).map(|()| paused)?);
-        }
-        let trial = self.spare_replica().await?;
-        (0..self.size()).try_for_each(|replica| self.serving.forget_others(replica))?;
-        let members = self.member_files();
-        let proposed = members.iter().try_for_each(|it| it.propose(&paused));
-        proposed.map_err(CliError::from)?;
-        let (old, new) = (self.serving.clone(), &next.label);
-        let state = match handover {
-            Handover::Nothing => "no state",
-            Handover::Snapshot => "a snapshot",
-            Handover::Replay => "a replay of all requests",
-        };
-        let text = format!("switching: trying {new} on replica {trial} with {state}");
+        let text = format!("switching: paused; starting {} on all replicas", next.label);
         self.console.announce(text).await;
-        self.wait_for(trial, &old, VersionPhase::Prepared, limit)
-            .await?;
-        self.supervisor.expect_crashes(true);
-        self.supervisor.stop(|replica| replica == trial).await;
-        self.supervisor.start(trial, next)?;
-        self.wait_for(trial, next, VersionPhase::Passed, limit / 2 + TRIAL_MARGIN)
-            .await?;
-        self.console.announce("switching: the trial passed").await;
-        Ok(paused)
+        self.run_everywhere(next).await
     }
 
-    /// A backup without which a quorum still serves.
-    async fn spare_replica(&mut self) -> Result<usize, Refusal> {
-        let (started, needed) = (Instant::now(), self.current.membership().order_quorum() + 1);
-        loop {
-            let statuses = self.statuses().await;
-            let serving: Vec<&Status> = statuses.iter().flatten().filter(|it| serves(it)).collect();
-            let backup = serving.iter().rfind(|it| it.primary != it.replica);
-            if let Some(backup) = backup.filter(|_| serving.len() >= needed) {
-                return Ok(backup.replica.into());
-            }
-            let text = format!(
-                "a trial needs {needed} ready replicas, and {} are ready",
-                serving.len()
-            );
-            if started.elapsed() > SPARE_TIMEOUT {
-                return Err(Refusal(format!(
-                    "{text}; repair or replace the others first"
-                )));
-            }
-            self.report(format!("switching: {text}")).await;
-            self.tick().await;
+    fn planner<'a>(&'a self, switching: &'a Switching<'_>, replicas: &'a [Replica]) -> Planner<'a> {
+        // Only the sidecars know configuration 0 exactly, and `first` is theirs.
+        let is_first = self.current.number() == switching.first.number();
+        let current = if is_first {
+            &switching.first
+        } else {
+            &self.current
+        };
+        Planner::new(
+            switching.terms,
+            current,
+            replicas,
+            switching.started.elapsed(),
+        )
+    }
+
+    async fn replicas(&self) -> Vec<Replica> {
+        let statuses = self.statuses().await.into_iter().enumerate();
+        statuses
+            .map(|(number, status)| self.replica(number, status))
+            .collect()
+    }
+
+    fn replica(&self, number: usize, status: Option<Status>) -> Replica {
+        let mut replica = Replica::default();
+        if let Some(crash) = self.supervisor.last_crash(number) {
+            (replica.trouble, replica.has_crashed) = (Some(crash.text), crash.is_final);
         }
-    }
-
-    async fn wait_for(
-        &mut self,
-        replica: usize,
-        version: &Version,
-        phase: VersionPhase,
-        limit: Duration,
-    ) -> Result<(), Refusal> {
-        let started = Instant::now();
-        loop {
-            let statuses = self.statuses().await;
-            let own = reports(version, &statuses).find(|(number, _)| *number == replica);
-            if own.is_some_and(|(_, own)| own.phase == phase) {
-                return Ok(());
-            }
-            if let Some(why) = self.failure_of(replica, own.map(|(_, own)| own)) {
-                return Err(Refusal(why));
-            }
-            if started.elapsed() > limit {
-                let (label, limit) = (&version.label, humantime::format_duration(limit));
-                let detail = own.map_or("its sidecar does not respond", |(_, own)| &own.detail);
-                let why = format!("{label} on replica {replica} took more than {limit}: {detail}");
-                return Err(Refusal(why));
-            }
-            self.tick().await;
-        }
-    }
-
-    /// Rule 46: whether the old version has handed over its state and can be stopped.
-    fn can_load(&self, next: &Version, switch: &Switch, statuses: &[Option<Status>]) -> bool {
-        let switched = (0..self.size()).filter(|it| next.is_active(*it)).count();
-        let paused =
-            reports(&self.serving, statuses).filter(|(_, it)| it.phase == VersionPhase::Paused);
-        let largest = by_snapshot(paused).into_values().map(|it| it.len()).max();
-        let is_handed_over = switch.handover != Handover::Snapshot
-            || largest >= Some(self.current.membership().order_quorum())
-            // More than the trial's replica: an interrupted run got this far.
-            || switched > 1;
-        is_handed_over && switched < self.size()
+        let Some(status) = status else {
+            let silence = "its sidecar does not respond";
+            replica.trouble.get_or_insert_with(|| silence.to_owned());
+            return replica;
+        };
+        replica.serves = serves(&status);
+        replica.is_primary = status.primary == status.replica;
+        let successor = status.configuration.and_then(|it| it.successor);
+        replica.successor = successor.map(|it| it.digest);
+        replica.app = status.app_version;
+        replica
     }
 
     /// Restarts, together, the replicas that run another version.
@@ -216,6 +253,9 @@ impl Reconciler {
     /// Runs the version that has won, and forgets the attempt.
     async fn conclude(&mut self) -> Result<(), CliError> {
         version::promote_if_serving(self.local.path(), &self.current)?;
+        if self.pending()?.is_some_and(|it| it.switch().is_some()) {
+            self.local.withdraw()?;
+        }
         self.distribute(None)?;
         self.run_everywhere(&self.serving.clone()).await?;
         // A failure in the middle of the pause leaves the outcome to the next run.
@@ -224,57 +264,4 @@ impl Reconciler {
         }
         Ok(())
     }
-
-    /// The first failure of either version.
-    fn failure(&self, next: &Version, statuses: &[Option<Status>]) -> Option<String> {
-        let mut all = reports(next, statuses).chain(reports(&self.serving, statuses));
-        all.find_map(|(replica, report)| self.failure_of(replica, Some(report)))
-    }
-
-    fn failure_of(&self, replica: usize, report: Option<&AppVersionStatus>) -> Option<String> {
-        let failed = report.filter(|report| report.phase == VersionPhase::Failed);
-        let failed = failed.map(|it| format!("on replica {replica}: {}", it.detail));
-        match (failed, self.supervisor.last_crash(replica)) {
-            (Some(failed), Some(crash)) => Some(format!("{failed}\n  {}", crash.text)),
-            (failed, crash) => failed.or(crash.filter(|it| it.is_final).map(|it| it.text)),
-        }
-    }
-}
-
-/// What the replicas that run `version` report about it.
-fn reports<'a>(
-    version: &'a Version,
-    statuses: &'a [Option<Status>],
-) -> impl Iterator<Item = (usize, &'a AppVersionStatus)> {
-    let present = statuses.iter().flatten();
-    let all = present.filter_map(|it| Some((usize::from(it.replica), it.app_version.as_ref()?)));
-    all.filter(|(_, report)| report.label == version.label)
-}
-
-fn by_snapshot<'a>(
-    reports: impl Iterator<Item = (usize, &'a AppVersionStatus)>,
-) -> BTreeMap<&'a str, Vec<usize>> {
-    let mut groups: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for (replica, report) in reports {
-        if let Some(snapshot) = &report.snapshot {
-            groups.entry(snapshot).or_default().push(replica);
-        }
-    }
-    groups
-}
-
-/// Which replicas have which snapshot of the new version, if these differ.
-fn disagreement(next: &Version, statuses: &[Option<Status>]) -> Option<String> {
-    let passed = reports(next, statuses).filter(|(_, it)| it.phase == VersionPhase::Passed);
-    let groups = by_snapshot(passed);
-    let described = groups
-        .iter()
-        .map(|(digest, replicas)| format!("{digest:.16} on {replicas:?}"));
-    let described: Vec<String> = described.collect();
-    (groups.len() > 1).then(|| {
-        format!(
-            "its snapshots differ between replicas: {}",
-            described.join(", ")
-        )
-    })
 }

@@ -124,7 +124,10 @@ fn a_trial_that_never_ends_is_refused_and_an_edit_ends_it_earlier() {
     world.observed.now += 120;
     world.settle();
     let refused = "Refused: Testing took longer than rollout.maxPause";
-    assert_eq!(world.status().change, refused);
+    assert_eq!(
+        world.status().change,
+        format!("{refused}: call 412 gave 201, now 409")
+    );
 
     switch_to(&mut world, "silent");
     assert_eq!(world.status().change, "Testing on r3");

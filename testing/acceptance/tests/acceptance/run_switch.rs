@@ -102,6 +102,7 @@ async fn a_ruinous_wallet_is_refused_and_a_sound_one_takes_over() {
     apply(&service, &["--replace", "1"]).await;
     all_in(&mut service, 3, 1).await;
     payments.check().await;
+    assert!(!service.console().contains("this switch replays"));
     service.stop().await;
 }
 
@@ -183,6 +184,7 @@ async fn a_replay_refuses_a_version_that_answers_differently() {
         assert_eq!(&orders.verified.body[..], b"tea\n");
     }
     assert!(service.console().contains("POST /orders"));
+    assert!(service.console().contains("warning: this switch replays"));
     service.stop().await;
 }
 

@@ -1,0 +1,257 @@
+//! Rules 45 and 46: when a trial begins, when it has passed, and when the old version may stop.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use byzantine_proof::{Configuration, Handover, Switch};
+use byzantine_status::{AppVersionStatus, VersionPhase};
+
+use crate::attempt::{Attempt, Hold, Stage};
+use crate::replica::Replica;
+use crate::terms::Terms;
+
+/// A sidecar ends its own trial after half of the longest pause, and gives a better reason than a
+/// timeout. It gets at least this much longer to do so.
+const TRIAL_MARGIN: Duration = Duration::from_secs(30);
+
+/// One observation of a service, from which the next step of a switch follows.
+#[derive(Clone, Copy, Debug)]
+pub struct Planner<'a> {
+    terms: Terms,
+    current: &'a Configuration,
+    replicas: &'a [Replica],
+    now: Duration,
+}
+
+impl<'a> Planner<'a> {
+    /// `replicas` are the members of `current`, in order. `now` may count from any fixed moment.
+    pub const fn new(
+        terms: Terms,
+        current: &'a Configuration,
+        replicas: &'a [Replica],
+        now: Duration,
+    ) -> Self {
+        Self {
+            terms,
+            current,
+            replicas,
+            now,
+        }
+    }
+
+    /// Begins an attempt to switch to the version with this label.
+    ///
+    /// # Errors
+    /// Why none can begin now.
+    pub fn begin(&self, version: &str) -> Result<Attempt, Hold> {
+        self.terms.handover()?;
+        let (stage, trial) = match self.current.membership().n() {
+            // A single provider has no replica to spare. The pause is its trial, and can be undone.
+            1 => (Stage::Pausing, 1),
+            _ => (Stage::Preparing, self.spare_replica()?),
+        };
+        Ok(Attempt {
+            stage,
+            since: self.now,
+            version: version.to_owned(),
+            from: self.current.app().to_owned(),
+            configuration: self.current.number(),
+            trial,
+            detail: String::new(),
+        })
+    }
+
+    /// Continues an attempt whose pause was approved, for a caller that kept only its label and
+    /// which replicas it has started with the new version.
+    pub fn resume(&self, version: &str, started: &[u32]) -> Attempt {
+        let is_paused = self.current.switch().is_some();
+        Attempt {
+            // More than the trial's replica: the handover was complete.
+            stage: if is_paused && started.len() > 1 {
+                Stage::Loading
+            } else {
+                Stage::Pausing
+            },
+            since: self.now,
+            version: version.to_owned(),
+            from: self.current.app().to_owned(),
+            configuration: self.current.number().saturating_sub(is_paused.into()),
+            trial: match started {
+                [only] if self.replicas.len() > 1 => *only,
+                _ => u32::MAX,
+            },
+            detail: String::new(),
+        }
+    }
+
+    /// The attempt after its next step, which may be none. `objection` is the caller's own reason
+    /// to end it. That counts only until the pause is ordered, because the members decide from then on.
+    pub fn advance(&self, mut attempt: Attempt, objection: Option<&str>) -> Attempt {
+        if !attempt.stage.is_active() {
+            return attempt;
+        }
+        let has_paused = self.current.number() > attempt.configuration;
+        if has_paused && let Some(failure) = self.failure_in_pause(&attempt) {
+            attempt.detail = failure;
+        }
+        let next = match self.current.switch() {
+            _ if self.current.app() == attempt.version => Ok(Stage::Switched),
+            Some(switch) if switch.version == attempt.version => {
+                Ok(self.in_pause(&attempt, switch))
+            }
+            _ if self.current.number() == attempt.configuration => match objection {
+                Some(objection) => Err(objection.to_owned()),
+                None => self.before_pause(&attempt),
+            },
+            _ if !attempt.detail.is_empty() => Err(attempt.detail.clone()),
+            _ if matches!(attempt.stage, Stage::Preparing | Stage::Testing) => {
+                Err("the service was reconfigured during the trial".to_owned())
+            }
+            _ => Err("no quorum had loaded the new version when the pause ended".to_owned()),
+        };
+        let stage = next.unwrap_or_else(|detail| {
+            attempt.detail = detail;
+            Stage::Refused
+        });
+        if stage == Stage::Switched {
+            attempt.detail.clear();
+        }
+        if stage != attempt.stage {
+            (attempt.stage, attempt.since) = (stage, self.now);
+        }
+        attempt
+    }
+
+    /// Rule 45: a backup without which a quorum still serves.
+    fn spare_replica(&self) -> Result<u32, Hold> {
+        let serving = || self.members().filter(|(_, it)| it.serves);
+        let (ready, needed) = (serving().count(), self.quorum() + 1);
+        let backups = serving().filter(|(_, it)| !it.is_primary);
+        let best = backups.max_by_key(|(number, it)| (!it.is_overridden, *number));
+        let best = best.filter(|_| ready >= needed).map(|(number, _)| number);
+        best.ok_or(Hold::NoSpareReplica { ready, needed })
+    }
+
+    /// The next stage while the old version still serves, or why the attempt ends.
+    fn before_pause(&self, attempt: &Attempt) -> Result<Stage, String> {
+        let pause = self.terms.pause(self.current, &attempt.version)?;
+        let absent = Replica::default();
+        let trial = self.members().find(|(number, _)| *number == attempt.trial);
+        let trial = trial.map_or(&absent, |(_, it)| it);
+        let (report, next, is_done) = match attempt.stage {
+            Stage::Preparing => {
+                // Until the sidecar has seen this pause, it reports about an earlier one.
+                let knows = trial.successor == Some(pause.digest().to_string());
+                let report = about(trial, &attempt.from).filter(|_| knows);
+                let needs_snapshot = self.terms.handover() == Ok(Handover::Snapshot);
+                let is_prepared =
+                    report.is_some_and(|it| it.phase == VersionPhase::Prepared || !needs_snapshot);
+                (report, Stage::Testing, is_prepared)
+            }
+            Stage::Testing => {
+                let report = about(trial, &attempt.version);
+                let has_passed = report.is_some_and(|it| it.phase == VersionPhase::Passed);
+                (report, Stage::Pausing, has_passed)
+            }
+            // Only the members can order the pause.
+            stage => return self.unless_late(attempt, None).map(|()| stage),
+        };
+        let has_failed = report.is_some_and(|it| it.phase == VersionPhase::Failed);
+        if is_done && !has_failed {
+            return Ok(next);
+        }
+        if let Some(failure) = failure(attempt.trial, trial, report) {
+            return Err(failure);
+        }
+        let detail = report.map(|it| it.detail.as_str());
+        let cause = trial.trouble.as_deref().or(detail);
+        self.unless_late(attempt, cause).map(|()| attempt.stage)
+    }
+
+    fn unless_late(&self, attempt: &Attempt, cause: Option<&str>) -> Result<(), String> {
+        let pause = self.terms.max_pause();
+        let limit = match attempt.stage {
+            Stage::Preparing => pause,
+            _ => pause.max(pause / 2 + TRIAL_MARGIN),
+        };
+        if self.now.saturating_sub(attempt.since) <= limit {
+            return Ok(());
+        }
+        let cause = cause.filter(|it| !it.is_empty());
+        let cause = cause.map(|it| format!(": {it}")).unwrap_or_default();
+        let stage = attempt.stage;
+        Err(format!(
+            "{stage:?} took longer than rollout.maxPause{cause}"
+        ))
+    }
+
+    /// Rule 46: the old version may stop once a quorum has the same snapshot on disk, if one is
+    /// needed. It is not started again before the pause ends.
+    fn in_pause(&self, attempt: &Attempt, switch: &Switch) -> Stage {
+        let given = self.snapshots(&attempt.from, VersionPhase::Paused, None);
+        let is_handed_over = switch.handover != Handover::Snapshot
+            || given.values().any(|it| it.len() >= self.quorum());
+        if is_handed_over || attempt.stage == Stage::Loading {
+            Stage::Loading
+        } else {
+            Stage::Pausing
+        }
+    }
+
+    /// What the replicas say went wrong during the pause. It is shown, and decides nothing.
+    fn failure_in_pause(&self, attempt: &Attempt) -> Option<String> {
+        let first = [&attempt.version, &attempt.from]
+            .into_iter()
+            .find_map(|label| {
+                self.members()
+                    .find_map(|(number, it)| failure(number, it, Some(about(it, label)?)))
+            });
+        // The trial's replica may still report the snapshot of its trial.
+        let loaded = self.snapshots(&attempt.version, VersionPhase::Passed, Some(attempt.trial));
+        let groups = loaded.iter().map(|(it, on)| format!("{it:.16} on {on:?}"));
+        let groups = groups.collect::<Vec<_>>().join(", ");
+        let differ = format!("the new version's snapshots differ between replicas: {groups}");
+        first.or((loaded.len() > 1).then_some(differ))
+    }
+
+    /// The replicas that report each snapshot of a version in a phase.
+    fn snapshots(
+        &self,
+        label: &str,
+        phase: VersionPhase,
+        except: Option<u32>,
+    ) -> BTreeMap<&'a str, Vec<u32>> {
+        let mut groups: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
+        for (number, replica) in self.members().filter(|(it, _)| Some(*it) != except) {
+            let report = about(replica, label).filter(|it| it.phase == phase);
+            if let Some(snapshot) = report.and_then(|it| it.snapshot.as_deref()) {
+                groups.entry(snapshot).or_default().push(number);
+            }
+        }
+        groups
+    }
+
+    fn members(&self) -> impl Iterator<Item = (u32, &'a Replica)> + use<'a> {
+        (0..).zip(self.replicas).take(self.current.membership().n())
+    }
+
+    fn quorum(&self) -> usize {
+        self.current.membership().order_quorum()
+    }
+}
+
+/// What a replica reports, if it runs the version with this label.
+fn about<'a>(replica: &'a Replica, label: &str) -> Option<&'a AppVersionStatus> {
+    replica.app.as_ref().filter(|it| it.label == label)
+}
+
+/// How a version has failed on a replica, by its sidecar's report or by crashing.
+fn failure(number: u32, replica: &Replica, report: Option<&AppVersionStatus>) -> Option<String> {
+    let failed = report.filter(|it| it.phase == VersionPhase::Failed);
+    let what = match (failed, &replica.trouble) {
+        (Some(failed), Some(trouble)) => format!("{}\n  {trouble}", failed.detail),
+        (Some(failed), None) => failed.detail.clone(),
+        (None, trouble) => trouble.clone().filter(|_| replica.has_crashed)?,
+    };
+    Some(format!("on replica {number}: {what}"))
+}

@@ -1,0 +1,76 @@
+//! How a new version gets its state, and how long that may take.
+
+use std::time::Duration;
+
+use byzantine_proof::{Change, Configuration, Handover, Switch};
+use byzantine_resource::{Rollout, State, StateType};
+
+use crate::attempt::Hold;
+
+/// The terms of a switch, which the text of its pause states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Terms {
+    handover: Handover,
+    may_replay: bool,
+    max_pause: Duration,
+}
+
+impl Terms {
+    /// Rule 43: the terms for a switch between versions that keep their state in these ways.
+    pub fn new(old: &State, new: &State, rollout: &Rollout) -> Self {
+        let handover = match new.kind {
+            StateType::None => Handover::Nothing,
+            StateType::Directory => Handover::Snapshot,
+            _ if old.snapshot_path.is_some() && new.snapshot_path.is_some() => Handover::Snapshot,
+            _ => Handover::Replay,
+        };
+        Self {
+            handover,
+            may_replay: rollout.replay,
+            max_pause: rollout.max_pause.duration().unwrap_or_default(),
+        }
+    }
+
+    /// The same with consent to a replay that does not come from `rollout.replay`.
+    #[must_use]
+    pub const fn allowing_replay(mut self) -> Self {
+        self.may_replay = true;
+        self
+    }
+
+    /// The same with another limit than `rollout.maxPause`.
+    #[must_use]
+    pub const fn lasting(mut self, max_pause: Duration) -> Self {
+        self.max_pause = max_pause;
+        self
+    }
+
+    /// Rule 44: how the new version gets its state.
+    ///
+    /// # Errors
+    /// [`Hold::Replay`] if that is by a replay, and there is no consent to one.
+    pub const fn handover(&self) -> Result<Handover, Hold> {
+        match (self.handover, self.may_replay) {
+            (Handover::Replay, false) => Err(Hold::Replay),
+            (handover, _) => Ok(handover),
+        }
+    }
+
+    /// The successor of `current` that pauses the service for the version with this label.
+    ///
+    /// # Errors
+    /// Why there is none, for people.
+    pub fn pause(&self, current: &Configuration, version: &str) -> Result<Configuration, String> {
+        let switch = Switch {
+            version: version.to_owned(),
+            handover: self.handover().map_err(|hold| hold.to_string())?,
+            max_pause_ms: u64::try_from(self.max_pause.as_millis()).unwrap_or(u64::MAX),
+        };
+        let paused = current.successor(Change::Pause(switch));
+        paused.map_err(|error| format!("cannot reconfigure: {error}"))
+    }
+
+    pub(crate) const fn max_pause(&self) -> Duration {
+        self.max_pause
+    }
+}
