@@ -1,4 +1,4 @@
-//! Process-level building blocks: tasks, signals, listeners, resource limits and atomic files.
+//! Process-level building blocks: tasks, signals, listeners and resource limits.
 
 pub mod atomic_file;
 pub(crate) mod connection_limit;

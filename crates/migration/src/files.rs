@@ -4,14 +4,14 @@
 //! refuse, and replaces it last. After a crash in between, the originals can still be found.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::mem::swap;
 use std::path::{Path, PathBuf};
 
+use byzantine_files::ignore_missing;
 use byzantine_proof::{Membership, Policy, ReplicaId};
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::keystore::Keystore;
-use byzantine_sidecar::runtime::atomic_file;
 
 use crate::membership::{holder, successor};
 use crate::old::{JOURNAL, LEDGER, Source};
@@ -112,7 +112,7 @@ impl ReplicaFiles {
     pub(crate) fn work(&self) -> Result<PathBuf> {
         let work = self.paths.data.join(WORK);
         let created =
-            absent_is_fine(fs::remove_dir_all(&work)).and_then(|()| fs::create_dir(&work));
+            ignore_missing(fs::remove_dir_all(&work)).and_then(|()| fs::create_dir(&work));
         created.map_err(MigrationError::file(&work))?;
         Ok(work)
     }
@@ -123,13 +123,13 @@ impl ReplicaFiles {
         write(&data.join(FORMAT_FILE), MIGRATING)?;
         self.keep_originals(old)?;
         let blobs = data.join(BLOBS);
-        absent_is_fine(fs::remove_dir_all(&blobs)).map_err(MigrationError::file(&blobs))?;
+        ignore_missing(fs::remove_dir_all(&blobs)).map_err(MigrationError::file(&blobs))?;
         for name in [BLOBS, LEDGER] {
             rename(&data.join(WORK).join(name), &data.join(name))?;
         }
         // No vote was cast under the new membership, so the missing journal is no loss.
         let mark = keys.join("has-voted");
-        absent_is_fine(fs::remove_file(&mark)).map_err(MigrationError::file(&mark))?;
+        ignore_missing(fs::remove_file(&mark)).map_err(MigrationError::file(&mark))?;
         if holder(old, &self.stored_keys()?).is_some() {
             rename(&keys.join(VOTE_KEY), &keys.join(EXCHANGED_KEY))?;
             self.finish_key_exchange()?;
@@ -205,20 +205,10 @@ pub(crate) fn source(data: &Path) -> Source {
 }
 
 pub(crate) fn write(path: &Path, bytes: &[u8]) -> Result<()> {
-    atomic_file::write(path, bytes).map_err(MigrationError::file(path))
+    byzantine_files::write_atomically(path, bytes).map_err(MigrationError::file(path))
 }
 
 /// Renames durably, also between directories.
 fn rename(from: &Path, to: &Path) -> Result<()> {
-    let sync = |path: &Path| File::open(path.parent().unwrap_or(path))?.sync_all();
-    let renamed = fs::rename(from, to).and_then(|()| sync(to));
-    let renamed = renamed.and_then(|()| sync(from));
-    renamed.map_err(MigrationError::file(from))
-}
-
-fn absent_is_fine(removal: io::Result<()>) -> io::Result<()> {
-    match removal {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
+    byzantine_files::move_durably(from, to).map_err(MigrationError::file(from))
 }

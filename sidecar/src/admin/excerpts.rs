@@ -4,7 +4,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
 use crate::telemetry::status::Divergence;
 
@@ -34,10 +33,7 @@ impl Excerpts {
             return;
         }
         let text = serde_json::to_vec_pretty(divergences).unwrap_or_default();
-        let beside = atomic_file::beside(&self.path);
-        let moved =
-            std::fs::write(&beside, text).and_then(|()| std::fs::rename(&beside, &self.path));
-        if let Err(error) = moved {
+        if let Err(error) = byzantine_files::write_unsynced(&self.path, &text) {
             tracing::warn!(%error, path = %self.path.display(), "cannot write the differing responses");
         }
         divergences.clone_into(&mut written);

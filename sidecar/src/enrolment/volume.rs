@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use byzantine_proof::{Configuration, Membership, ReplicaId, ServiceName};
 
 use super::obstacle::Obstacle;
-use crate::runtime::atomic_file;
 use crate::storage::configurations::Configurations;
 use crate::storage::keystore::{Keystore, KeystoreError, NEXT_KEYS};
 
@@ -97,7 +96,8 @@ impl Volume {
     pub(super) fn keep(&self, membership: &Membership) -> Result<(), Obstacle> {
         let path = &self.membership;
         let text = membership.to_text();
-        atomic_file::write(path, text.as_bytes()).map_err(|source| unusable(path, source))
+        byzantine_files::write_atomically(path, text.as_bytes())
+            .map_err(|source| unusable(path, source))
     }
 }
 
@@ -108,19 +108,14 @@ fn load_or_make(directory: &Path) -> Result<Keystore, Obstacle> {
     load(directory)
 }
 
-/// Beside their place first: a crash in between leaves nothing that anybody has used.
+/// Generates the keys in a temporary directory, so that a crash leaves no partial set.
 fn make(directory: &Path) -> Result<(), Obstacle> {
-    let beside = atomic_file::beside(directory);
-    match fs::remove_dir_all(&beside) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            return Err(unusable(&beside, error));
-        }
-        _ => {}
-    }
-    Keystore::generate(&beside)?;
-    fs::File::open(&beside)
-        .and_then(|entries| entries.sync_all())
-        .and_then(|()| atomic_file::rename(&beside, directory))
+    let temporary = byzantine_files::temporary_path(directory);
+    byzantine_files::ignore_missing(fs::remove_dir_all(&temporary))
+        .map_err(|source| unusable(&temporary, source))?;
+    Keystore::generate(&temporary)?;
+    byzantine_files::sync_directory(&temporary)
+        .and_then(|()| byzantine_files::rename_durably(&temporary, directory))
         .map_err(|source| unusable(directory, source))
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,6 @@ use byzantine_consensus::Sequence;
 use tokio::sync::watch;
 
 use crate::config::StateKind;
-use crate::runtime::atomic_file;
 use crate::storage::versions::{DIVERGED, FAILED_WRITES, LAST_FAILED, RESTORING};
 
 /// Where a snapshot comes from, in order of rising doubt.
@@ -150,7 +149,9 @@ impl DataMarks {
 
     fn write(&self, name: &str, text: &str) -> io::Result<()> {
         let file = self.directory.as_ref().map(|it| it.join(name));
-        file.map_or(Ok(()), |it| atomic_file::write(&it, text.as_bytes()))
+        file.map_or(Ok(()), |it| {
+            byzantine_files::write_atomically(&it, text.as_bytes())
+        })
     }
 
     /// A file that stays costs another rebuild after the next restart.
@@ -159,7 +160,7 @@ impl DataMarks {
             return;
         };
         let removed = fs::remove_file(directory.join(name));
-        if let Err(error) = removed.and_then(|()| File::open(directory)?.sync_all()) {
+        if let Err(error) = removed.and_then(|()| byzantine_files::sync_directory(directory)) {
             tracing::warn!(%error, name, "cannot remove a mark on the app's data; check the disk");
         }
     }
@@ -180,7 +181,7 @@ impl EarlyMark {
             && diverged.changed().await.is_ok()
         {
             if !file.exists()
-                && let Err(error) = atomic_file::write(file, &[])
+                && let Err(error) = byzantine_files::write_atomically(file, &[])
             {
                 tracing::warn!(%error, "cannot record yet that the app has diverged; check the disk");
             }

@@ -108,7 +108,7 @@ impl OutcomeLog {
             part.unsynced = Sequence(0);
         }
         let directory = self.directory.take();
-        directory.map_or(Ok(()), |it| File::open(it)?.sync_all())
+        directory.map_or(Ok(()), |it| byzantine_files::sync_directory(&it))
     }
 
     /// Notes the next outcome of the batch. It may be repeated after an error.

@@ -10,7 +10,6 @@ use byzantine_proof::{LeafKind, ResponseLeaf};
 
 use crate::config::{ReplayCheck, StateKind};
 use crate::message::diff::{differences, leaf};
-use crate::runtime::atomic_file;
 use crate::storage::void_log::position;
 use crate::telemetry::status::ReplayDifferences;
 
@@ -215,8 +214,10 @@ impl ReplayChecker {
 
     fn mark(&self, ordinal: u64, message: &str) {
         if self.kind == StateKind::Durable
-            && let Err(error) =
-                atomic_file::write(&self.marker, format!("{ordinal}\n{message}").as_bytes())
+            && let Err(error) = byzantine_files::write_atomically(
+                &self.marker,
+                format!("{ordinal}\n{message}").as_bytes(),
+            )
         {
             let file = self.marker.display();
             tracing::error!(%error, %file, "cannot record the replay mismatch; remove the app's \

@@ -8,8 +8,6 @@ use std::path::PathBuf;
 
 use byzantine_consensus::Sequence;
 
-use crate::runtime::atomic_file;
-
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::executor::left_out";
 
@@ -159,7 +157,9 @@ impl SkippedCalls {
         let unconfirmed = self.unconfirmed.iter();
         let lines = lines
             .chain(unconfirmed.map(|(call, batch)| format!("{UNCONFIRMED}{call} {}\n", batch.0)));
-        if let Err(error) = atomic_file::write(&self.file, lines.collect::<String>().as_bytes()) {
+        if let Err(error) =
+            byzantine_files::write_atomically(&self.file, lines.collect::<String>().as_bytes())
+        {
             let file = self.file.display();
             tracing::warn!(target: LOG_TARGET, %error, %file, "cannot record the skipped calls, so the next replay waits for them \
                         again; free disk space");

@@ -19,7 +19,6 @@ use super::Executor;
 use super::outcome_log::OutcomeLog;
 use super::stamp::ordinal;
 use crate::config::Config;
-use crate::runtime::atomic_file;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::Ledger;
 use crate::storage::versions::{self, Versions};
@@ -132,7 +131,7 @@ impl Executor {
         let marker: PathBuf = switching.versions.directory(roles.label()).join(REPLAYED);
         if !by_snapshot && !marker.exists() {
             // Without the marker, the next process corrects its guess in the same way.
-            let _ = atomic_file::write(&marker, b"");
+            let _ = byzantine_files::write_atomically(&marker, b"");
         }
         let version = by_snapshot.then(|| roles.label());
         if self.app.inputs().use_keys_of(version) {

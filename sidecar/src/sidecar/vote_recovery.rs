@@ -17,7 +17,6 @@ use byzantine_proof::ReplicaId;
 
 use crate::driver::{JournalLog, Opening};
 use crate::error::SidecarError;
-use crate::runtime::atomic_file;
 use crate::storage::blobs::BlobStore;
 use crate::storage::ledger::Ledger;
 use crate::telemetry::status::ObservationKind;
@@ -130,7 +129,8 @@ impl Memory {
         } else {
             format!("{}\n", self.configuration)
         };
-        atomic_file::write(&self.mark, text.as_bytes()).map_err(|source| self.unusable(source))
+        byzantine_files::write_atomically(&self.mark, text.as_bytes())
+            .map_err(|source| self.unusable(source))
     }
 
     fn unusable(&self, source: io::Error) -> SidecarError {

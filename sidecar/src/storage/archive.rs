@@ -119,7 +119,8 @@ fn unpack_entry(directory: &Path, mut entry: tar::Entry<'_, impl Read>) -> io::R
         .components()
         .filter(|it| matches!(it, Component::Normal(_)));
     let path = directory.join(parts.collect::<PathBuf>());
-    times::set(&path, time).map_err(|error| at(&path, &error))
+    byzantine_files::set_times(&path, time.tv_sec(), time.tv_nsec())
+        .map_err(|error| at(&path, &error))
 }
 
 /// What a volume holds at its top.

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 
 use crate::config::{Behavior, Config};
 use crate::error::SidecarError;
-use crate::runtime::atomic_file;
 use crate::storage::directory::{self, VOTE_MARK};
 
 /// The name of both records.
@@ -44,7 +43,7 @@ impl Behavior {
     /// [`SidecarError::BehaviorRecord`].
     pub fn write(self, directory: &Path) -> Result<(), SidecarError> {
         let path = directory.join(RECORD);
-        let written = atomic_file::write(&path, format!("{self}\n").as_bytes());
+        let written = byzantine_files::write_atomically(&path, format!("{self}\n").as_bytes());
         written.map_err(|source| unusable(path, source))
     }
 

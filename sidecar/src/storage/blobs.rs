@@ -300,7 +300,7 @@ impl BlobStore {
             }
         }
         drop(state);
-        File::open(&self.directory)?.sync_all()
+        byzantine_files::sync_directory(&self.directory)
     }
 
     /// Whether a body is here. If so, it outlives the next sweep.

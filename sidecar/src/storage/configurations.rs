@@ -10,7 +10,6 @@ use byzantine_proof::{
 };
 
 use crate::error::SidecarError;
-use crate::runtime::atomic_file;
 
 /// The directory of reconfiguration proofs, each named by the configuration that it ends.
 const PROOFS: &str = "configurations";
@@ -53,7 +52,7 @@ impl Configurations {
     pub(crate) fn store(&self, chain: &Chain, first: usize) -> Result<(), SidecarError> {
         let directory = self.keys.join(PROOFS);
         fs::create_dir_all(&directory)
-            .and_then(|()| fs::File::open(&self.keys)?.sync_all())
+            .and_then(|()| byzantine_files::sync_directory(&self.keys))
             .map_err(|source| unusable(&directory, source))?;
         for (number, step) in chain.steps().iter().enumerate().skip(first) {
             write(&self.proof(number), &step.proof().to_text())?;
@@ -107,7 +106,7 @@ impl Configurations {
         match fs::remove_file(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             removed => removed
-                .and_then(|()| fs::File::open(&self.keys)?.sync_all())
+                .and_then(|()| byzantine_files::sync_directory(&self.keys))
                 .map_err(|source| unusable(&path, source)),
         }
     }
@@ -124,7 +123,8 @@ fn read(path: &Path) -> Result<Option<String>, SidecarError> {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), SidecarError> {
-    atomic_file::write(path, text.as_bytes()).map_err(|source| unusable(path, source))
+    byzantine_files::write_atomically(path, text.as_bytes())
+        .map_err(|source| unusable(path, source))
 }
 
 fn invalid(path: &Path, why: impl std::error::Error + Send + Sync + 'static) -> SidecarError {

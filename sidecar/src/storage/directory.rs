@@ -6,7 +6,6 @@ use std::path::Path;
 
 use crate::config::Behavior;
 use crate::error::SidecarError;
-use crate::runtime::atomic_file;
 
 /// The ledger's file.
 pub(crate) const LEDGER: &str = "ledger.redb";
@@ -39,7 +38,7 @@ pub(crate) fn allow_reconfiguration(path: &Path) -> Result<(), SidecarError> {
     let file = path.join(FORMAT_FILE);
     let changed = fs::read(&file).and_then(|named| {
         if named == format(Behavior::V1) {
-            atomic_file::write(&file, RECONFIGURED_V1)?;
+            byzantine_files::write_atomically(&file, RECONFIGURED_V1)?;
         }
         Ok(())
     });
@@ -92,7 +91,8 @@ pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarErro
         TryLockError::Error(source) => failed(source),
     })?;
     if !has_data(path) {
-        atomic_file::write(&path.join(FORMAT_FILE), format(behavior)).map_err(failed)?;
+        byzantine_files::write_atomically(&path.join(FORMAT_FILE), format(behavior))
+            .map_err(failed)?;
     }
     Ok(lock)
 }

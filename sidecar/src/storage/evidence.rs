@@ -10,7 +10,6 @@ use byzantine_evidence::{Evidence, MAX_EVIDENCE_BYTES, Statement, Trust};
 use byzantine_proof::Chain;
 
 use crate::config::limits::EVIDENCE_FILES;
-use crate::runtime::atomic_file;
 use crate::telemetry::Telemetry;
 
 const DIRECTORY: &str = "evidence";
@@ -81,8 +80,8 @@ impl EvidenceStore {
 
     fn write(&self, name: &str, evidence: &Evidence) -> io::Result<()> {
         fs::create_dir_all(&self.directory)?;
-        File::open(self.directory.with_file_name("."))?.sync_all()?;
-        atomic_file::write(&self.directory.join(name), evidence.to_text().as_bytes())
+        byzantine_files::sync_parent(&self.directory)?;
+        byzantine_files::write_atomically(&self.directory.join(name), evidence.to_text().as_bytes())
     }
 
     fn paths(&self) -> io::Result<Vec<PathBuf>> {

@@ -12,7 +12,6 @@ use byzantine_proof::Digest;
 
 use crate::config::Config;
 use crate::error::SidecarError;
-use crate::runtime::atomic_file;
 use crate::storage::directory::{self, VOTE_MARK};
 
 /// The start time in milliseconds since 1970, beside the secret and beside the keys.
@@ -113,7 +112,7 @@ fn keep(path: &Path, text: &str) -> Result<(), SidecarError> {
     if read(path)?.as_deref() == Some(text) {
         return Ok(());
     }
-    let written = atomic_file::write(path, format!("{text}\n").as_bytes());
+    let written = byzantine_files::write_atomically(path, format!("{text}\n").as_bytes());
     written.map_err(|source| unusable(path.to_owned(), source))
 }
 

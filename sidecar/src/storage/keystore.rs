@@ -3,17 +3,15 @@
 //! Each file holds the base64 of 32 seed bytes and has mode 0400. Keys are replaced only by those
 //! in the subdirectory `next`, once a membership lists them.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::fs;
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use byzantine_proof::{Member, PublicKey, ReplicaId, SecretKey};
 use zeroize::Zeroizing;
-
-use crate::runtime::atomic_file;
 
 pub use crate::error::KeystoreError;
 
@@ -90,7 +88,7 @@ impl Keystore {
         let next = directory.join(NEXT_KEYS);
         for (name, _) in public_keys(member).filter(|(name, key)| is_next(directory, name, *key)) {
             let path = directory.join(name);
-            atomic_file::rename(&next.join(name), &path).map_err(unwritable(&path))?;
+            byzantine_files::rename_durably(&next.join(name), &path).map_err(unwritable(&path))?;
         }
         // It fails unless the directory is there and empty.
         let _ = fs::remove_dir(next);
@@ -130,13 +128,7 @@ fn generate(path: &Path) -> Result<SecretKey, KeystoreError> {
     let mut seed = Zeroizing::new([0; 32]);
     getrandom::fill(&mut *seed).map_err(|source| KeystoreError::Randomness { source })?;
     let text = Zeroizing::new(format!("{}\n", STANDARD.encode(*seed)));
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create_new(true).mode(0o400);
-    let mut file = options.open(path).map_err(unwritable(path))?;
-    let written = file
-        .write_all(text.as_bytes())
-        .and_then(|()| file.sync_all());
-    written.map_err(unwritable(path))?;
+    byzantine_files::write_new(path, text.as_bytes(), 0o400).map_err(unwritable(path))?;
     Ok(SecretKey::from_seed(&seed))
 }
 

@@ -6,7 +6,6 @@
 //! end.
 
 use std::fs;
-use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -69,18 +68,11 @@ fn set_aside(data: &Path) -> Result<PathBuf, SidecarError> {
         path: data.to_owned(),
         source,
     };
-    absent_is_fine(fs::remove_dir_all(&aside)).map_err(failed)?;
+    byzantine_files::ignore_missing(fs::remove_dir_all(&aside)).map_err(failed)?;
     fs::create_dir(&aside).map_err(failed)?;
     for name in [LEDGER, JOURNAL, "snapshots", "blobs"] {
         let moved = fs::rename(data.join(name), aside.join(name));
-        absent_is_fine(moved).map_err(failed)?;
+        byzantine_files::ignore_missing(moved).map_err(failed)?;
     }
     Ok(aside)
-}
-
-fn absent_is_fine(done: Result<(), Error>) -> Result<(), Error> {
-    match done {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        done => done,
-    }
 }

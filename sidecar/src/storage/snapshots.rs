@@ -23,7 +23,6 @@ use byzantine_recovery::{Catalog, Trust};
 use tokio::sync::watch;
 
 use super::directory_snapshots::DirectorySnapshots;
-use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
 
 pub(crate) use byzantine_recovery::Floor;
@@ -256,7 +255,7 @@ impl Snapshots {
     ) -> Result<(), SnapshotError> {
         let sequence = manifest.sequence;
         let (place, names) = (self.data(sequence), self.names(sequence));
-        atomic_file::rename(data, &place).map_err(failed(&place))?;
+        byzantine_files::rename_durably(data, &place).map_err(failed(&place))?;
         state.catalog.remove(sequence);
         manifest.write(&names).map_err(failed(&names))?;
         // If it stays, the manifest takes precedence.

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -137,7 +136,7 @@ impl Versions {
         }
         for path in unused {
             open.retain(|store, _| !store.starts_with(&path));
-            if let Err(error) = remove(&path) {
+            if let Err(error) = byzantine_files::remove_all(&path) {
                 tracing::warn!(%error, path = %path.display(), "cannot remove the files of an unused app version");
             }
         }
@@ -163,7 +162,7 @@ impl Versions {
             .ancestors()
             .filter(|it| it.starts_with(&self.data) && it.exists());
         for path in inside {
-            let synced = fs::File::open(path).and_then(|it| it.sync_all());
+            let synced = byzantine_files::sync_directory(path);
             synced.map_err(|source| SnapshotError::File {
                 path: path.to_owned(),
                 source,
@@ -177,14 +176,5 @@ fn empty(store: &Snapshots) {
     store.clear();
     if let Some(Err(error)) = store.directories().map(|it| it.collect_garbage()) {
         tracing::warn!(%error, "cannot remove the content of a handover");
-    }
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    match fs::symlink_metadata(path) {
-        Ok(about) if about.is_dir() => fs::remove_dir_all(path),
-        Ok(_) => fs::remove_file(path),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
     }
 }

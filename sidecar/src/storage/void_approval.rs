@@ -7,8 +7,6 @@ use std::path::{Path, PathBuf};
 
 use byzantine_recovery::Position;
 
-use crate::runtime::atomic_file;
-
 const FILE: &str = "void-approved";
 
 /// The approval of one replica.
@@ -27,7 +25,7 @@ impl VoidApproval {
 
     /// Approves a call in place of any other. It counts only while a replay has stopped there.
     pub fn give(&self, call: Position) -> io::Result<()> {
-        atomic_file::write(&self.file, format!("{call}\n").as_bytes())
+        byzantine_files::write_atomically(&self.file, format!("{call}\n").as_bytes())
     }
 
     /// A file that cannot be read approves nothing.

@@ -8,7 +8,6 @@ use byzantine_recovery::is_outnumbered;
 use tokio::sync::watch;
 
 use super::{Attempt, Pause, Reached, Role, Roles};
-use crate::runtime::atomic_file;
 use crate::submission::AppHealth;
 use crate::telemetry::status::{AppVersionStatus, VersionPhase};
 use crate::telemetry::unix_milliseconds;
@@ -114,7 +113,9 @@ impl Arbiter {
         if let Some(since) = since.and_then(|it| it.parse::<u64>().ok()) {
             return Duration::from_millis(now.saturating_sub(since));
         }
-        if let Err(error) = atomic_file::write(path, format!("{prefix}{now}\n").as_bytes()) {
+        if let Err(error) =
+            byzantine_files::write_atomically(path, format!("{prefix}{now}\n").as_bytes())
+        {
             tracing::warn!(%error, "cannot record the start of the pause, so a restart extends it");
         }
         Duration::ZERO

@@ -5,10 +5,7 @@
 use std::fs::Metadata;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
 
-use nix::fcntl::AT_FDCWD;
-use nix::sys::stat::{UtimensatFlags, utimensat};
 use nix::sys::time::TimeSpec;
 
 const KEY: &str = "mtime";
@@ -40,17 +37,6 @@ pub(super) fn recorded(entry: &mut tar::Entry<'_, impl Read>) -> io::Result<Opti
         }
     }
     Ok(None)
-}
-
-/// Sets the modification time and the access time, without following a symbolic link.
-pub(super) fn set(path: &Path, time: TimeSpec) -> io::Result<()> {
-    Ok(utimensat(
-        AT_FDCWD,
-        path,
-        &time,
-        &time,
-        UtimensatFlags::NoFollowSymlink,
-    )?)
 }
 
 /// Reads decimal seconds.

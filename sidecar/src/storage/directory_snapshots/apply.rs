@@ -221,7 +221,7 @@ impl Apply<'_> {
             (Leftovers::Capture(aside), Some(database)) => {
                 aside.take(&place, self.name, (path, &database))
             }
-            _ => files::remove(&place).map_err(failed(&place)),
+            _ => byzantine_files::remove_all(&place).map_err(failed(&place)),
         }
     }
 
@@ -325,7 +325,7 @@ fn file_of<'t>(node: &'t Node, tree: &'t Tree) -> &'t Node {
 fn correct(place: &Path, about: &Metadata, mode: Option<u32>, time: FileTime) -> io::Result<bool> {
     let mode = mode.filter(|mode| *mode != about.mode() & MODE_BITS);
     if let Some(mode) = mode {
-        files::set_mode(place, mode)?;
+        byzantine_files::set_mode(place, mode)?;
     }
     let numbered = about.atime() >= NUMBERED_ATIME && about.atime() != time.seconds;
     let retimed = numbered || files::modified(about) != time;

@@ -14,7 +14,6 @@ use super::shutdown::Shutdown;
 use super::summary::{Offer, Summary};
 use crate::config::limits::{CERTIFIED_SNAPSHOTS, UNCERTIFIED_SNAPSHOTS};
 use crate::error::SnapshotError;
-use crate::runtime::atomic_file;
 use crate::storage::snapshots::Floor;
 
 /// How long a snapshot is kept for a peer after its last request.
@@ -111,7 +110,7 @@ impl Catalog {
         }
         let bytes = [Digest::of(&body).as_bytes(), &body[..]].concat();
         let path = self.directory.join(digest.to_string());
-        atomic_file::write(&path, &bytes).map_err(failed(&path))?;
+        byzantine_files::write_atomically(&path, &bytes).map_err(failed(&path))?;
         self.records.retain(|record| record.digest != digest);
         self.records.insert(
             0,
@@ -206,7 +205,7 @@ impl Catalog {
         });
         if self.records.len() < before {
             // A record that returns after a power failure is discarded again, or lacks chunks.
-            let _ = fs::File::open(&self.directory).and_then(|directory| directory.sync_all());
+            let _ = byzantine_files::sync_directory(&self.directory);
         }
     }
 }

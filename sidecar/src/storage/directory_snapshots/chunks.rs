@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use byzantine_proof::Digest;
 
-use super::files::{self, failed};
+use super::files::failed;
 use super::listing::Content;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
 use crate::error::SnapshotError;
@@ -42,7 +42,9 @@ impl Chunks {
             let entry = entry.map_err(failed(&directory))?;
             match entry.file_name().to_str().and_then(Digest::from_hex) {
                 Some(digest) => drop(present.insert(digest)),
-                None => files::remove(&entry.path()).map_err(failed(&entry.path()))?,
+                None => {
+                    byzantine_files::remove_all(&entry.path()).map_err(failed(&entry.path()))?;
+                }
             }
         }
         Ok(Self {
@@ -176,13 +178,13 @@ impl Staging {
             fs::rename(staged(&digest), self.chunks.path(&digest))?;
             present.insert(digest);
         }
-        File::open(&self.chunks.directory)?.sync_all()
+        byzantine_files::sync_directory(&self.chunks.directory)
     }
 }
 
 impl Drop for Staging {
     fn drop(&mut self) {
         // What stays is removed at the next start.
-        let _ = files::remove(&self.directory);
+        let _ = byzantine_files::remove_all(&self.directory);
     }
 }

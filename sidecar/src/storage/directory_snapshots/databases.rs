@@ -7,7 +7,6 @@ use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 
 use super::displaced::Displaced;
-use super::files;
 use super::scan::walk;
 use crate::config::limits::{EXCLUDED_BYTES, EXCLUDED_POINTS};
 use crate::error::SnapshotError;
@@ -143,7 +142,7 @@ impl SetAside {
                 "deleting excluded database files at their limit"
             );
             // The next restart point tries again.
-            let _ = files::remove(&path);
+            let _ = byzantine_files::remove_all(&path);
             deleted.push(format!("excluded/{point}"));
         }
         deleted

@@ -65,7 +65,7 @@ impl Displaced {
         let to = files::join(&self.directory.join(&self.name).join(root), path);
         if let Err(source) = self.keep(from, &to) {
             // A partial copy would pass for a complete one.
-            let _ = files::remove(&to);
+            let _ = byzantine_files::remove_all(&to);
             if self.irreplaceable {
                 return Err(SnapshotError::Displace {
                     from: shown(from),
@@ -77,7 +77,7 @@ impl Displaced {
             self.lost
                 .get_or_insert_with(|| format!("{root}/{}", path.escape_ascii()));
         }
-        files::remove(from).map_err(failed(from))
+        byzantine_files::remove_all(from).map_err(failed(from))
     }
 
     pub(super) fn lost(&self) -> Option<&str> {
@@ -99,7 +99,7 @@ impl Displaced {
 
     fn keep(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         if !std::mem::replace(&mut self.started, true) && self.name == LATEST {
-            files::remove(&self.directory.join(LATEST))?;
+            byzantine_files::remove_all(&self.directory.join(LATEST))?;
         }
         // An earlier attempt may have left something here, perhaps a link.
         let top = self.directory.join(&self.name);
@@ -116,7 +116,7 @@ impl Displaced {
             return Ok(());
         }
         if fs::symlink_metadata(from)?.is_dir() {
-            files::unlock_all(from)?;
+            byzantine_files::unlock_all(from)?;
         }
         match fs::rename(from, to) {
             Err(error) if error.kind() == ErrorKind::CrossesDevices => {
@@ -128,14 +128,14 @@ impl Displaced {
 
     fn copy_and_rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         let copy = self.directory.join("copy.partial");
-        files::remove(&copy)?;
+        byzantine_files::remove_all(&copy)?;
         let copied = self.copy(from, &copy).and_then(|()| {
             if self.irreplaceable {
                 nix::unistd::syncfs(File::open(&self.directory)?)?;
             }
             fs::rename(&copy, to)
         });
-        copied.or_else(|error| files::remove(&copy).and(Err(error)))
+        copied.or_else(|error| byzantine_files::remove_all(&copy).and(Err(error)))
     }
 
     fn copy(&mut self, from: &Path, to: &Path) -> io::Result<()> {

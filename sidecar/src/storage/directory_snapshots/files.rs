@@ -1,18 +1,17 @@
 //! File operations that do not follow symbolic links, and that work on what the app made read-only.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, Metadata, Permissions};
+use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::{AT_FDCWD, OFlag};
-use nix::sys::stat::{UtimensatFlags, utimensat};
-use nix::sys::time::TimeSpec;
+use byzantine_files::set_mode;
+use nix::fcntl::OFlag;
 
 use super::listing::FileTime;
-use super::place::{Place, path_of, shown};
+use super::place::{Place, shown};
 use crate::error::SnapshotError;
 
 const OWNER_ALL: u32 = 0o700;
@@ -103,34 +102,16 @@ fn time(seconds: i64, nanoseconds: i64) -> FileTime {
     }
 }
 
-/// Fails for a symbolic link.
-pub(super) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
-    let file = open_with(path, OFlag::O_PATH)?;
-    if file.metadata()?.is_symlink() {
-        return Err(nix::Error::ELOOP.into());
-    }
-    fs::set_permissions(
-        path_of(&file.into()),
-        Permissions::from_mode(mode & MODE_BITS),
-    )
-}
-
 /// Sets the modification time and the access time.
 pub(super) fn set_times(path: &Path, time: FileTime) -> io::Result<()> {
-    let time = TimeSpec::new(time.seconds, time.nanoseconds.into());
-    Ok(utimensat(
-        AT_FDCWD,
-        path,
-        &time,
-        &time,
-        UtimensatFlags::NoFollowSymlink,
-    )?)
+    byzantine_files::set_times(path, time.seconds, time.nanoseconds.into())
 }
 
 /// Opens a regular file for reading, even if its mode denies that to its owner.
 pub(super) fn open(path: &Path) -> io::Result<File> {
     // Opening a pipe must not wait for a writer.
-    let open = || open_with(path, OFlag::O_NONBLOCK);
+    let flags = (OFlag::O_NONBLOCK | OFlag::O_NOFOLLOW).bits();
+    let open = || File::options().read(true).custom_flags(flags).open(path);
     match open() {
         Err(denied) if denied.kind() == ErrorKind::PermissionDenied => {
             let mode = fs::symlink_metadata(path)?.mode();
@@ -140,41 +121,4 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
         }
         opened => opened,
     }
-}
-
-fn open_with(path: &Path, flags: OFlag) -> io::Result<File> {
-    File::options()
-        .read(true)
-        .custom_flags((flags | OFlag::O_NOFOLLOW).bits())
-        .open(path)
-}
-
-/// Removes a file or a whole directory, if there is one.
-pub(super) fn remove(path: &Path) -> io::Result<()> {
-    match fs::symlink_metadata(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        Ok(about) if about.is_dir() => fs::remove_dir_all(path).or_else(|_| {
-            unlock_all(path)?;
-            fs::remove_dir_all(path)
-        }),
-        _ => fs::remove_file(path),
-    }
-}
-
-/// Opens a directory and all below it to their owner.
-pub(super) fn unlock_all(top: &Path) -> io::Result<()> {
-    let mut pending = vec![top.to_owned()];
-    while let Some(directory) = pending.pop() {
-        let mode = fs::symlink_metadata(&directory)?.mode();
-        if mode & OWNER_ALL != OWNER_ALL {
-            set_mode(&directory, mode | OWNER_ALL)?;
-        }
-        for entry in fs::read_dir(&directory)? {
-            let entry = entry?;
-            if entry.file_type()?.is_dir() {
-                pending.push(entry.path());
-            }
-        }
-    }
-    Ok(())
 }

@@ -156,6 +156,6 @@ mod tests {
 
         fs::remove_file(&place).unwrap();
         symlink(keys.join("file"), &place).unwrap();
-        assert!(files::open(&place).is_err() && files::set_mode(&place, 0o777).is_err());
+        assert!(files::open(&place).is_err() && byzantine_files::set_mode(&place, 0o777).is_err());
     }
 }

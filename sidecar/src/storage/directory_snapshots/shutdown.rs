@@ -3,8 +3,6 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::runtime::atomic_file;
-
 /// Whether a stopped app's files can be relied on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shutdown {
@@ -47,7 +45,7 @@ impl LastShutdown {
             Shutdown::Clean => "clean\n",
             Shutdown::Unclean => "unclean\n",
         };
-        self.is_stored = atomic_file::write(&self.path, text.as_bytes())
+        self.is_stored = byzantine_files::write_atomically(&self.path, text.as_bytes())
             .inspect_err(|error| tracing::warn!(%error, "cannot record how the app stopped"))
             .is_ok();
     }

@@ -11,7 +11,6 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 
 use super::STORE;
-use crate::runtime::atomic_file;
 
 /// The most runs that are remembered. Only a change of settings can begin another.
 const MAX_RUNS: usize = 64;
@@ -69,7 +68,7 @@ impl SkippedPoints {
         runs.sort_by_key(|run| *run.start());
         runs.drain(..runs.len().saturating_sub(MAX_RUNS));
         let record = Record { runs, grace };
-        atomic_file::write(&self.path, &serde_json::to_vec(&record)?)?;
+        byzantine_files::write_atomically(&self.path, &serde_json::to_vec(&record)?)?;
         self.record = record;
         Ok(())
     }

@@ -104,7 +104,7 @@ impl Replica {
     }
 
     fn wipe(&self) {
-        files::remove(&self.home.path().join("root")).unwrap();
+        byzantine_files::remove_all(&self.home.path().join("root")).unwrap();
     }
 }
 
@@ -180,7 +180,7 @@ fn run_app(replica: &Replica) {
         ("sealed/inner", 0),
         ("sealed", 0o555),
     ] {
-        files::set_mode(&replica.path(path), mode).unwrap();
+        byzantine_files::set_mode(&replica.path(path), mode).unwrap();
     }
 }
 

@@ -19,7 +19,6 @@ use redb::{Builder, Database, DatabaseError, StorageError};
 use super::frozen::{Frozen, Live};
 use super::{LedgerError, Result};
 use crate::config::limits::LEDGER_BYTES;
-use crate::runtime::atomic_file;
 
 /// Starts in a row that may end before their check does. Corruption could be what ends them.
 const UNFINISHED_CHECKS: u64 = 3;
@@ -96,7 +95,7 @@ fn check_view(path: &Path, view: &Frozen, unfinished: &Unfinished, failed: &Atom
             // If this fails too, the count reaches its limit after a few starts.
             let _ = unfinished.set(UNFINISHED_CHECKS);
             if view.is_reliable() {
-                if let Err(error) = atomic_file::write(&corruption_mark(path), b"") {
+                if let Err(error) = byzantine_files::write_atomically(&corruption_mark(path), b"") {
                     tracing::error!(%error, path = %path.display(), "cannot mark the ledger as corrupt; move it away before the next start");
                 }
                 failed.store(true, Ordering::Release);

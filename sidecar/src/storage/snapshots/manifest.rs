@@ -10,8 +10,6 @@ use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
 use byzantine_recovery::Snapshot;
 
-use crate::runtime::atomic_file;
-
 /// The size of every chunk but the last, in bytes: small beside what else travels on a link.
 pub const CHUNK_BYTES: usize = 256 << 10;
 
@@ -78,7 +76,7 @@ impl Manifest {
 
     /// Writes it, with its digest, under a name that appears when all is on disk.
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
-        atomic_file::write(
+        byzantine_files::write_atomically(
             path,
             &[self.digest().as_bytes(), &self.encode()[..]].concat(),
         )

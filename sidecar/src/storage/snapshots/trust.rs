@@ -5,7 +5,6 @@ use byzantine_recovery::{Defect, Trust};
 
 use super::manifest::Manifest;
 use super::{CERTIFIED, DOUBTFUL, SnapshotError, Snapshots, VERIFIED, failed};
-use crate::runtime::atomic_file;
 use crate::runtime::tasks::lock;
 
 const HELD_BACK: &str = "No recent snapshot is verified, so old bodies are kept until the disk is \
@@ -87,7 +86,7 @@ impl Snapshots {
                 continue;
             }
             let path = self.file(manifest.sequence, DOUBTFUL);
-            let renamed = atomic_file::rename(&self.names(manifest.sequence), &path);
+            let renamed = byzantine_files::rename_durably(&self.names(manifest.sequence), &path);
             let path = path.display();
             match renamed {
                 Ok(()) => {

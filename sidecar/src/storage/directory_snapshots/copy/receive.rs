@@ -106,7 +106,7 @@ fn correct(place: &Path, mode: Option<u32>, time: FileTime) -> io::Result<()> {
     let inherited = if about.is_dir() { SETGID } else { 0 };
     let mode = mode.map(|mode| mode | (about.mode() & inherited));
     if let Some(mode) = mode.filter(|mode| *mode != about.mode() & MODE_BITS) {
-        files::set_mode(place, mode)?;
+        byzantine_files::set_mode(place, mode)?;
     }
     if files::modified(&about) != time {
         files::set_times(place, time)?;

@@ -122,7 +122,7 @@ impl Replacement {
 
     /// Copies the new files to the volume, unless it has them already.
     pub(super) fn stage(&self, remote: &Remote, original: Digest) -> Result<bool, CopyError> {
-        files::remove(&self.work).map_err(failed(&self.work))?;
+        byzantine_files::remove_all(&self.work).map_err(failed(&self.work))?;
         let present = Source::directory(&self.root)?;
         let (tree, digest) = (&present.inventory.tree, present.digest());
         if contents(tree).eq(contents(&remote.inventory.tree)) {
@@ -158,7 +158,7 @@ impl Replacement {
                 fs::rename(&old, self.root.join(name)).map_err(failed(&old))?;
             }
             sync(&self.root)?;
-            files::remove(&self.work).map_err(failed(&self.work))?;
+            byzantine_files::remove_all(&self.work).map_err(failed(&self.work))?;
             sync(&self.root)?;
         }
         Ok(true)
@@ -205,7 +205,7 @@ fn relocate(from: &Path, to: &Path) -> io::Result<()> {
     if !about.is_dir() || about.mode() & OWNER_WRITE != 0 {
         return fs::rename(from, to);
     }
-    files::set_mode(from, about.mode() | OWNER_WRITE)?;
+    byzantine_files::set_mode(from, about.mode() | OWNER_WRITE)?;
     fs::rename(from, to)?;
-    files::set_mode(to, about.mode())
+    byzantine_files::set_mode(to, about.mode())
 }

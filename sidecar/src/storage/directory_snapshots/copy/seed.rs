@@ -16,7 +16,6 @@ use super::receive::{receive, settle};
 use super::source::{Inventory, Source};
 use super::wire::Remote;
 use crate::error::SnapshotError;
-use crate::runtime::atomic_file;
 
 /// The directory that holds the copy in `files`, which is whole or absent.
 pub(crate) struct Seed {
@@ -46,14 +45,15 @@ impl Seed {
     /// Replaces the copy with the files of a source that has the seed's digest.
     pub(crate) fn fetch(&self, remote: &Remote) -> Result<(), CopyError> {
         let [root, new, listing] = ["files", "new", "listing"].map(|it| self.home.join(it));
-        files::remove(&new).map_err(failed(&new))?;
+        byzantine_files::remove_all(&new).map_err(failed(&new))?;
         if root.exists() {
-            atomic_file::rename(&root, &new).map_err(failed(&root))?;
-            files::remove(&new).map_err(failed(&new))?;
+            byzantine_files::rename_durably(&root, &new).map_err(failed(&root))?;
+            byzantine_files::remove_all(&new).map_err(failed(&new))?;
         }
         receive(remote, &new, None)?;
-        atomic_file::write(&listing, &remote.inventory.encoded).map_err(failed(&listing))?;
-        Ok(atomic_file::rename(&new, &root).map_err(failed(&root))?)
+        byzantine_files::write_atomically(&listing, &remote.inventory.encoded)
+            .map_err(failed(&listing))?;
+        Ok(byzantine_files::rename_durably(&new, &root).map_err(failed(&root))?)
     }
 }
 
