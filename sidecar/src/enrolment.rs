@@ -18,6 +18,7 @@ use byzantine_proof::{Enrolment, Membership, ReplicaId};
 use tokio::sync::watch;
 
 use crate::config::{self, Config, ConfigError};
+use crate::runtime::backoff::Backoff;
 use crate::runtime::tasks::jittered;
 use crate::storage::keystore::Keystore;
 use crate::telemetry::status::{EnrolmentState, EnrolmentStatus};
@@ -78,21 +79,20 @@ impl Enroller {
 
     /// Resolves once this replica is a member: at once if it was one before.
     pub async fn run(&self) -> Credentials {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             match self.attempt().await {
                 Ok(credentials) => return credentials,
                 Err(obstacle) => self.announce(obstacle.state(), obstacle.to_string()),
             }
-            tokio::time::sleep(jittered(pause)).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            tokio::time::sleep(jittered(backoff.fail())).await;
         }
     }
 
     /// Tells the operator again what the volume says, however long that takes: a person who made the
     /// service anew on retained volumes has no other way to know its members.
     pub async fn affirm(self, credentials: Credentials) {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_AFFIRMATION_PAUSE);
         loop {
             match self
                 .learn(&credentials.keys, Some(&credentials.membership))
@@ -108,8 +108,7 @@ impl Enroller {
                     tracing::info!(%obstacle, "the operator has not confirmed the enrolment yet");
                 }
             }
-            tokio::time::sleep(jittered(pause)).await;
-            pause = (pause * 2).min(LONGEST_AFFIRMATION_PAUSE);
+            tokio::time::sleep(jittered(backoff.fail())).await;
         }
     }
 

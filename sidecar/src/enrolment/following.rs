@@ -8,6 +8,7 @@ use byzantine_proof::{Configuration, Membership};
 use super::exchange::Directive;
 use super::obstacle::Obstacle;
 use super::{Enroller, FIRST_PAUSE};
+use crate::runtime::backoff::Backoff;
 use crate::runtime::tasks::jittered;
 
 /// After an answer without news. A busy operator gives it without waiting.
@@ -19,20 +20,23 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 impl Enroller {
     /// Follows the operator for ever. While it is unreachable, the last approval stands.
     pub async fn follow(self, genesis: Membership) {
-        let (mut known, mut pause) = (String::new(), FIRST_PAUSE);
+        let mut known = String::new();
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             match self.obey_next(&genesis, &known).await {
-                Ok(Some(tag)) => (known, pause) = (tag, FIRST_PAUSE),
+                Ok(Some(tag)) => {
+                    known = tag;
+                    backoff.reset();
+                }
                 Ok(None) => {
-                    pause = FIRST_PAUSE;
+                    backoff.reset();
                     tokio::time::sleep(jittered(QUIET_PAUSE)).await;
                 }
                 Err(obstacle) => {
-                    if pause == FIRST_PAUSE {
+                    if !backoff.has_failed() {
                         tracing::info!(%obstacle, "cannot follow the operator; retrying");
                     }
-                    tokio::time::sleep(jittered(pause)).await;
-                    pause = (pause * 2).min(LONGEST_PAUSE);
+                    tokio::time::sleep(jittered(backoff.fail())).await;
                 }
             }
         }

@@ -11,6 +11,7 @@ use super::failure::CallFailure;
 use super::health::Health;
 use super::instance::{Instance, Instances};
 use crate::config::App;
+use crate::runtime::backoff::Backoff;
 
 /// The first pause before an app that is down is probed again.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
@@ -58,7 +59,7 @@ impl Prober {
 
     /// Waits until the app is up, and returns the instance that is.
     pub(super) async fn wait_until_up(&self, health: &Health) -> Instance {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             let before = self.instances.current();
             let detail = match (self.check_start().await, before) {
@@ -73,8 +74,7 @@ impl Prober {
                 (Err(detail), _) => detail,
             };
             health.unhealthy(&detail);
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            tokio::time::sleep(backoff.fail()).await;
         }
     }
 

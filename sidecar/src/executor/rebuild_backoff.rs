@@ -3,6 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use crate::runtime::backoff::Backoff;
+
 /// The pause before the second rebuild; the first has none.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
@@ -12,13 +14,23 @@ const LONGEST_PAUSE: Duration = Duration::from_mins(5);
 const FORGET_AFTER: Duration = Duration::from_mins(10);
 
 /// The rebuilds of one replica's app, for whoever starts them.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct RebuildBackoff {
-    next_pause: Duration,
+    backoff: Backoff,
     /// When the rebuild that is waiting may begin.
     due: Option<Instant>,
     /// The end of the last rebuild: the time that a replay takes is not time in agreement.
     agrees_since: Option<Instant>,
+}
+
+impl Default for RebuildBackoff {
+    fn default() -> Self {
+        Self {
+            backoff: Backoff::new(FIRST_PAUSE, LONGEST_PAUSE),
+            due: None,
+            agrees_since: None,
+        }
+    }
 }
 
 impl RebuildBackoff {
@@ -36,10 +48,10 @@ impl RebuildBackoff {
         }
         let since = self.agrees_since.take();
         if since.is_some_and(|since| now.duration_since(since) >= FORGET_AFTER) {
-            self.next_pause = Duration::ZERO;
+            self.backoff.reset();
         }
-        let pause = self.next_pause;
-        self.next_pause = (pause * 2).clamp(FIRST_PAUSE, LONGEST_PAUSE);
+        let pause = self.backoff.pause();
+        self.backoff.fail();
         self.due = Some(now + pause);
         Some(pause)
     }

@@ -18,6 +18,7 @@ use super::framing::write_frame;
 use super::identity::Identity;
 use super::lane::Lane;
 use super::releases::Release;
+use crate::runtime::backoff::Backoff;
 use crate::runtime::interposer::Isolation;
 use crate::runtime::resolver;
 use crate::runtime::tasks::jittered;
@@ -54,37 +55,37 @@ pub(super) struct Dialler {
 impl Dialler {
     /// Runs until it is dropped.
     pub(super) async fn run(self) {
-        let mut pause = Duration::ZERO;
-        let mut link = self.dial_until_up(pause).await;
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut link = self.dial_until_up(backoff).await;
         loop {
             let since = Instant::now();
             self.serve(link).await;
             if since.elapsed() >= STEADY {
-                pause = Duration::ZERO;
+                backoff.reset();
             }
-            link = self.redial(pause).await;
-            pause = longer(pause);
+            link = self.redial(backoff).await;
+            backoff.fail();
         }
     }
 
     /// Rule 25: the peer counts as gone if its port refuses a new link, or none is up in time.
-    async fn redial(&self, pause: Duration) -> Link {
-        if let Ok(Some(link)) = timeout(RECONNECT_TIMEOUT, self.dial(pause)).await {
+    async fn redial(&self, backoff: Backoff) -> Link {
+        if let Ok(Some(link)) = timeout(RECONNECT_TIMEOUT, self.dial(backoff.pause())).await {
             return link;
         }
         self.tell(PeerEvent::Disconnected).await;
-        self.dial_until_up(pause).await
+        self.dial_until_up(backoff).await
     }
 
-    async fn dial_until_up(&self, mut pause: Duration) -> Link {
+    async fn dial_until_up(&self, mut backoff: Backoff) -> Link {
         loop {
             tokio::select! {
                 biased;
-                link = self.dial(pause) => match link {
+                link = self.dial(backoff.pause()) => match link {
                     Some(link) => return link,
-                    None => pause = longer(pause),
+                    None => _ = backoff.fail(),
                 },
-                () = self.heard.notified(), if !pause.is_zero() => pause = Duration::ZERO,
+                () = self.heard.notified(), if backoff.has_failed() => backoff.reset(),
             }
         }
     }
@@ -143,10 +144,6 @@ impl Dialler {
         // A driver that has stopped drops this task next.
         let _ = self.events.send(event).await;
     }
-}
-
-fn longer(pause: Duration) -> Duration {
-    (pause * 2).clamp(FIRST_PAUSE, LONGEST_PAUSE)
 }
 
 /// Writes the frames of each flush together.

@@ -7,6 +7,7 @@ use byzantine_consensus::Sequence;
 use byzantine_recovery::Trust;
 
 use super::{Ended, Transfer};
+use crate::runtime::backoff::Backoff;
 use crate::runtime::tasks::beside;
 use crate::storage::snapshots::Manifest;
 
@@ -19,7 +20,7 @@ pub(super) struct Poll {
     /// The newest uncertified snapshot at that time.
     sequence: Sequence,
     sent: Instant,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 impl Transfer {
@@ -41,16 +42,17 @@ impl Transfer {
             }
         }
         let Some(sequence) = open else { return Ok(()) };
-        let pause = match self.poll.as_ref().filter(|it| it.sequence == sequence) {
-            Some(poll) if poll.sent.elapsed() < poll.pause => return Ok(()),
-            Some(poll) => LONGEST_PAUSE.min(2 * poll.pause),
-            None => FIRST_PAUSE,
+        let mut backoff = match self.poll.as_ref().filter(|it| it.sequence == sequence) {
+            Some(poll) if poll.sent.elapsed() < poll.backoff.pause() => return Ok(()),
+            Some(poll) => poll.backoff,
+            None => Backoff::new(FIRST_PAUSE, LONGEST_PAUSE),
         };
+        backoff.fail();
         let sent = Instant::now();
         self.poll = Some(Poll {
             sequence,
             sent,
-            pause,
+            backoff,
         });
         for manifest in self.parts.snapshots.unverified() {
             // An app that reported another state is outvoted, which makes its snapshots doubtful.
