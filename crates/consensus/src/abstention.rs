@@ -1,23 +1,7 @@
 //! A replica that lost its journal must not vote where it may have voted. It learns from the others
 //! how far it can have got, and abstains until the order has passed that point.
 
-use borsh::{BorshDeserialize, BorshSerialize};
-
-use crate::{Context, Notice, Record, Sequence, Status, Statuses, View};
-
-/// Until when a replica abstains.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum Abstention {
-    /// Unknown, until q others have said where they stand.
-    Unbounded,
-    /// Until both are reached.
-    Until {
-        /// This sequence is certified.
-        sequence: Sequence,
-        /// The replica has entered this view, or a later one.
-        view: View,
-    },
-}
+use crate::{Abstention, Context, Notice, Record, Sequence, Status, Statuses};
 
 impl Abstention {
     /// Rule 30: learns the bound, and ends once it is reached. Not between two views, since the

@@ -4,8 +4,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 
 use crate::{
-    Abstention, Attestation, Batch, BatchId, CheckpointCertificate, Entry, Outcome, Prepared,
-    Promise, Results, Sequence, Signed, Suspicions,
+    Attestation, Batch, BatchId, CheckpointCertificate, Entry, Outcome, Prepared, Promise, Results,
+    Sequence, Signed, Suspicions, View,
 };
 
 /// One thing to remember.
@@ -36,6 +36,20 @@ pub enum Record {
     Certified(CheckpointCertificate),
     /// Earlier votes are lost, so the replica abstains; `None` once that is over.
     Abstaining(Option<Abstention>),
+}
+
+/// Until when a replica abstains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub enum Abstention {
+    /// Unknown, until q others have said where they stand.
+    Unbounded,
+    /// Until both are reached.
+    Until {
+        /// This sequence is certified.
+        sequence: Sequence,
+        /// The replica has entered this view, or a later one.
+        view: View,
+    },
 }
 
 impl Record {

@@ -2,7 +2,7 @@
 
 use byzantine_proof::{Origin, ReplicaId};
 
-use crate::file::MAX_EVIDENCE_BYTES;
+use crate::encoding::MAX_EVIDENCE_BYTES;
 
 /// Why bytes are not an evidence file. No message quotes them.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -4,14 +4,12 @@ use std::str::Lines;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use borsh::{BorshDeserialize, BorshSerialize};
+use borsh::BorshDeserialize;
 use byzantine_consensus::CheckpointCertificate;
 use byzantine_proof::{Configuration, Digest, Membership, Origin, SignedNote, decode_text};
 
+use crate::encoding::{MAX_EVIDENCE_BYTES, encode};
 use crate::{FormatError, Statement};
-
-/// The longest evidence file, in bytes. The longest configuration and two full RESULTs take 67 kB.
-pub const MAX_EVIDENCE_BYTES: usize = 128 * 1024;
 
 const HEADER: &str = "byzantine-evidence/v1";
 
@@ -243,8 +241,4 @@ impl Parts<'_> {
         let decoded = STANDARD.decode(value).ok().and_then(|it| decode(&it));
         decoded.ok_or(FormatError::Value { line, name })
     }
-}
-
-pub(crate) fn encode(value: &impl BorshSerialize) -> Vec<u8> {
-    borsh::to_vec(value).expect("writing to memory cannot fail")
 }

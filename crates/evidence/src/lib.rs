@@ -4,6 +4,7 @@
 //! [`Evidence::verify`] computes whom it convicts; a file never states that itself. Nothing here
 //! uses files, sockets, clocks or randomness. `docs/guides/evidence.md` specifies the format.
 
+mod encoding;
 mod error;
 mod file;
 mod statement;
@@ -12,8 +13,9 @@ mod verdict;
 mod verify;
 mod witness;
 
+pub use encoding::MAX_EVIDENCE_BYTES;
 pub use error::{FormatError, VerifyError};
-pub use file::{DoubleCertificate, DoubleVote, Evidence, Fork, MAX_EVIDENCE_BYTES};
+pub use file::{DoubleCertificate, DoubleVote, Evidence, Fork};
 pub use statement::{Slot, Statement};
 pub use trust::Trust;
 pub use verdict::{Culprit, Offense, Verdict};

@@ -88,7 +88,7 @@ impl Statement {
 
 /// What `Members::sign` signs. Creating `Members` takes all earlier configurations.
 fn subject<T: Tagged>(signed: &Signed<T>, configuration: Digest) -> (Digest, &Signature) {
-    let bytes = crate::file::encode(&(configuration, signed.sender, &signed.body));
+    let bytes = crate::encoding::encode(&(configuration, signed.sender, &signed.body));
     (Digest::tagged(T::TAG, &[&bytes]), &signed.signature)
 }
 

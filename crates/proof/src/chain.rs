@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use crate::configuration::{Change, Configuration, HttpSettings, SuccessionError};
 use crate::cosignature::Cosignature;
-use crate::membership::{Membership, ReplicaId};
+use crate::membership::Membership;
 use crate::policy::Policy;
 use crate::reconfiguration::{Reconfiguration, ReconfigurationError};
+use crate::replica_id::ReplicaId;
 
 /// A verified history of configurations. Cloning it copies no proof.
 #[derive(Debug, Clone, PartialEq, Eq)]

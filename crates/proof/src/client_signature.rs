@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 
 use sfv::{BareItem, Dictionary, ListEntry, Parser};
 
+use crate::base64_text::{base64_array, base64_encode};
 use crate::digest::Digest;
 use crate::idempotency_key::{IdempotencyKey, key_expiry_ms};
 use crate::keys::{PublicKey, SecretKey, Signature};
 use crate::request_digest::COMPONENTS;
 use crate::service::Origin;
-use crate::text::{base64_array, base64_encode};
 
 pub use error::ClientSignatureError;
 pub use input::SignatureInput;

@@ -8,7 +8,8 @@ use std::fmt::Write as _;
 
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::membership::{Member, Membership, ReplicaId};
+use crate::membership::{Member, Membership};
+use crate::replica_id::ReplicaId;
 use crate::text::{Lines, decimal, reject_edits};
 
 pub use http_settings::HttpSettings;

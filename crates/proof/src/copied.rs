@@ -8,7 +8,8 @@ use crate::configuration::{Configuration, MAX_CONFIGURATION_BYTES};
 use crate::encoding::decode_text;
 use crate::error::ProofError;
 use crate::keys::PublicKey;
-use crate::membership::{Member, ReplicaId};
+use crate::membership::Member;
+use crate::replica_id::ReplicaId;
 
 /// Leaves room for UTF-16, and for the mail around the text.
 const MAX_FILE_BYTES: usize = 8 * MAX_CONFIGURATION_BYTES;

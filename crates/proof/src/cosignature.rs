@@ -3,8 +3,8 @@
 use crate::checkpoint::Checkpoint;
 use crate::error::ProofError;
 use crate::keys::{PublicKey, SecretKey, Signature};
-use crate::membership::ReplicaId;
-use crate::note::{KeyId, NoteSignature, parse_verifier_key, verifier_key_text};
+use crate::note_signature::{KeyId, NoteSignature, parse_verifier_key, verifier_key_text};
+use crate::replica_id::ReplicaId;
 use crate::service::Origin;
 
 /// The signature type of Ed25519 cosignatures (C2SP signed-note).

@@ -3,9 +3,9 @@
 use std::cmp::Ordering;
 use std::fmt;
 
+use crate::base64_text::{base64_array, base64_encode};
 use crate::error::ProofError;
 use crate::sha256::Sha256;
-use crate::text::{base64_array, base64_encode};
 
 /// A SHA-256 digest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, borsh::BorshSerialize, borsh::BorshDeserialize)]

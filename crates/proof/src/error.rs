@@ -1,6 +1,6 @@
 //! What can be wrong with a text, a key or a signature.
 
-use crate::membership::ReplicaId;
+use crate::replica_id::ReplicaId;
 
 /// Why bytes were refused as a proof, a policy, a membership or a part of one.
 // The sidecar quotes `TooLong`, `FieldName`, `FieldValue`, `IdempotencyKey`, `Method`, `Target` and

@@ -5,10 +5,11 @@
 
 use std::fmt::Write as _;
 
+use crate::base64_text::{base64_decode, base64_encode};
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::request_fields::RequestFields;
-use crate::text::{Lines, base64_decode, base64_encode, is_lower_token};
+use crate::text::{Lines, is_lower_token};
 
 /// The longest block in bytes.
 const MAX_BLOCK_BYTES: usize = 96 * 1024;

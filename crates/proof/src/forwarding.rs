@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fields::trim;
+use crate::header_list::{Headers, values};
 use crate::request_fields::FieldNames;
-use crate::verify::{Headers, values};
 
 /// Covered by the first digest, in this order; nothing drops them.
 pub(crate) const ALWAYS_FORWARDED: [&str; 2] = ["authorization", "content-type"];

@@ -11,8 +11,8 @@ use std::hash::{Hash, Hasher};
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
 use zeroize::Zeroizing;
 
+use crate::base64_text::{base64_array, base64_encode};
 use crate::error::ProofError;
-use crate::text::{base64_array, base64_encode};
 
 /// An Ed25519 secret key; wiped from memory when dropped and never printed.
 pub struct SecretKey(SigningKey);

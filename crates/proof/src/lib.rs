@@ -5,6 +5,7 @@
 //! The formats are specified in `docs/proof-format.md`; most are the transparency-log
 //! community's (<https://c2sp.org>), so that stock verifiers accept them.
 
+mod base64_text;
 mod batch_leaf;
 mod chain;
 mod checkpoint;
@@ -24,16 +25,19 @@ mod error_code;
 mod fields;
 mod forwarding;
 mod header;
+mod header_list;
 mod idempotency_key;
 mod keys;
 mod leaf;
 mod legacy;
 mod membership;
 mod note;
+mod note_signature;
 mod pending;
 mod policy;
 mod read_proof;
 mod reconfiguration;
+mod replica_id;
 mod request_digest;
 mod request_fields;
 mod request_target;
@@ -77,16 +81,19 @@ pub use header::{
     MAX_INLINE_BYTES, PROOF_HEADER, PROOF_RELATION, decode_header, encode_header, linked_proof,
     proof_link, proof_path,
 };
+pub use header_list::Headers;
 pub use idempotency_key::{IdempotencyKey, key_expiry_ms};
 pub use keys::{PublicKey, SecretKey, Signature};
 pub use leaf::{Client, LeafKind, MAX_LEAF_BYTES, ResponseLeaf, key_hash};
 pub use legacy::{LegacyBlock, LegacyKind, LegacyLeaf};
-pub use membership::{MAX_MEMBERS, Member, Membership, ReplicaId};
-pub use note::{KeyId, LogKey, NoteSignature, SignedCheckpoint, SignedNote};
+pub use membership::{MAX_MEMBERS, Member, Membership};
+pub use note::{LogKey, SignedCheckpoint, SignedNote};
+pub use note_signature::{KeyId, NoteSignature};
 pub use pending::Pending;
 pub use policy::Policy;
 pub use read_proof::{READ_HEADER, READ_PROOF_HEADER, ReadProof, read_statement};
 pub use reconfiguration::{MAX_RECONFIGURATION_BYTES, Reconfiguration, ReconfigurationError};
+pub use replica_id::ReplicaId;
 pub use request_digest::{RequestBase, RequestParts};
 pub use request_fields::{FieldNames, RequestFields};
 pub use request_target::split_url;
@@ -96,7 +103,7 @@ pub use service::{Origin, ServiceName};
 pub use tile::Tile;
 pub use tlog_proof::TlogProof;
 pub use verify::{
-    Conditions, Freshness, Headers, MaxAge, OwnRequest, ReceivedResponse, SeenCheckpoint, Verified,
+    Conditions, Freshness, MaxAge, OwnRequest, ReceivedResponse, SeenCheckpoint, Verified,
     check_continuity, verify, verify_head,
 };
 pub use verify_error::{FieldsMismatch, RequestMismatch, VerifyError};

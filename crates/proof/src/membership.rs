@@ -4,12 +4,13 @@
 //! membership that differs in one byte is another log.
 
 use std::collections::BTreeSet;
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 
 use crate::cosignature::CosignerKey;
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::keys::PublicKey;
+use crate::replica_id::ReplicaId;
 use crate::service::{Origin, ServiceName};
 use crate::text::{Lines, decimal, public_key, reject_edits, small_decimal};
 
@@ -23,27 +24,6 @@ const MAX_REPLY_QUORUM: usize = 15;
 const MAX_TEXT_BYTES: usize = 8 * 1024;
 
 const FORMAT: &str = "membership";
-
-/// The number of a replica in its epoch, from 0.
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    borsh::BorshSerialize,
-    borsh::BorshDeserialize,
-)]
-pub struct ReplicaId(pub u8);
-
-impl fmt::Display for ReplicaId {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(formatter)
-    }
-}
 
 /// A replica and its three public keys.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,8 +8,10 @@ use std::fmt;
 use crate::cosignature::CosignerKey;
 use crate::encoding::{decode_text, reject_nul};
 use crate::error::ProofError;
-use crate::membership::{MAX_MEMBERS, Membership, ReplicaId};
-use crate::note::{LogKey, NoteSignature};
+use crate::membership::{MAX_MEMBERS, Membership};
+use crate::note::LogKey;
+use crate::note_signature::NoteSignature;
+use crate::replica_id::ReplicaId;
 use crate::service::Origin;
 use crate::text::small_decimal;
 

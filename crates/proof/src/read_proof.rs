@@ -2,12 +2,13 @@
 
 use std::fmt::Write as _;
 
+use crate::base64_text::{base64_array, base64_encode};
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::keys::Signature;
-use crate::membership::ReplicaId;
+use crate::replica_id::ReplicaId;
 use crate::service::Origin;
-use crate::text::{Lines, base64_array, base64_encode, pair, small_decimal};
+use crate::text::{Lines, pair, small_decimal};
 use crate::tlog_proof::{MAX_PROOF_BYTES, extra};
 
 /// The request header with which a client asks for an unordered read. Its value is `1`.

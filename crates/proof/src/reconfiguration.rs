@@ -9,9 +9,11 @@ use crate::configuration::MEMBERSHIP_LINE;
 use crate::cosignature::Cosignature;
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::membership::{Membership, ReplicaId};
-use crate::note::{LogKey, NoteSignature, SignedNote};
+use crate::membership::Membership;
+use crate::note::{LogKey, SignedNote};
+use crate::note_signature::NoteSignature;
 use crate::policy::Policy;
+use crate::replica_id::ReplicaId;
 use crate::tlog_proof::TlogProof;
 use crate::tree::verify_inclusion;
 

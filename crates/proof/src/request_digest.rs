@@ -5,12 +5,13 @@
 
 use std::fmt::Write as _;
 
+use crate::base64_text::base64_encode;
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::forwarding::{ALWAYS_FORWARDED, forwarded};
 use crate::idempotency_key::IdempotencyKey;
 use crate::request_fields::{FieldNames, RequestFields};
-use crate::text::{base64_encode, is_token};
+use crate::text::is_token;
 
 /// The components that every base has, in this order.
 pub(crate) const COMPONENTS: [&str; 5] = [

@@ -1,8 +1,5 @@
 //! Strict reading of line texts: every accepted text has exactly one form.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::keys::PublicKey;
@@ -157,24 +154,6 @@ pub(crate) fn public_key(text: &str) -> Result<PublicKey, ProofError> {
     PublicKey::from_base64(text)
 }
 
-/// Standard, padded base64.
-pub(crate) fn base64_encode(bytes: &[u8]) -> String {
-    STANDARD.encode(bytes)
-}
-
-/// Standard, padded base64 without stray bits; anything else is `None`.
-pub(crate) fn base64_decode(text: &str) -> Option<Vec<u8>> {
-    let bytes = STANDARD.decode(text).ok()?;
-    // The engine refuses stray bits itself; this holds whatever engine is configured.
-    (STANDARD.encode(&bytes) == text).then_some(bytes)
-}
-
-/// Base64 of exactly `N` bytes.
-pub(crate) fn base64_array<const N: usize>(text: &str) -> Result<[u8; N], ProofError> {
-    let bytes = base64_decode(text).and_then(|bytes| bytes.try_into().ok());
-    bytes.ok_or(ProofError::Base64 { bytes: N })
-}
-
 /// Whether `name` is an RFC 9110 token in lower case.
 pub(crate) fn is_lower_token(name: &str) -> bool {
     is_token(name) && !name.bytes().any(|byte| byte.is_ascii_uppercase())
@@ -209,14 +188,6 @@ mod tests {
             assert_eq!(decimal(bad), None, "{bad}");
         }
         assert_eq!(small_decimal::<u8>("256"), None);
-    }
-
-    #[test]
-    fn only_canonical_base64_is_read() {
-        assert_eq!(base64_decode("YQ=="), Some(b"a".to_vec()));
-        for bad in ["YR==", "YQ=", "YQ", "YQ==\n", " YQ==", "Y Q=", "-_8="] {
-            assert_eq!(base64_decode(bad), None, "{bad}");
-        }
     }
 
     #[test]

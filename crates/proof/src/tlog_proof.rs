@@ -1,11 +1,12 @@
 //! C2SP tlog-proof@v1: leaf, field block, inclusion path and cosigned checkpoint in one text.
 
+use crate::base64_text::{base64_decode, base64_encode};
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::fields::FieldBlock;
 use crate::leaf::ResponseLeaf;
 use crate::note::{SignedCheckpoint, SignedNote};
-use crate::text::{Lines, base64_decode, base64_encode, decimal, digest};
+use crate::text::{Lines, decimal, digest};
 
 /// The longest proof in bytes: leaf and field block at their limits, 63 hashes, 16 signatures.
 pub(crate) const MAX_PROOF_BYTES: usize = 160 * 1024;

@@ -9,15 +9,17 @@ use crate::cosignature::Cosignature;
 use crate::decoding::decode_content;
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::fields::{Field, FieldBlock, trim};
+use crate::fields::{Field, FieldBlock};
 use crate::header::{PROOF_HEADER, decode_header, linked_proof, proof_link};
+use crate::header_list::{Headers, values};
 use crate::idempotency_key::IdempotencyKey;
 use crate::leaf::{Client, ResponseLeaf, key_hash};
 use crate::legacy::LegacyLeaf;
-use crate::membership::ReplicaId;
-use crate::note::{LogKey, NoteSignature, SignedNote};
+use crate::note::{LogKey, SignedNote};
+use crate::note_signature::NoteSignature;
 use crate::pending::Pending;
 use crate::policy::Policy;
+use crate::replica_id::ReplicaId;
 use crate::request_digest::{RequestBase, RequestParts};
 use crate::request_fields::{FieldNames, RequestFields};
 use crate::request_target::split_url;
@@ -27,9 +29,6 @@ use crate::verify_error::{FieldsMismatch, RequestMismatch, VerifyError};
 
 /// Certified fields that proxies and gateways rightly change on the way.
 const MAY_DIFFER: [&str; 2] = ["content-encoding", "vary"];
-
-/// Names and raw values of header fields, in order.
-pub type Headers<'a> = &'a [(&'a str, &'a [u8])];
 
 /// A response as it came from the wire, without framing.
 #[derive(Debug, Clone, Copy)]
@@ -228,14 +227,6 @@ pub fn verify_head(
         unchecked,
     };
     Ok(Pending::new(certified, current.map(|()| verified)))
-}
-
-/// The lines of a field, without outer white space.
-pub(crate) fn values<'a>(headers: Headers<'a>, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
-    let named = headers
-        .iter()
-        .filter(move |(other, _)| other.eq_ignore_ascii_case(name));
-    named.map(|(_, value)| trim(value))
 }
 
 pub(crate) fn read_proof(

@@ -7,16 +7,17 @@ use crate::content::Content;
 use crate::error::ProofError;
 use crate::fields::Field;
 use crate::header::{decode_header, proof_link};
+use crate::header_list::values;
 use crate::leaf::ResponseLeaf;
-use crate::membership::ReplicaId;
 use crate::pending::Pending;
 use crate::policy::Policy;
 use crate::read_proof::{READ_HEADER, READ_PROOF_HEADER, ReadProof, read_statement};
+use crate::replica_id::ReplicaId;
 use crate::request_fields::FieldNames;
 use crate::tree::leaf_hash;
 use crate::verify::{
     Conditions, OwnRequest, ReceivedResponse, check_age, check_block, check_body, check_fields,
-    check_request, check_status, parse_leaf, values,
+    check_request, check_status, parse_leaf,
 };
 use crate::verify_error::VerifyError;
 

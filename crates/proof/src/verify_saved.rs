@@ -10,15 +10,16 @@ use crate::error::ProofError;
 use crate::fields::Field;
 use crate::forwarding::{ALWAYS_FORWARDED, forwarded};
 use crate::header::{PROOF_PAGES, PROOF_RELATION};
+use crate::header_list::values;
 use crate::idempotency_key::IdempotencyKey;
 use crate::legacy::{LegacyBlock, LegacyLeaf};
-use crate::membership::ReplicaId;
 use crate::pending::Pending;
 use crate::policy::Policy;
+use crate::replica_id::ReplicaId;
 use crate::request_fields::FieldNames;
 use crate::tlog_proof::TlogProof;
 use crate::verify::{
-    self, Conditions, Freshness, OwnRequest, ReceivedResponse, Verified, check_continuity, values,
+    self, Conditions, Freshness, OwnRequest, ReceivedResponse, Verified, check_continuity,
 };
 use crate::verify_error::{FieldsMismatch, RequestMismatch, VerifyError};
 

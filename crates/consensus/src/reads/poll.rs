@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use byzantine_proof::Signature;
 
-use super::{Fallback, ProvedRead, ReadEnd};
-use crate::{Answer, Context, Digest, ReadResult, ReplicaId, Sequence};
+use crate::{
+    Answer, Context, Digest, Fallback, ProvedRead, ReadEnd, ReadResult, ReplicaId, Sequence,
+};
 
 #[derive(Debug)]
 pub(super) struct Poll {

@@ -1,10 +1,11 @@
 //! The `Signature-Input` field of a signed request. It has one accepted form: that of RFC 9651 §4.1.
 
 use super::{ClientSignatureError as Error, INPUT_FIELD, LABEL, is_signature_field};
+use crate::base64_text::base64_array;
 use crate::digest::Digest;
 use crate::idempotency_key::IdempotencyKey;
 use crate::leaf::key_hash_of;
-use crate::text::{base64_array, decimal, is_lower_token};
+use crate::text::{decimal, is_lower_token};
 
 /// The most digits of an integer (RFC 9651 §3.3.1).
 const MAX_DIGITS: usize = 15;

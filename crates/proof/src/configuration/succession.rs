@@ -3,7 +3,8 @@
 use super::{Configuration, Handover, HttpSettings, Seat, Switch};
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::membership::{Membership, ReplicaId};
+use crate::membership::Membership;
+use crate::replica_id::ReplicaId;
 
 /// The most reconfigurations of one service. Replicas hold all proofs in memory.
 pub const MAX_RECONFIGURATIONS: u64 = 10_000;
