@@ -4,7 +4,6 @@
 //! [`World`](byzantine_consensus::World).
 
 mod approval;
-mod blob_exchange;
 mod catch_up;
 mod clients;
 mod comparison;
@@ -15,7 +14,6 @@ mod journal;
 mod notices;
 mod peer_health;
 mod queue;
-mod reads;
 mod rejoining;
 mod retention;
 mod stages;
@@ -30,8 +28,8 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::PIPELINE;
 use byzantine_consensus::{
-    Ask, Authority, Config, Event, Frame, Members, Recipients, Record, Recovered, Replica, Time,
-    UnixMillis,
+    Ask, Authority, Config, Event, Fallback, Frame, Members, Recipients, Record, Recovered,
+    Replica, Time, UnixMillis,
 };
 use byzantine_evidence::Witness;
 use byzantine_proof::ReplicaId;
@@ -39,6 +37,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 
 use crate::error::SidecarError;
 use crate::peers::{PeerEvent, is_guest};
+use crate::submission::reads::ReadInput;
 use crate::submission::{NotAccepted, Submission};
 use crate::telemetry::unix_milliseconds;
 use crate::transfer::Delivered;
@@ -390,6 +389,19 @@ impl Driver {
                 self.witness(from, &frame);
                 self.events.push(Event::Received { from, frame });
                 self.rooms.push(room);
+            }
+        }
+    }
+
+    fn on_read(&mut self, input: ReadInput) {
+        match input {
+            ReadInput::Ran(ticket, outcome) => self.events.push(Event::WasRead(ticket, outcome)),
+            ReadInput::Asked(request, reply) => {
+                if self.stopping.is_some() || self.suspended || self.returning {
+                    let _ = reply.send(Err(Fallback::Unavailable));
+                } else if self.world.reads.accept(request.id(), reply) {
+                    self.events.push(Event::Read(request));
+                }
             }
         }
     }

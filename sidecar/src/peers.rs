@@ -11,6 +11,7 @@ mod dial;
 mod framing;
 mod identity;
 mod lane;
+mod peer_releases;
 mod pinning;
 mod proofs;
 mod releases;
@@ -36,8 +37,8 @@ use lane::Lane;
 use releases::Release;
 
 pub(crate) use bodies::BodyLinks;
+pub(crate) use peer_releases::Releases;
 pub(crate) use proofs::fetch_proofs;
-pub(crate) use releases::Releases;
 
 /// The numbers of guests start here, above those of all members.
 const FIRST_GUEST: u8 = 128;

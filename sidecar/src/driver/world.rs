@@ -1,5 +1,8 @@
 //! The sidecar as the core sees it: journal, links, executor, ledger and clients.
 
+mod blob_exchange;
+mod reads;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,11 +17,9 @@ use byzantine_proof::{ClientSignature, Digest, ReplicaId};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 
-use super::blob_exchange::Lacking;
 use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
-use super::reads::Reads;
 use super::stages::Stages;
 use super::{Backlog, CallHistory, JournalLog, Offers, Term};
 use crate::config::Behavior;
@@ -32,6 +33,8 @@ use crate::storage::ledger::{Ledger, LedgerError};
 use crate::submission::{AppHealth, Proved};
 use crate::telemetry::Telemetry;
 use crate::transfer::Message;
+use blob_exchange::Lacking;
+use reads::Reads;
 
 /// What a replica acts on.
 pub struct WorldParts {
@@ -65,9 +68,9 @@ pub(super) struct Surroundings {
     pub(super) notices: Notices,
     pub(super) stages: Stages,
     pub(super) comparison: Comparison,
-    pub(super) lacking: Lacking,
+    lacking: Lacking,
     /// The long bodies that each peer has just asked for.
-    pub(super) owed: BTreeMap<ReplicaId, Vec<Blob>>,
+    owed: BTreeMap<ReplicaId, Vec<Blob>>,
     pub(super) others: Vec<ReplicaId>,
     own: ReplicaId,
     members: Members,

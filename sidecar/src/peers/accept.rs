@@ -85,7 +85,7 @@ pub(super) async fn run(
                 let Ok(Some(Some((peer, stream)))) = done else { continue };
                 let protocol = stream.get_ref().1.alpn_protocol();
                 let inbound = lock(&inbounds).get(&peer).filter(|_| identity.is_link(protocol)).cloned();
-                if protocol == Some(super::bodies::PROTOCOL) {
+                if protocol == Some(super::identity::BODY_PROTOCOL) {
                     if let Some(bodies) = bodies.clone() {
                         let served = bodies.serve(peer, stream.into());
                         transfers.spawn(until_isolated(served, isolation.clone()));

@@ -20,14 +20,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::identity::Identity;
+use super::identity::{BODY_PROTOCOL, Identity};
 use crate::config::limits::{COPIED_BODIES, MEMORY_WAIT, buffered_bytes};
 use crate::runtime::interposer::Isolation;
 use crate::storage::blobs::BlobStore;
 use fetch::Wanted;
 use wire::{Link, Operation, Status};
-
-pub(super) use wire::PROTOCOL;
 
 /// Bodies that are sent to one peer at a time, including those that it is late with.
 const SENT_BODIES: usize = COPIED_BODIES + 2;
@@ -172,7 +170,7 @@ impl BodyLinks {
         if self.isolation.lasts() {
             return Err(io::ErrorKind::NetworkUnreachable.into());
         }
-        let connector = self.identity.connector_for(peer, &[PROTOCOL]);
+        let connector = self.identity.connector_for(peer, &[BODY_PROTOCOL]);
         let connector = connector.map_err(io::Error::other)?;
         wire::open(&connector, &self.peers[&peer].address, operation).await
     }

@@ -15,6 +15,9 @@ use super::releases::Release;
 use crate::error::SidecarError;
 use crate::runtime::tasks::lock;
 
+/// The ALPN name of the connections that carry large bodies.
+pub(super) const BODY_PROTOCOL: &[u8] = b"byzantine-body/1";
+
 /// PKCS #8 of an Ed25519 key before its 32 seed bytes (RFC 8410 §7).
 const PKCS8_PREFIX: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
@@ -133,7 +136,7 @@ impl Identity {
             builder.with_single_cert(vec![self.certificate.clone()], self.private_key())?;
         // Every connection proves its key afresh.
         config.send_tls13_tickets = 0;
-        config.alpn_protocols = vec![super::bodies::PROTOCOL.to_vec()];
+        config.alpn_protocols = vec![BODY_PROTOCOL.to_vec()];
         config
             .alpn_protocols
             .extend(self.names().map(<[u8]>::to_vec));

@@ -19,9 +19,6 @@ use crate::runtime::progress::Progress;
 use crate::runtime::tasks::beside;
 use crate::storage::blobs::{BlobReader, BlobStore, Pinned, Reservation, Spool};
 
-/// The ALPN name of these connections. Links for consensus messages have none.
-pub(in crate::peers) const PROTOCOL: &[u8] = b"byzantine-body/1";
-
 /// For connecting, the handshake and the first status together.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_recovery::Floor;
 
 use super::files::failed;
 use super::shutdown::Shutdown;
 use super::summary::{Offer, Summary};
 use crate::config::limits::{CERTIFIED_SNAPSHOTS, UNCERTIFIED_SNAPSHOTS};
 use crate::error::SnapshotError;
-use crate::storage::snapshots::Floor;
 
 /// How long a snapshot is kept for a peer after its last request.
 const LEASE: Duration = Duration::from_mins(1);

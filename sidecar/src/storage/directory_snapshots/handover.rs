@@ -2,12 +2,13 @@
 
 use std::sync::atomic::Ordering;
 
+use byzantine_recovery::Floor;
+
 use super::apply::Leftovers;
 use super::displaced::Displaced;
 use super::{DirectorySnapshots, RestartPoint, Shutdown, Summary};
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
-use crate::storage::snapshots::Floor;
 
 impl DirectorySnapshots {
     /// Takes a snapshot, and leaves the roots as they are. The app may be running, so this fails if

@@ -10,7 +10,7 @@ use byzantine_consensus::limits::{BLOB_BYTES, NAMES, SEQUENCES};
 use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
 
-use super::world::Surroundings;
+use super::Surroundings;
 use crate::config::limits::OFFERED_BYTES;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
@@ -98,7 +98,7 @@ impl Surroundings {
     }
 
     /// Sends the long bodies of requests that all others are about to hear of.
-    pub(super) fn send_bodies(&self, requests: &[Request]) {
+    pub(in crate::driver) fn send_bodies(&self, requests: &[Request]) {
         for blob in requests.iter().filter_map(|request| request.body.blob()) {
             let Some(frame) = self.blob_frame(&blob) else {
                 continue;
@@ -110,7 +110,7 @@ impl Surroundings {
     }
 
     /// Notes a peer's question. Only its last one before a turn counts, since reading is work.
-    pub(super) fn owe_blobs(&mut self, to: ReplicaId, names: Vec<Blob>) {
+    pub(in crate::driver) fn owe_blobs(&mut self, to: ReplicaId, names: Vec<Blob>) {
         self.owed.insert(to, names);
     }
 
@@ -125,7 +125,7 @@ impl Surroundings {
         }
     }
 
-    pub(super) fn take_blob(&mut self, from: ReplicaId, bytes: &[u8]) {
+    pub(in crate::driver) fn take_blob(&mut self, from: ReplicaId, bytes: &[u8]) {
         let blob = Blob::of(bytes);
         let asked = self.lacking.came(from, &blob);
         if let Err(error) = self.parts.blobs.arrived((from, asked), &blob, bytes) {

@@ -14,15 +14,14 @@ use byzantine_consensus::{
 use byzantine_proof::ReplicaId;
 use tokio::sync::{mpsc, oneshot};
 
-use super::Driver;
-use super::world::Surroundings;
+use super::Surroundings;
 use crate::submission::reads::{ReadInput, ReadPort};
 
 /// No state transfer message begins with the byte 255.
 const GREETING: &[u8] = b"\xffreads?";
 const REPLY: &[u8] = b"\xffreads";
 
-pub(super) struct Reads {
+pub(in crate::driver) struct Reads {
     /// Absent if the app declares no read-only path.
     port: Option<ReadPort>,
     /// At most as many as the core holds.
@@ -40,13 +39,27 @@ impl Reads {
         }
     }
 
-    pub(super) fn inputs(&mut self) -> Option<&mut mpsc::Receiver<ReadInput>> {
+    pub(in crate::driver) fn inputs(&mut self) -> Option<&mut mpsc::Receiver<ReadInput>> {
         Some(&mut self.port.as_mut()?.inputs)
     }
 
     pub(super) fn is_declared(&self, request: &Request) -> bool {
         let app = self.port.as_ref().map(|it| &it.app);
         app.is_some_and(|it| it.declares_read_only(&request.method, &request.target))
+    }
+
+    /// Registers the client of a read. False, after a refusal, if another waits for the same one.
+    pub(in crate::driver) fn accept(
+        &mut self,
+        id: RequestId,
+        reply: oneshot::Sender<ReadEnd>,
+    ) -> bool {
+        if let Entry::Vacant(vacant) = self.clients.entry(id) {
+            vacant.insert(reply);
+            return true;
+        }
+        let _ = reply.send(Err(Fallback::Busy));
+        false
     }
 
     pub(super) fn end(&mut self, id: &RequestId, end: ReadEnd) {
@@ -62,35 +75,15 @@ impl Reads {
     }
 }
 
-impl Driver {
-    pub(super) fn on_read(&mut self, input: ReadInput) {
-        let (request, reply) = match input {
-            ReadInput::Ran(ticket, outcome) => {
-                return self.events.push(Event::WasRead(ticket, outcome));
-            }
-            ReadInput::Asked(request, reply) => (request, reply),
-        };
-        let (id, clients) = (request.id(), &mut self.world.reads.clients);
-        if self.stopping.is_some() || self.suspended || self.returning {
-            let _ = reply.send(Err(Fallback::Unavailable));
-        } else if let Entry::Vacant(place) = clients.entry(id) {
-            place.insert(reply);
-            self.events.push(Event::Read(request));
-        } else {
-            let _ = reply.send(Err(Fallback::Busy));
-        }
-    }
-}
-
 impl Surroundings {
     /// Rule 54: a new link may lead to another release.
-    pub(super) fn greet_reader(&mut self, peer: ReplicaId) {
+    pub(in crate::driver) fn greet_reader(&mut self, peer: ReplicaId) {
         self.reads.readers.remove(&peer);
         self.tell_reader(peer, GREETING);
     }
 
     /// Takes a greeting or its reply; false if the message is something else.
-    pub(super) fn hear_reader(&mut self, peer: ReplicaId, message: &[u8]) -> bool {
+    pub(in crate::driver) fn hear_reader(&mut self, peer: ReplicaId, message: &[u8]) -> bool {
         if message == GREETING {
             self.tell_reader(peer, REPLY);
         }

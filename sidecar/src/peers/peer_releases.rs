@@ -1,0 +1,46 @@
+//! Which releases the peers run.
+
+use std::sync::Arc;
+
+use byzantine_proof::ReplicaId;
+
+use super::lane::Lane;
+use super::releases::Release;
+
+/// The releases of some peers, as their present links tell.
+#[derive(Clone, Default)]
+pub(crate) struct Releases(pub(super) Vec<(ReplicaId, Arc<Lane>)>);
+
+impl Releases {
+    /// The peers that are linked, and have neither voiding nor behavior version 3.
+    pub(crate) fn outdated(&self) -> impl Iterator<Item = ReplicaId> {
+        let is_outdated = |lane: &Lane| lane.release().is_some_and(|it| it < Release::Voiding);
+        let lanes = self.0.iter().filter(move |(_, lane)| is_outdated(lane));
+        lanes.map(|(id, _)| *id)
+    }
+
+    /// Whether every peer has had a link, and had voiding on its latest one.
+    pub(crate) fn all_have_voiding(&self) -> bool {
+        let mut releases = self.0.iter().map(|(_, lane)| lane.last_release());
+        releases.all(|it| it == Some(Release::Voiding))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_without_a_link_has_the_release_of_its_last_one() {
+        let lane = Arc::new(Lane::default());
+        let releases = Releases(vec![(ReplicaId(1), Arc::clone(&lane))]);
+        assert!(!releases.all_have_voiding());
+        for (release, has) in [(Release::Reconfiguring, false), (Release::Voiding, true)] {
+            lane.open(release);
+            assert_eq!(releases.outdated().next().is_none(), has);
+            lane.close();
+            assert_eq!(releases.all_have_voiding(), has);
+            assert_eq!(releases.outdated().next(), None);
+        }
+    }
+}
