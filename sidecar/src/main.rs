@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use byzantine_sidecar::program::{self, Arguments};
 use byzantine_sidecar::sidecar::copy;
+use byzantine_sidecar::sidecar::program::{self, Arguments};
 use byzantine_sidecar::{Config, Honest, Interposer, SidecarError};
 use clap::Parser;
 

@@ -15,8 +15,8 @@ use byzantine_consensus::{
     VerdictWriter as _,
 };
 use byzantine_proof::{Digest, FieldNames, ServiceName};
-use byzantine_sidecar::canonical::RequestRules;
-use byzantine_sidecar::respond::{AppBody, AppResponse, Responder};
+use byzantine_sidecar::message::request::RequestRules;
+use byzantine_sidecar::message::response::{AppBody, AppResponse, Responder};
 use http::{HeaderName, HeaderValue, StatusCode};
 
 const MAX_BODY_BYTES: usize = 10_000;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use byzantine_consensus::Frame;
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Outgoing};
+use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 /// COMMITs before the end.
 const COMMITS: usize = 100;

@@ -7,7 +7,7 @@
 
 use byzantine_consensus::{Batch, Content, Frame, Vote};
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Outgoing};
+use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 use crate::Seed;
 use crate::rewrite::{another, for_each_peer};

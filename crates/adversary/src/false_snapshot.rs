@@ -4,9 +4,9 @@
 use bytes::Bytes;
 use byzantine_consensus::{Digest, Frame, Sequence};
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Outgoing};
-use byzantine_sidecar::snapshots::Manifest;
+use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 use byzantine_sidecar::storage::directory_snapshots::{Content, Listing, Node, Offer};
+use byzantine_sidecar::storage::snapshots::Manifest;
 use byzantine_sidecar::transfer::{DirectoryMessage, Message};
 
 /// A state of the wallet in which one account owns everything.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Isolation, Outbound, Outgoing};
+use byzantine_sidecar::runtime::interposer::{Isolation, Outbound, Outgoing};
 use http::{HeaderMap, StatusCode};
 use tokio::sync::watch;
 

@@ -10,8 +10,8 @@ use std::fs;
 use std::process::ExitCode;
 
 use byzantine_adversary::{Seed, interposer};
-use byzantine_sidecar::program::{self, Arguments};
 use byzantine_sidecar::sidecar::copy;
+use byzantine_sidecar::sidecar::program::{self, Arguments};
 use byzantine_sidecar::{Config, Honest, Interposer};
 use clap::Parser as _;
 

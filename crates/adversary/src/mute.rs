@@ -2,7 +2,7 @@
 //! still accepts clients.
 
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Outgoing};
+use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 /// Sends no frames.
 pub(crate) struct Mute;

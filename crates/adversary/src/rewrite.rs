@@ -1,7 +1,7 @@
 //! What all liars of the wire share: frames of which each peer gets its own.
 
 use byzantine_consensus::{Digest, Frame, Vote};
-use byzantine_sidecar::interposer::{Outbound, Outgoing};
+use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 /// Sends each recipient what `rewrite` makes for its place among the other members.
 pub(crate) fn for_each_peer(

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use byzantine_sidecar::Interposer;
-use byzantine_sidecar::interposer::{Outbound, Outgoing};
+use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 /// How late.
 const DELAY: Duration = Duration::from_millis(300);

@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::keystore::KeystoreError;
-use byzantine_sidecar::ledger::LedgerError;
+use byzantine_sidecar::storage::keystore::KeystoreError;
+use byzantine_sidecar::storage::ledger::LedgerError;
 
 /// Why a migration stopped. The original data is intact in every case.
 #[derive(Debug, thiserror::Error)]

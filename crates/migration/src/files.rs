@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use byzantine_files::ignore_missing;
 use byzantine_proof::{Membership, Policy, ReplicaId};
 use byzantine_sidecar::Behavior;
-use byzantine_sidecar::keystore::Keystore;
+use byzantine_sidecar::storage::keystore::Keystore;
 
 use crate::membership::{holder, successor};
 use crate::old::{JOURNAL, LEDGER, Source};

@@ -9,9 +9,9 @@ use byzantine_consensus::{
     Sequence, Settled,
 };
 use byzantine_proof::{Digest, Membership, ReplicaId};
-use byzantine_sidecar::blobs::BlobStore;
-use byzantine_sidecar::ledger::{History as _, Ledger};
 use byzantine_sidecar::message::migrated::MigratedCall;
+use byzantine_sidecar::storage::blobs::BlobStore;
+use byzantine_sidecar::storage::ledger::{History as _, Ledger};
 
 use crate::offer::Quorum;
 use crate::old::{Call, LEDGER};

@@ -11,13 +11,13 @@ use byzantine_consensus::{
 };
 use byzantine_proof::{Digest, ResponseLeaf};
 use byzantine_sidecar::Honest;
-use byzantine_sidecar::blobs::BlobStore;
 use byzantine_sidecar::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
+use byzantine_sidecar::executor::determinism::Inputs;
 use byzantine_sidecar::executor::{Executor, ExecutorParts};
-use byzantine_sidecar::inputs::Inputs;
-use byzantine_sidecar::ledger::LedgerError;
-use byzantine_sidecar::room::RoomWatch;
-use byzantine_sidecar::snapshots::Snapshots;
+use byzantine_sidecar::storage::blobs::BlobStore;
+use byzantine_sidecar::storage::disk_space::RoomWatch;
+use byzantine_sidecar::storage::ledger::LedgerError;
+use byzantine_sidecar::storage::snapshots::Snapshots;
 use byzantine_sidecar::submission::{AppHealth, ExecutorPort, History, OutcomeSender};
 use http::{Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};

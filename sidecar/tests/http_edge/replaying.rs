@@ -1,7 +1,7 @@
 //! Replayed responses are compared with the certified ones.
 
 use byzantine_sidecar::config::{ReplayCheck, StateKind};
-use byzantine_sidecar::status::ReplayProgress;
+use byzantine_sidecar::telemetry::status::ReplayProgress;
 
 use crate::app::{Bench, Shared};
 

@@ -12,13 +12,13 @@ use byzantine_proof::{
     ResponseLeaf, SecretKey, ServiceName, SignedCheckpoint, TlogProof,
 };
 use byzantine_sidecar::Honest;
-use byzantine_sidecar::blobs::BlobStore;
-use byzantine_sidecar::canonical::RequestRules;
 use byzantine_sidecar::config::ProofTransport;
 use byzantine_sidecar::gateway::{Gateway, GatewayParts};
-use byzantine_sidecar::ledger::Ledger;
-use byzantine_sidecar::respond::{AppBody, AppResponse, Place, Responder};
-use byzantine_sidecar::room::RoomWatch;
+use byzantine_sidecar::message::request::RequestRules;
+use byzantine_sidecar::message::response::{AppBody, AppResponse, Place, Responder};
+use byzantine_sidecar::storage::blobs::BlobStore;
+use byzantine_sidecar::storage::disk_space::RoomWatch;
+use byzantine_sidecar::storage::ledger::Ledger;
 use byzantine_sidecar::submission::{Driver, Proved, Submission, SubmitError};
 use byzantine_sidecar::telemetry::Telemetry;
 use http::{HeaderMap, HeaderValue, StatusCode};

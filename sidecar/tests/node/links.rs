@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use byzantine_consensus::{Ask, Frame, Sequence};
 use byzantine_proof::{ReplicaId, SecretKey};
-use byzantine_sidecar::interposer::{Isolation, Outgoing};
 use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
+use byzantine_sidecar::runtime::interposer::{Isolation, Outgoing};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

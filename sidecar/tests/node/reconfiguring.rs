@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use byzantine_proof::{
     Change, Configuration, Handover, Membership, Policy, Reconfiguration, ReplicaId, Seat, Switch,
 };
-use byzantine_sidecar::keystore::{Keystore, NEXT_KEYS};
-use byzantine_sidecar::status::{ConfigurationStatus, Status};
 use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
+use byzantine_sidecar::telemetry::status::{ConfigurationStatus, Status};
 
 use crate::service::{Replica, serving};
 use crate::support::{Sidecar, eventually, free_address, key_directory, page, page_with};

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Membership, ReplicaId, SavedResponse, ServiceName};
-use byzantine_sidecar::keystore::Keystore;
+use byzantine_sidecar::storage::keystore::Keystore;
 
 /// Four members whose keys lie under a directory.
 pub(crate) struct Members {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use byzantine_consensus::{Keys, Members, Signed, Statement};
 use byzantine_proof::{Cosignature, Digest, ReplicaId};
-use byzantine_sidecar::interposer::Isolation;
-use byzantine_sidecar::keystore::Keystore;
 use byzantine_sidecar::peers::{Neighbourhood, Peers};
+use byzantine_sidecar::runtime::interposer::Isolation;
+use byzantine_sidecar::storage::keystore::Keystore;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_sidecar::status::ConfigurationStatus;
+use byzantine_sidecar::telemetry::status::ConfigurationStatus;
 use tokio::process::Command;
 
 use crate::eventually::until;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::{Membership, Policy};
-use byzantine_sidecar::status::{ObservationKind, Status, VoidStatus};
+use byzantine_sidecar::telemetry::status::{ObservationKind, Status, VoidStatus};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use tempfile::TempDir;

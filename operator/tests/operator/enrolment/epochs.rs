@@ -50,7 +50,7 @@ async fn a_new_incarnation_gets_the_first_membership_and_its_keys_are_pinned() {
     assert!(!Replica::new(&service, 2).enrol().await.confirmed);
 
     std::fs::remove_dir_all(&replicas[2].volume).unwrap();
-    let refused = byzantine_sidecar::status::EnrolmentState::Refused;
+    let refused = byzantine_sidecar::telemetry::status::EnrolmentState::Refused;
     let why = Replica::new(&service, 2).enrol_until(refused).await;
     assert!(why.contains("KeyChanged"), "{why}");
 }
@@ -64,7 +64,7 @@ async fn keys_on_the_volume_of_an_earlier_incarnation_do_not_take_the_place_of_t
         json!({"app": {"image": "x"}, "overrides": [{"ordinal": 2, "incarnation": 3}]}),
     );
     service.mount_ledger(2, 2);
-    let refused = byzantine_sidecar::status::EnrolmentState::Refused;
+    let refused = byzantine_sidecar::telemetry::status::EnrolmentState::Refused;
     let mut earlier =
         std::pin::pin!(async { Replica::new(&service, 2).enrol_until(refused).await });
     tokio::select! {

@@ -1,6 +1,6 @@
 //! Enrolment with a service that has remote members, under a name from another namespace.
 
-use byzantine_sidecar::status::EnrolmentState;
+use byzantine_sidecar::telemetry::status::EnrolmentState;
 use serde_json::json;
 
 use super::replica::{Replica, enrol_all};

@@ -10,7 +10,7 @@ use byzantine_proof::{Enrolment, Member, ReplicaId, SecretKey, ServiceName};
 use byzantine_sidecar::Config;
 use byzantine_sidecar::config;
 use byzantine_sidecar::enrolment::{Credentials, Enroller};
-use byzantine_sidecar::status::{EnrolmentState, EnrolmentStatus};
+use byzantine_sidecar::telemetry::status::{EnrolmentState, EnrolmentStatus};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};

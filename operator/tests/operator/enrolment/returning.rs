@@ -1,7 +1,7 @@
 //! A service that is created again on retained volumes, some of which are empty.
 
 use byzantine_proof::Membership;
-use byzantine_sidecar::status::EnrolmentState;
+use byzantine_sidecar::telemetry::status::EnrolmentState;
 use serde_json::json;
 
 use super::replica::{Replica, enrol_all};

@@ -2,7 +2,7 @@
 
 use byzantine_operator::enrolment::{MEMBERSHIP_KEY, membership_of};
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::status::EnrolmentState;
+use byzantine_sidecar::telemetry::status::EnrolmentState;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use byzantine_acceptance::comeback::caught_up;
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Client, Load, size};
-use byzantine_sidecar::status::ObservationKind;
+use byzantine_sidecar::telemetry::status::ObservationKind;
 
 use crate::common::{SIDECAR_BYTES, most_memory, target};
 

@@ -11,7 +11,7 @@ use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal, votes_again};
 use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::wallet::Wallet;
 use byzantine_acceptance::{Call, Launch, Service, size};
-use byzantine_sidecar::status::{Divergence, ObservationKind};
+use byzantine_sidecar::telemetry::status::{Divergence, ObservationKind};
 
 const VICTIM: u8 = 2;
 

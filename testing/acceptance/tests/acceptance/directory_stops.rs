@@ -9,7 +9,7 @@ use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::programs::{byz, repository};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Launch, Service};
-use byzantine_sidecar::status::DirectoryStatus;
+use byzantine_sidecar::telemetry::status::DirectoryStatus;
 use serde_json::json;
 
 /// The app runs below a shell, which dies of SIGTERM however the app ends.

@@ -12,7 +12,7 @@ use byzantine_acceptance::programs::{byz, repository};
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_adversary::Fault;
-use byzantine_sidecar::status::{ObservationKind, Status};
+use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::json;
 
 const VICTIM: u8 = 2;

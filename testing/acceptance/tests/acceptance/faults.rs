@@ -13,7 +13,7 @@ use byzantine_acceptance::programs::byz;
 use byzantine_acceptance::wallet::Wallet;
 use byzantine_acceptance::{Client, Launch, Service, size};
 use byzantine_adversary::Fault;
-use byzantine_sidecar::status::ObservationKind;
+use byzantine_sidecar::telemetry::status::ObservationKind;
 
 const PRIMARY: u8 = 0;
 const BACKUP: u8 = 2;

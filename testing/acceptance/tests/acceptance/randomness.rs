@@ -13,7 +13,7 @@ use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_consensus::Batch;
 use byzantine_determinism::{Page, Secret, Start};
 use byzantine_proof::{Digest, ReplicaId};
-use byzantine_sidecar::ledger::{Ledger, Sequence};
+use byzantine_sidecar::storage::ledger::{Ledger, Sequence};
 use tempfile::TempDir;
 
 /// Answers with all that it got which others should not be able to guess.

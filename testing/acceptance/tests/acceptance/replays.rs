@@ -10,7 +10,7 @@ use std::time::Duration;
 use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::programs::{Ran, byz, repository};
 use byzantine_acceptance::{Call, Launch, Service};
-use byzantine_sidecar::status::Status;
+use byzantine_sidecar::telemetry::status::Status;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

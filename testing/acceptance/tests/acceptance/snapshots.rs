@@ -10,7 +10,7 @@ use byzantine_acceptance::eventually::{eventually, until, within};
 use byzantine_acceptance::programs::repository;
 use byzantine_acceptance::service::Part;
 use byzantine_acceptance::{Call, Launch, Service};
-use byzantine_sidecar::status::Status;
+use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 use tempfile::TempDir;
 

@@ -13,7 +13,7 @@ use byzantine_acceptance::service::Part;
 use byzantine_acceptance::wallet::Wallet;
 use byzantine_acceptance::{Acknowledged, Call, Launch, Load, Service};
 use byzantine_adversary::Fault;
-use byzantine_sidecar::status::{ObservationKind, PastStatus};
+use byzantine_sidecar::telemetry::status::{ObservationKind, PastStatus};
 
 const VICTIM: u8 = 2;
 

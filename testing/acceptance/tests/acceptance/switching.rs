@@ -16,7 +16,7 @@ use byzantine_acceptance::eventually::until;
 use byzantine_acceptance::programs::{program, repository};
 use byzantine_acceptance::wallet::Wallet;
 use byzantine_proof::{Handover, Switch};
-use byzantine_sidecar::status::{AppVersionStatus, Status, VersionPhase};
+use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tokio::sync::watch;

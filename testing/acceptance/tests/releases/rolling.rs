@@ -10,7 +10,7 @@ use byzantine_acceptance::reconfigure::{all_in, keygen};
 use byzantine_acceptance::wallet::Wallet;
 use byzantine_acceptance::{Call, Launch, Load, Service};
 use byzantine_proof::{Conditions, ReceivedResponse, ResponseLeaf, verify};
-use byzantine_sidecar::status::{ObservationKind, Status};
+use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

@@ -2,7 +2,7 @@
 
 use byzantine_consensus::Request;
 use byzantine_proof::FieldNames;
-use byzantine_sidecar::canonical::{Hosts, RequestRules};
+use byzantine_sidecar::message::request::{Hosts, RequestRules};
 
 pub(super) fn check(bytes: &[u8]) {
     let Some(request) = Request::decode(bytes) else {

@@ -12,7 +12,7 @@ use byzantine_consensus::{
     Suspicions, UnixMillis, View, ViewChange, Vote,
 };
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId, Signature, tree};
-use byzantine_sidecar::status;
+use byzantine_sidecar::telemetry::status;
 
 /// The longest that one frame may be, but for its head.
 pub(super) fn frame_length() -> usize {

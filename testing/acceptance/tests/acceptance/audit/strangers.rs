@@ -13,8 +13,8 @@ use byzantine_consensus::{
 };
 use byzantine_proof::tree::leaf_hash;
 use byzantine_proof::{BatchLeaf, Checkpoint, Cosignature, Digest, ResponseLeaf};
-use byzantine_sidecar::keystore::Keystore;
 use byzantine_sidecar::message::migrated::MigratedCall;
+use byzantine_sidecar::storage::keystore::Keystore;
 
 use super::undecided::{cause, ledger};
 use super::{APP, add, project, public, report, single, stopped, text, till};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use byzantine_acceptance::{Call, Service};
 use byzantine_consensus::{ReplicaId, Sequence, UnixMillis};
-use byzantine_sidecar::ledger::{Dispensable, Ledger};
+use byzantine_sidecar::storage::ledger::{Dispensable, Ledger};
 use serde_json::Value;
 
 use super::{add, call, post, project, public, report, report_in, single, stopped, text, till};

@@ -16,9 +16,9 @@ use byzantine_acceptance::programs::program;
 use byzantine_proof::{
     Change, Configuration, Handover, Membership, Policy, ReplicaId, ServiceName, Switch,
 };
-use byzantine_sidecar::keystore::Keystore;
-use byzantine_sidecar::status::{AppVersionStatus, Status, VersionPhase};
 use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 use tempfile::TempDir;
