@@ -21,6 +21,7 @@ pub mod enrolment;
 pub mod error;
 pub mod executor;
 pub mod gateway;
+mod legacy;
 pub mod message;
 pub mod peers;
 pub mod runtime;
@@ -35,15 +36,5 @@ pub use config::{Behavior, Config};
 pub use error::SidecarError;
 pub use runtime::interposer::{Honest, Interposer};
 
-// Paths that earlier releases offered.
 #[doc(hidden)]
-pub use {
-    executor::determinism as inputs,
-    message::{
-        diff as difference, idempotency, problem, request as canonical, response as respond,
-    },
-    runtime::{atomic_file as durable, interposer, listeners, shutdown},
-    sidecar::program,
-    storage::{blobs, directory as data, disk_space as room, keystore, ledger, snapshots},
-    telemetry::{logging, status},
-};
+pub use legacy::*;
