@@ -20,7 +20,10 @@ pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use offers::Offers;
 pub use rebuild::{Progress, Rebuild, Restore};
 pub use restore::RestoreFailure;
-pub use retention::{MAX_SNAPSHOTS, Retention, Standing};
+pub use retention::{
+    CERTIFIED_SNAPSHOTS, DirectoryRetention, DirectoryStanding, MAX_SNAPSHOTS, Retention, Standing,
+    UNCERTIFIED_SNAPSHOTS,
+};
 pub use schedule::{is_pruned_by_peers, snapshot_due};
 pub use switch::{Floor, Pause, dissent, executes, is_outnumbered};
 pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};

@@ -1,4 +1,33 @@
-//! How far bodies may be pruned, and which snapshots of a `Memory` or `Durable` app may be deleted.
+//! When a snapshot may be deleted, and how far bodies may be pruned.
+//!
+//! A failure can hit every replica at once, so no rule relies on the peers' copies. A snapshot is
+//! deleted only in the cases below. The sidecar's `storage` module does the I/O.
+//!
+//! # It has a durable replacement
+//!
+//! | State type | What stays | Decided by |
+//! |---|---|---|
+//! | `Memory`, `Durable` | The two newest usable snapshots, the newest verified one, a few unusable ones that await a verified replacement, and the floor | [`Retention::superseded`] |
+//! | `Memory`, `Durable` | No doubtful one below a snapshot that was just certified, or confirmed by the app | [`Catalog::doubtful_before`](crate::Catalog::doubtful_before) |
+//! | `Directory` | The two newest certified snapshots, a few others that are not older, and each that a peer is fetching. A chunk stays while a snapshot uses it. | [`DirectoryRetention::keeps`] |
+//!
+//! A new snapshot also replaces one at its own sequence, unless that is
+//! [verified](crate::Catalog::is_verified_at).
+//!
+//! # It must not be used
+//!
+//! | Case | Decided by |
+//! |---|---|
+//! | It does not continue the *floor*, the snapshot with which this app version began | [`Floor::admits`](crate::Floor::admits) |
+//! | It came from a single peer, and failed to restore, or the sidecar restarted before the app confirmed it. Any other is kept with a defect. | [`RestoreFailure::defect`](crate::RestoreFailure::defect) |
+//! | It is an uncertified `Directory` snapshot, and the app was outvoted or its replay differed. Those of other state types are only marked as doubtful. | The sidecar's `DirectorySnapshots::discard_uncertified` |
+//! | It contains a void write whose removal an administrator has approved | The sidecar's `lacks_void_writes` |
+//!
+//! # Its app version is no longer needed
+//!
+//! When no switch is proposed, the sidecar's `Versions::tidy` deletes all handover snapshots, and the
+//! snapshots of every version but the current and the previous one. A new handover snapshot replaces
+//! that of an earlier attempt.
 
 use byzantine_consensus::Sequence;
 
@@ -12,7 +41,13 @@ const AWAITING: usize = KEPT + 1;
 /// The most snapshots that [`Retention::superseded`] leaves, if the newest one is usable.
 pub const MAX_SNAPSHOTS: usize = 2 * KEPT + AWAITING + 1;
 
-/// What a replica knows about one of its snapshots.
+/// How many certified snapshots of a `Directory` app are kept.
+pub const CERTIFIED_SNAPSHOTS: usize = 2;
+
+/// How many uncertified ones are kept, of clean and of unclean shutdowns each.
+pub const UNCERTIFIED_SNAPSHOTS: usize = 2;
+
+/// What a replica knows about a snapshot of a `Memory` or `Durable` app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Standing {
@@ -109,5 +144,50 @@ impl<S: Copy + Ord> Retention<S> {
     fn with(&self, standing: Standing) -> impl DoubleEndedIterator<Item = S> {
         let all = self.newest_first.iter();
         all.filter_map(move |(sequence, it)| (*it == standing).then_some(*sequence))
+    }
+}
+
+/// What a replica knows about a snapshot of a `Directory` app.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DirectoryStanding {
+    /// A chunk is missing. A repair can still use the others.
+    Incomplete,
+    /// It was only ever taken after unclean shutdowns.
+    Unclean,
+    /// No quorum has confirmed it yet.
+    Uncertified,
+    /// A quorum has the same one.
+    Certified,
+}
+
+/// One pass over the snapshots of a `Directory` app: the newest first, and of two at one restart
+/// point the certified one first.
+#[derive(Debug, Default)]
+pub struct DirectoryRetention {
+    incomplete: usize,
+    unclean: usize,
+    uncertified: usize,
+    certified: usize,
+    /// The restart point of the newest certified snapshot.
+    superseded_before: u64,
+}
+
+impl DirectoryRetention {
+    /// Whether the next snapshot stays. It was taken after the call `ordinal`, and is `leased` while
+    /// a peer fetches it. Each kind has its own limit, so unclean snapshots displace only each other.
+    pub fn keeps(&mut self, ordinal: u64, standing: DirectoryStanding, leased: bool) -> bool {
+        let (count, limit) = match standing {
+            DirectoryStanding::Incomplete => (&mut self.incomplete, 1),
+            DirectoryStanding::Unclean => (&mut self.unclean, UNCERTIFIED_SNAPSHOTS),
+            DirectoryStanding::Uncertified => (&mut self.uncertified, UNCERTIFIED_SNAPSHOTS),
+            DirectoryStanding::Certified => (&mut self.certified, CERTIFIED_SNAPSHOTS),
+        };
+        *count += 1;
+        let is_certified = standing == DirectoryStanding::Certified;
+        if is_certified {
+            self.superseded_before = self.superseded_before.max(ordinal);
+        }
+        leased || (*count <= limit && (is_certified || ordinal >= self.superseded_before))
     }
 }

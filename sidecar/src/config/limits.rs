@@ -156,10 +156,6 @@ pub(crate) const DIRECTORY_LISTING_BYTES: usize = 64 << 20;
 /// The unit in which files are hashed, stored and transferred. It is part of the format.
 pub(crate) const DIRECTORY_CHUNK_BYTES: usize = 512 << 10;
 
-/// How many directory snapshots are kept, besides one for each peer that is fetching.
-pub(crate) const CERTIFIED_SNAPSHOTS: usize = 2;
-pub(crate) const UNCERTIFIED_SNAPSHOTS: usize = 2;
-
 /// What one restore copies to another file system to keep the files that it replaces.
 pub(crate) const DISPLACED_COPY_BYTES: u64 = 1 << 30;
 

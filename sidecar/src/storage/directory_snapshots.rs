@@ -39,9 +39,9 @@ use std::sync::{Arc, Mutex};
 
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_recovery::CERTIFIED_SNAPSHOTS;
 
 use crate::config::StateDirectory;
-use crate::config::limits::CERTIFIED_SNAPSHOTS;
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
 use crate::telemetry::status::{DirectoryDifference, DirectoryStatus};

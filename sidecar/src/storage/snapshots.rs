@@ -1,9 +1,7 @@
-//! Snapshots of the app's state, beside the ledger: the newest two and the newest verified one,
-//! whether taken here or fetched from others.
+//! Stores the snapshots of the app's state, whether taken here or fetched from peers.
 //!
-//! A snapshot is there once its manifest is, which is written last; both are synced before they
-//! get their names. Only a newer snapshot displaces one: whatever goes wrong here may go wrong on
-//! every replica at once, so no failure relies on the others' copies.
+//! A snapshot exists once its manifest does, which is written last; both are synced before they
+//! get their names. `crates/recovery/src/retention.rs` says when one may be deleted.
 
 mod manifest;
 mod part;

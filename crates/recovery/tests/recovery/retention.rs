@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use byzantine_consensus::Sequence;
 use byzantine_recovery::Standing::{Defective, Doubtful, Unverified, Verified};
-use byzantine_recovery::{MAX_SNAPSHOTS, Retention, Standing};
+use byzantine_recovery::{
+    DirectoryRetention, DirectoryStanding, MAX_SNAPSHOTS, Retention, Standing,
+};
 use fastrand::Rng;
 
 #[test]
@@ -85,4 +87,31 @@ fn a_window_of_bodies_stays_below_the_newest_verified_snapshot() {
     assert_eq!(prunable(Verified, 255), Some(Sequence(96)));
     assert_eq!(prunable(Verified, 256), Some(Sequence(128)));
     assert_eq!(prunable(Doubtful, 300), None);
+}
+
+#[test]
+fn each_kind_of_directory_snapshot_has_its_own_limit() {
+    use DirectoryStanding::{Certified, Incomplete, Uncertified, Unclean};
+    // The restart point, the standing, whether a peer is fetching it, and whether it stays.
+    let snapshots = [
+        (90, Unclean, false, true),
+        (80, Unclean, false, true),
+        (70, Unclean, false, false),
+        (60, Incomplete, false, true),
+        (50, Incomplete, false, false),
+        (40, Certified, false, true),
+        (40, Uncertified, false, true),
+        (30, Uncertified, false, false),
+        (20, Certified, false, true),
+        (10, Certified, true, true),
+        (5, Certified, false, false),
+    ];
+    let mut retention = DirectoryRetention::default();
+    for (point, standing, leased, stays) in snapshots {
+        assert_eq!(
+            retention.keeps(point, standing, leased),
+            stays,
+            "{point} {standing:?}"
+        );
+    }
 }

@@ -10,7 +10,7 @@ use byzantine_consensus::limits::{
     UNCERTIFIED_BYTES_AT_MOST, extended_frame_bytes, frame_bytes,
 };
 use byzantine_evidence::{MAX_EVIDENCE_BYTES, WITNESSED_SEQUENCES};
-use byzantine_recovery::MAX_VOTED_CALLS;
+use byzantine_recovery::{CERTIFIED_SNAPSHOTS, MAX_VOTED_CALLS, UNCERTIFIED_SNAPSHOTS};
 
 use super::*;
 

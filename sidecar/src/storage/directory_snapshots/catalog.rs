@@ -1,4 +1,5 @@
-//! Records which snapshots exist and which are certified, and decides which are kept.
+//! Records which snapshots exist and which are certified. [`DirectoryRetention`] decides which
+//! are kept.
 //!
 //! A snapshot exists once its record does, which is written after all its chunks are durable.
 
@@ -8,12 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use byzantine_proof::{Digest, ReplicaId};
-use byzantine_recovery::Floor;
+use byzantine_recovery::{DirectoryRetention, DirectoryStanding, Floor};
 
 use super::files::failed;
 use super::shutdown::Shutdown;
 use super::summary::{Offer, Summary};
-use crate::config::limits::{CERTIFIED_SNAPSHOTS, UNCERTIFIED_SNAPSHOTS};
 use crate::error::SnapshotError;
 
 /// How long a snapshot is kept for a peer after its last request.
@@ -165,30 +165,13 @@ impl Catalog {
         });
     }
 
-    /// Keeps the newest certified snapshots, the newest others that are not older, and the leased.
-    /// Unclean snapshots displace only each other.
     fn evict(&mut self) {
         self.leases.retain(|_, (_, since)| since.elapsed() < LEASE);
         let leased: Vec<Digest> = self.leases.values().map(|(digest, _)| *digest).collect();
-        let (mut certified, mut uncertified, mut unclean, mut incomplete) = (0, 0, 0, 0);
-        let mut superseded_before = 0;
+        let mut retention = DirectoryRetention::default();
         self.retain(|record| {
             let ordinal = record.offer.summary.point.ordinal;
-            let kept = if !record.complete {
-                incomplete += 1;
-                incomplete == 1 && ordinal >= superseded_before
-            } else if record.offer.certified {
-                certified += 1;
-                superseded_before = superseded_before.max(ordinal);
-                certified <= CERTIFIED_SNAPSHOTS
-            } else if !record.clean {
-                unclean += 1;
-                unclean <= UNCERTIFIED_SNAPSHOTS && ordinal >= superseded_before
-            } else {
-                uncertified += 1;
-                uncertified <= UNCERTIFIED_SNAPSHOTS && ordinal >= superseded_before
-            };
-            kept || leased.contains(&record.digest)
+            retention.keeps(ordinal, record.standing(), leased.contains(&record.digest))
         });
     }
 
@@ -211,6 +194,18 @@ impl Catalog {
 }
 
 impl Record {
+    const fn standing(&self) -> DirectoryStanding {
+        if !self.complete {
+            DirectoryStanding::Incomplete
+        } else if self.offer.certified {
+            DirectoryStanding::Certified
+        } else if self.clean {
+            DirectoryStanding::Uncertified
+        } else {
+            DirectoryStanding::Unclean
+        }
+    }
+
     fn parse(path: &Path, bytes: &[u8]) -> Option<Self> {
         let (checksum, body) = bytes.split_first_chunk::<32>()?;
         let mut rest = body;
