@@ -11,6 +11,7 @@ mod departure;
 mod history;
 mod inbox;
 mod journal;
+mod lifecycle;
 mod notices;
 mod peer_health;
 mod queue;
@@ -45,6 +46,7 @@ use approval::Approval;
 use clients::refuse;
 use departure::{Departure, Progress};
 use inbox::Inputs;
+use lifecycle::{Core, Shutdown, Startup};
 use peer_health::PeerHealth;
 use rejoining::Rejoining;
 use retention::Upkeep;
@@ -129,8 +131,9 @@ fn spawn_with<T: Send + 'static>(
 struct Driver {
     config: Config,
     term: Term,
-    /// Whether the ledger has reached the end of the configuration without the core.
-    ended: bool,
+    startup: Startup,
+    core: Core,
+    shutdown: Shutdown,
     approval: Approval,
     replica: Replica,
     witness: Witness,
@@ -140,12 +143,6 @@ struct Driver {
     events: Vec<Event>,
     /// What their frames take of their senders' shares of memory.
     rooms: Vec<OwnedSemaphorePermit>,
-    /// Whether the core rests, since the ledger moves without it.
-    suspended: bool,
-    /// Whether it has restarted and not caught up yet. Another gateway answers sooner then.
-    returning: bool,
-    /// Present from a restart until the peers have reached this replica.
-    rejoining: Option<Rejoining>,
     snapshot: watch::Sender<Snapshot>,
     /// Since when the published status may be out of date.
     unpublished: Option<Instant>,
@@ -154,11 +151,7 @@ struct Driver {
     retained: Retained,
     upkeep: Upkeep,
     started: Instant,
-    /// When the driver was told to stop.
-    stopping: Option<Instant>,
     departure: Departure,
-    /// When the core was told of the stop, at which a primary gives up its view.
-    leaving: Option<Instant>,
 }
 
 impl Driver {
@@ -171,8 +164,8 @@ impl Driver {
         if !parts.retained.room.is_enough() {
             retention::keep_journaled(&records, &parts.world.blobs);
         }
-        let returning = !records.is_empty();
-        let rejoining = parts.snapshot.borrow().next_rejoins(returning);
+        let has_journal = !records.is_empty();
+        let rejoins = parts.snapshot.borrow().next_rejoins(has_journal);
         let recovered = Recovered { ledger, records };
         let replica = Replica::among(
             config.clone(),
@@ -187,23 +180,20 @@ impl Driver {
             witness: Witness::new(term.members.clone(), config.membership.n()),
             config,
             term,
-            ended: false,
+            startup: Startup::new(has_journal, rejoins.then(Rejoining::default)),
+            core: Core::Running,
+            shutdown: Shutdown::NotRequested,
             approval,
             replica,
             inbox: parts.inbox,
             events: Vec::new(),
             rooms: Vec::new(),
-            suspended: false,
-            returning,
-            rejoining: rejoining.then(Rejoining::default),
             snapshot: parts.snapshot,
             unpublished: None,
             transfer: parts.transfer,
             retained: parts.retained,
             upkeep,
             started,
-            stopping: None,
-            leaving: None,
         }
     }
 
@@ -212,7 +202,7 @@ impl Driver {
         self.turn()?;
         self.publish();
         while !self.is_done() && !self.is_superseded() && self.await_room().await? {
-            let (wake, stopping) = (self.wake(), self.stopping.is_some());
+            let (wake, stopping) = (self.wake(), self.shutdown.is_stopping());
             let inputs = self
                 .inbox
                 .wait(wake, stopping, self.world.reads.inputs())
@@ -228,13 +218,16 @@ impl Driver {
                 self.turn()?;
             }
             self.world.flush()?;
-            self.returning =
-                self.returning && self.started.elapsed() < RETURN_TIMEOUT && self.lags();
+            if self.startup.is_catching_up()
+                && (self.started.elapsed() >= RETURN_TIMEOUT || !self.lags())
+            {
+                self.startup.end_catching_up();
+            }
             self.check_peers();
             self.publish_if_due();
         }
         self.world.make_durable()?;
-        if self.is_superseded() && self.stopping.is_none() {
+        if self.is_superseded() && !self.shutdown.is_stopping() {
             return Ok(Some(self.bequeath()));
         }
         tracing::info!("the driver has stopped");
@@ -247,7 +240,7 @@ impl Driver {
             std::mem::take(&mut self.rooms),
         );
         self.unpublished.get_or_insert_with(Instant::now);
-        if self.suspended {
+        if self.core.is_suspended() {
             return Ok(());
         }
         let renews = self.is_renewal_due();
@@ -266,7 +259,7 @@ impl Driver {
 
     /// When the core wants a turn without any event.
     fn next_turn(&self) -> Instant {
-        if self.suspended {
+        if self.core.is_suspended() {
             return Instant::now() + PeerHealth::INTERVAL;
         }
         self.started + self.replica.wake()
@@ -294,10 +287,10 @@ impl Driver {
     /// Tells the peers how far the stop has come, and the core once they need this replica no more.
     fn depart(&mut self) {
         let now = Instant::now();
-        if !self.departure.has_begun() {
+        if self.shutdown == Shutdown::NotRequested {
             return;
         }
-        let progress = if self.stopping.is_some() && self.world.clients.awaited() == 0 {
+        let progress = if self.shutdown.is_stopping() && self.world.clients.awaited() == 0 {
             Progress::Drained
         } else {
             Progress::Draining
@@ -305,8 +298,8 @@ impl Driver {
         if let Some(message) = self.departure.announce(progress, now) {
             self.world.queue(Recipients::All, &Frame::State(message));
         }
-        if self.stopping.is_some() && self.leaving.is_none() && !self.is_needed(now) {
-            self.leaving = Some(now);
+        if self.shutdown == Shutdown::Stopping && !self.is_needed(now) {
+            self.shutdown = Shutdown::Leaving(now);
             self.events.push(Event::ShuttingDown);
         }
     }
@@ -321,9 +314,10 @@ impl Driver {
     }
 
     fn is_done(&self) -> bool {
-        let Some(waited) = self.leaving.map(|since| since.elapsed()) else {
+        let Shutdown::Leaving(since) = self.shutdown else {
             return false;
         };
+        let waited = since.elapsed();
         let (standing, now) = (self.replica.standing(), Instant::now());
         let hands_over =
             standing.primary == self.config.replica || (standing.changing && !standing.sits_out);
@@ -338,10 +332,11 @@ impl Driver {
         }
         if inputs.drain || inputs.stop {
             self.departure.begin(Instant::now());
+            self.shutdown = Shutdown::Draining;
         }
         if inputs.stop {
             tracing::info!("finishing accepted requests");
-            self.stopping = Some(Instant::now());
+            self.shutdown = Shutdown::Stopping;
         }
         for (sequence, outcomes) in inputs.outcomes {
             self.world.stages.finished(sequence, Instant::now());
@@ -397,7 +392,10 @@ impl Driver {
         match input {
             ReadInput::Ran(ticket, outcome) => self.events.push(Event::WasRead(ticket, outcome)),
             ReadInput::Asked(request, reply) => {
-                if self.stopping.is_some() || self.suspended || self.returning {
+                if self.shutdown.is_stopping()
+                    || self.core.is_suspended()
+                    || self.startup.is_catching_up()
+                {
                     let _ = reply.send(Err(Fallback::Unavailable));
                 } else if self.world.reads.accept(request.id(), reply) {
                     self.events.push(Event::Read(request));
@@ -428,10 +426,13 @@ impl Driver {
     }
 
     fn obstacle(&self, submission: &Submission) -> Option<NotAccepted> {
-        if self.stopping.is_some() {
+        if self.shutdown.is_stopping() {
             return Some(NotAccepted::ShuttingDown);
         }
-        if self.suspended || self.returning || is_guest(self.config.replica) {
+        if self.core.is_suspended()
+            || self.startup.is_catching_up()
+            || is_guest(self.config.replica)
+        {
             return Some(NotAccepted::CatchingUp);
         }
         // A long body is swept if its request takes two renewals to get here.

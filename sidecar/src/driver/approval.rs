@@ -81,7 +81,7 @@ impl Driver {
             let proposal = self.term.proposal.borrow_and_update().clone();
             self.take_proposal(proposal);
         }
-        let waiting = self.approval.obstacle.is_some() && !self.suspended;
+        let waiting = self.approval.obstacle.is_some() && !self.core.is_suspended();
         let Some(successor) = self.approval.successor().filter(|_| waiting).cloned() else {
             return;
         };

@@ -6,6 +6,7 @@
 use byzantine_consensus::{Ending, Event, Frame, Recipients, Recovered, Replica};
 
 use super::comparison::Comparison;
+use super::lifecycle::Core;
 use super::{Driver, time};
 use crate::error::SidecarError;
 use crate::transfer::Command;
@@ -18,7 +19,7 @@ impl Driver {
                 .world
                 .queue(Recipients::One(to), &Frame::State(message.encode())),
             Command::Suspend(done) => {
-                self.suspended = true;
+                self.core.suspend();
                 self.world.abandon();
                 let _ = done.send(());
             }
@@ -30,8 +31,10 @@ impl Driver {
                 // Rule 38: the log of this configuration ends with its RECONFIGURE.
                 if !self.is_superseded() {
                     let last = certified.sequences.last().filter(|it| it.sequence > start);
-                    self.ended = last
-                        .is_some_and(|it| Ending::of(&it.batch, &certified.checkpoint).is_some());
+                    if last.is_some_and(|it| Ending::of(&it.batch, &certified.checkpoint).is_some())
+                    {
+                        self.core = Core::Ended;
+                    }
                     ledger.append_bare(*certified)?;
                 }
                 self.save_followed()?;
@@ -55,7 +58,7 @@ impl Driver {
         let (config, members) = (self.config.clone(), self.term.members.clone());
         self.replica = Replica::among(config, members, recovered, time(self.started));
         self.world.comparison = Comparison::new(self.config.replica, parts.ledger.sequence());
-        self.suspended = false;
+        self.core = Core::Running;
         let links = self.world.others.iter().map(|peer| {
             if parts.peers.is_connected(*peer) {
                 Event::Connected(*peer)

@@ -73,10 +73,6 @@ impl Departure {
         self.signaled.get_or_insert(now);
     }
 
-    pub(super) const fn has_begun(&self) -> bool {
-        self.signaled.is_some()
-    }
-
     /// When to check again without any input.
     pub(super) fn next_check(&self, now: Instant) -> Option<Instant> {
         self.signaled.map(|_| now + CHECK_INTERVAL)

@@ -104,7 +104,7 @@ impl Driver {
             if can_prune && is_due(&mut self.upkeep.tidied, TIDY_INTERVAL) {
                 self.make_room()?;
             }
-            if room != Room::None || self.stopping.is_some() {
+            if room != Room::None || self.shutdown.is_stopping() {
                 break;
             }
             tracing::warn!("the disk is full: this replica is paused until space is freed");

@@ -57,7 +57,7 @@ pub struct Neighbour {
 
 impl Driver {
     pub(super) fn publish_if_due(&mut self) {
-        if self.suspended
+        if self.core.is_suspended()
             || self
                 .unpublished
                 .is_some_and(|since| since.elapsed() >= SNAPSHOT_INTERVAL)
@@ -83,10 +83,10 @@ impl Driver {
             standing: Some(standing),
             peers,
             awaited,
-            catching_up: self.suspended
-                || self.returning
+            catching_up: self.core.is_suspended()
+                || self.startup.is_catching_up()
                 || standing.certified + WINDOW < self.term.members.start(),
-            rejoining: self.rejoining.is_some(),
+            rejoining: self.startup.is_rejoining(),
             guest: is_guest(self.config.replica),
             successor: self.successor_status(),
             taken: Some(Instant::now()),
@@ -96,7 +96,7 @@ impl Driver {
     fn review_rejoining(&mut self) {
         let (peers, others) = (&self.world.parts.peers, &self.world.others);
         let quorum = self.config.membership.order_quorum();
-        self.rejoining.take_if(|rejoining| {
+        self.startup.end_rejoining_if(|rejoining| {
             let links = others.iter().map(|peer| Links {
                 outbound: peers.is_connected(*peer),
                 inbound: peers.was_dialed_by(*peer),

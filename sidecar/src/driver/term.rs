@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::Driver;
 use super::approval::Proposal;
+use super::lifecycle::Core;
 use crate::config::App;
 use crate::storage::evidence::EvidenceStore;
 use crate::submission::AppHealth;
@@ -79,7 +80,9 @@ impl Term {
 
 impl Driver {
     pub(super) fn is_superseded(&self) -> bool {
-        self.ended || self.replica.ending().is_some() || *self.term.superseded.borrow()
+        self.core == Core::Ended
+            || self.replica.ending().is_some()
+            || *self.term.superseded.borrow()
     }
 
     /// Closes journal and links. Waiting clients find their replies dropped, and submit again.
