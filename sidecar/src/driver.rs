@@ -7,6 +7,7 @@ mod approval;
 mod catch_up;
 mod clients;
 mod comparison;
+mod configuration;
 mod departure;
 mod history;
 mod inbox;
@@ -19,7 +20,6 @@ mod rejoining;
 mod retention;
 mod stages;
 mod status;
-mod term;
 mod witness;
 mod world;
 
@@ -50,15 +50,15 @@ use lifecycle::{Core, Shutdown, Startup};
 use peer_health::PeerHealth;
 use rejoining::Rejoining;
 use retention::Upkeep;
-use world::Surroundings;
+use world::DriverIo;
 
 pub(crate) use approval::{Proposal, Successor};
+pub(crate) use configuration::{Backlog, ConfigurationParts, Inheritance, Offers};
 pub use history::CallHistory;
 pub use inbox::Inbox;
 pub use journal::{JournalLog, Opening};
 pub use retention::{Replays, Retained};
 pub use status::Snapshot;
-pub(crate) use term::{Backlog, Inheritance, Offers, Term};
 pub use world::WorldParts;
 
 /// How long a primary that shall stop stays to help the next view begin.
@@ -96,26 +96,28 @@ pub struct DriverParts {
 /// [`SidecarError::Thread`]
 pub fn spawn(parts: DriverParts) -> Result<JoinHandle<Result<(), SidecarError>>, SidecarError> {
     let members = Members::new(&parts.config.membership, Arc::clone(&parts.authority));
-    spawn_with(parts, Term::permanent(members), |ended| ended.map(drop))
+    spawn_with(parts, ConfigurationParts::permanent(members), |ended| {
+        ended.map(drop)
+    })
 }
 
 /// How a driver ended: `None` if it was told to stop, and else at a reconfiguration.
 type Ended = Result<Option<Inheritance>, SidecarError>;
 
 /// Starts the driver of one configuration.
-pub(crate) fn spawn_term(
+pub(crate) fn spawn_configured(
     parts: DriverParts,
-    term: Term,
+    configuration: ConfigurationParts,
 ) -> Result<oneshot::Receiver<Ended>, SidecarError> {
     let (tell, ended) = oneshot::channel();
     // Nobody waits any more when the sidecar itself was dropped.
-    spawn_with(parts, term, |result| drop(tell.send(result)))?;
+    spawn_with(parts, configuration, |result| drop(tell.send(result)))?;
     Ok(ended)
 }
 
 fn spawn_with<T: Send + 'static>(
     parts: DriverParts,
-    term: Term,
+    configuration: ConfigurationParts,
     finish: impl FnOnce(Ended) -> T + Send + 'static,
 ) -> Result<JoinHandle<T>, SidecarError> {
     let thread = |source| SidecarError::Thread { source };
@@ -123,26 +125,26 @@ fn spawn_with<T: Send + 'static>(
         .enable_time()
         .build();
     let runtime = runtime.map_err(thread)?;
-    let run = move || finish(runtime.block_on(Driver::new(parts, term).run()));
+    let run = move || finish(runtime.block_on(Driver::new(parts, configuration).run()));
     let builder = std::thread::Builder::new().name("driver".to_owned());
     builder.spawn(run).map_err(thread)
 }
 
 struct Driver {
     config: Config,
-    term: Term,
+    configuration: ConfigurationParts,
     startup: Startup,
     core: Core,
     shutdown: Shutdown,
     approval: Approval,
     replica: Replica,
     witness: Witness,
-    world: Surroundings,
+    world: DriverIo,
     inbox: Inbox,
     /// Those of the next turn.
     events: Vec<Event>,
     /// What their frames take of their senders' shares of memory.
-    rooms: Vec<OwnedSemaphorePermit>,
+    permits: Vec<OwnedSemaphorePermit>,
     snapshot: watch::Sender<Snapshot>,
     /// Since when the published status may be out of date.
     unpublished: Option<Instant>,
@@ -155,7 +157,7 @@ struct Driver {
 }
 
 impl Driver {
-    fn new(parts: DriverParts, mut term: Term) -> Self {
+    fn new(parts: DriverParts, mut configuration: ConfigurationParts) -> Self {
         let DriverParts {
             config, records, ..
         } = parts;
@@ -169,17 +171,17 @@ impl Driver {
         let recovered = Recovered { ledger, records };
         let replica = Replica::among(
             config.clone(),
-            term.members.clone(),
+            configuration.members.clone(),
             recovered,
             time(started),
         );
         Self {
-            world: Surroundings::new(parts.world, &config, &mut term),
+            world: DriverIo::new(parts.world, &config, &mut configuration),
             health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
             departure: Departure::new(config.membership.f()),
-            witness: Witness::new(term.members.clone(), config.membership.n()),
+            witness: Witness::new(configuration.members.clone(), config.membership.n()),
             config,
-            term,
+            configuration,
             startup: Startup::new(has_journal, rejoins.then(Rejoining::default)),
             core: Core::Running,
             shutdown: Shutdown::NotRequested,
@@ -187,7 +189,7 @@ impl Driver {
             replica,
             inbox: parts.inbox,
             events: Vec::new(),
-            rooms: Vec::new(),
+            permits: Vec::new(),
             snapshot: parts.snapshot,
             unpublished: None,
             transfer: parts.transfer,
@@ -201,14 +203,14 @@ impl Driver {
         self.prune_before_start()?;
         self.turn()?;
         self.publish();
-        while !self.is_done() && !self.is_superseded() && self.await_room().await? {
+        while !self.is_done() && !self.is_superseded() && self.await_free_space().await? {
             let (wake, stopping) = (self.wake(), self.shutdown.is_stopping());
             let inputs = self
                 .inbox
                 .wait(wake, stopping, self.world.reads.inputs())
                 .await;
             // Another program may have filled the disk during the wait.
-            if !inputs.stop && !self.await_room().await? {
+            if !inputs.stop && !self.await_free_space().await? {
                 break;
             }
             self.take(inputs)?;
@@ -235,9 +237,9 @@ impl Driver {
     }
 
     fn turn(&mut self) -> Result<(), SidecarError> {
-        let (mut events, _rooms) = (
+        let (mut events, _permits) = (
             std::mem::take(&mut self.events),
-            std::mem::take(&mut self.rooms),
+            std::mem::take(&mut self.permits),
         );
         self.unpublished.get_or_insert_with(Instant::now);
         if self.core.is_suspended() {
@@ -367,23 +369,26 @@ impl Driver {
             }
             PeerEvent::Disconnected => self.events.push(Event::Disconnected(from)),
             PeerEvent::Malformed => self.world.notices.malformed(from),
-            PeerEvent::Frame { frame, room } => self.on_frame(from, frame, room),
+            PeerEvent::Frame {
+                frame,
+                room: permit,
+            } => self.on_frame(from, frame, permit),
         }
     }
 
-    fn on_frame(&mut self, from: ReplicaId, frame: Frame, room: OwnedSemaphorePermit) {
+    fn on_frame(&mut self, from: ReplicaId, frame: Frame, permit: OwnedSemaphorePermit) {
         match frame {
             Frame::Ask(Ask::Blobs(names)) => self.world.owe_blobs(from, names),
             Frame::Blob(bytes) => self.world.take_blob(from, &bytes),
             Frame::State(message) if self.departure.hear(from, &message, Instant::now()) => {}
             Frame::State(message) if self.world.hear_reader(from, &message) => {}
-            // What finds no room is asked for again.
-            Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
+            // What does not fit is asked for again.
+            Frame::State(message) => drop(self.transfer.try_send((from, message, permit))),
             frame => {
                 self.health.heard(from, &frame);
                 self.witness(from, &frame);
                 self.events.push(Event::Received { from, frame });
-                self.rooms.push(room);
+                self.permits.push(permit);
             }
         }
     }

@@ -58,7 +58,7 @@ use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::message::rules::RulesHistory;
 use crate::runtime::interposer::Interposer;
 use crate::storage::blobs::BlobStore;
-use crate::storage::disk_space::{RoomWatch, is_full, when_it_fits};
+use crate::storage::disk_space::{DiskMonitor, is_full, when_it_fits};
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{IDLE_RECORD, REPLAY_MISMATCH};
 use crate::submission::voids::VoidView;
@@ -105,7 +105,7 @@ pub struct ExecutorParts {
     /// Long bodies of requests and answers.
     pub blobs: Arc<BlobStore>,
     /// How full the disk is.
-    pub room: Arc<RoomWatch>,
+    pub room: Arc<DiskMonitor>,
     /// `consensus.checkpointInterval`.
     pub checkpoint_interval: u64,
     /// Makes answers of responses.
@@ -146,7 +146,7 @@ pub struct Executor {
     history: Arc<dyn History>,
     history_notice: HistoryNotice,
     blobs: Arc<BlobStore>,
-    room: Arc<RoomWatch>,
+    disk: Arc<DiskMonitor>,
     interposer: Arc<dyn Interposer>,
     outcome_log: PathBuf,
     /// Without it, the app executes every batch.
@@ -212,7 +212,7 @@ impl Executor {
             history: parts.history,
             history_notice,
             blobs: parts.blobs,
-            room: parts.room,
+            disk: parts.room,
             interposer: parts.interposer,
             outcome_log: parts.outcome_log,
             switching: None,
@@ -403,7 +403,7 @@ impl Executor {
         if self.port.diverged.has_changed().unwrap_or(false) {
             self.note_divergence().await;
         }
-        self.room.until_call_fits().await;
+        self.disk.until_call_fits().await;
         let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
         if let Some(tentative) = &mut self.tentative {
@@ -413,7 +413,7 @@ impl Executor {
         let mut admitted = self.admit_all(&execution.items);
         while let Some(item) = execution.items.get(outcomes.len()) {
             if !outcomes.is_empty() {
-                self.room.until_call_fits().await;
+                self.disk.until_call_fits().await;
             }
             // A durable app forgets its last response with the next call.
             let certified = self.history.last_certified();
@@ -432,7 +432,7 @@ impl Executor {
             };
             for outcome in next {
                 let is_read = is_safe(&execution.items[outcomes.len()].request.method);
-                let outcome = Self::set_apart((&self.blobs, &self.room), outcome, is_read).await?;
+                let outcome = Self::set_apart((&self.blobs, &self.disk), outcome, is_read).await?;
                 when_it_fits(|| log.note(&outcome)).await?;
                 if !is_read {
                     log.require_sync();
@@ -617,7 +617,7 @@ impl Executor {
     /// The response to a write waits for space. That to a read is lost instead, since nothing of a
     /// batch can be pruned before its end, and its responses may exceed the disk.
     async fn set_apart(
-        (blobs, room): (&BlobStore, &RoomWatch),
+        (blobs, disk): (&BlobStore, &DiskMonitor),
         outcome: Outcome,
         is_read: bool,
     ) -> io::Result<Outcome> {
@@ -630,7 +630,7 @@ impl Executor {
             let content = std::mem::take(&mut answer.content);
             let kept = if !is_read {
                 when_it_fits(|| blobs.keep(&blob, &content)).await
-            } else if room.admits_read() || blobs.contains(&blob) {
+            } else if disk.admits_read() || blobs.contains(&blob) {
                 blobs.keep(&blob, &content)
             } else {
                 Err(io::ErrorKind::StorageFull.into())

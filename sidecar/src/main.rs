@@ -36,7 +36,7 @@ fn main() -> ExitCode {
 
 #[allow(
     clippy::unnecessary_wraps,
-    reason = "choosing a liar, elsewhere, can fail"
+    reason = "choosing a fault, elsewhere, can fail"
 )]
 fn correct(_: &Config) -> Result<Box<dyn Interposer>, SidecarError> {
     Ok(Box::new(Honest))

@@ -66,7 +66,7 @@ pub enum PeerEvent {
     Frame {
         /// The frame.
         frame: Frame,
-        /// Room in the peer's share of memory, free again when dropped.
+        /// The frame's part of the peer's memory budget, released when dropped.
         room: OwnedSemaphorePermit,
     },
     /// Bytes came over its authenticated link that are no frame.

@@ -3,6 +3,7 @@
 //! Command matters at both ends: nothing listens before disk and keys are known to be good, and
 //! the gateway ends first, the driver second, so that what was accepted is answered.
 
+mod configuration;
 pub mod copy;
 mod fingerprint;
 mod full_disk;
@@ -12,7 +13,6 @@ mod retention;
 mod state_roots;
 mod successor;
 mod switching;
-mod term;
 mod void_tool;
 mod volume_tool;
 mod volumes;
@@ -50,7 +50,7 @@ use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
-use crate::storage::disk_space::{Room, RoomWatch};
+use crate::storage::disk_space::{DiskMonitor, FreeSpace};
 use crate::storage::inputs_record;
 use crate::storage::keystore::Keystore;
 use crate::storage::ledger::Ledger;
@@ -64,7 +64,7 @@ use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, OutcomeSender};
 use crate::telemetry::Telemetry;
 use crate::telemetry::status::{AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint};
-use term::{Opened, Term};
+use configuration::{ActiveConfiguration, Opened};
 
 pub use fingerprint::fingerprint;
 pub use full_disk::run_as_process;
@@ -192,7 +192,7 @@ struct Stores {
     telemetry: Arc<Telemetry>,
     ledger: Arc<Ledger>,
     blobs: Arc<BlobStore>,
-    room: Arc<RoomWatch>,
+    disk: Arc<DiskMonitor>,
     app_volume: Arc<AppVolume>,
     versions: Arc<Versions>,
     /// Those of this sidecar's app version.
@@ -227,7 +227,7 @@ struct Running {
     http: TcpListener,
     stop_driver: mpsc::Sender<()>,
     shared: Shared,
-    term: Term,
+    active: ActiveConfiguration,
     fronts: watch::Sender<Arc<Front>>,
     admins: watch::Sender<Arc<ConfiguredAdmin>>,
     executor: Worker,
@@ -325,19 +325,19 @@ impl Foundation {
             stop,
             backlog: Backlog::default(),
         };
-        let term = opened.start(&shared, inheritance)?;
-        let fronts = watch::Sender::new(Arc::clone(&term.front));
-        let admins = watch::Sender::new(Arc::clone(&term.admin));
+        let active = opened.start(&shared, inheritance)?;
+        let fronts = watch::Sender::new(Arc::clone(&active.front));
+        let admins = watch::Sender::new(Arc::clone(&active.admin));
         Ok(Running {
             gateway: self
-                .gateway(&term.gateway, fronts.subscribe())
+                .gateway(&active.gateway, fronts.subscribe())
                 .watching(shared.health.clone()),
             http: listeners.http,
             stop_driver,
             executor: Worker::spawn("executor", executor.run())?,
             admin: tokio::spawn(ConfiguredAdmin::serve(admins.subscribe(), listeners.admin)),
             shared,
-            term,
+            active,
             fronts,
             admins,
             _switch: switch,
@@ -391,7 +391,7 @@ impl Foundation {
             history: stores.history,
             snapshots: stores.snapshots,
             blobs: stores.blobs,
-            room: stores.room,
+            room: stores.disk,
             checkpoint_interval: self.config.consensus.checkpoint_interval,
             responder: initial.responder.clone(),
             app: self.config.app.clone(),
@@ -439,8 +439,8 @@ impl Stores {
         let is_only_copy = config.replica == 0 && chain.current().membership().n() == 1;
         let owner = (ReplicaId(config.replica), is_only_copy);
         let telemetry = Arc::new(Telemetry::new(membership)?);
-        let room = Arc::new(RoomWatch::new(config.data.clone()));
-        let compacts = room.measure(0) != Room::Enough;
+        let disk = Arc::new(DiskMonitor::new(config.data.clone()));
+        let compacts = disk.measure(0) != FreeSpace::Enough;
         let mut ledger = quarantine::ledger(&config.data, membership, owner, compacts)?;
         if compacts && let Err(error) = ledger.compact() {
             // Compaction needs space too, and the store is unusable after a failed write.
@@ -464,7 +464,7 @@ impl Stores {
             versions,
             history: Arc::new(CallHistory::new(Arc::clone(&ledger))),
             telemetry,
-            room,
+            disk,
             ledger,
         })
     }
@@ -486,12 +486,12 @@ impl Running {
             drop(draining);
         };
         let gateway = self.gateway.serve(self.http, stop, DRAIN);
-        let (mut term, mut executor) = (self.term, self.executor);
+        let (mut active, mut executor) = (self.active, self.executor);
         let drivers = async move {
-            while let Some(next) = term.next(foundation, &self.shared).await? {
+            while let Some(next) = active.next(foundation, &self.shared).await? {
                 self.fronts.send_replace(Arc::clone(&next.front));
                 self.admins.send_replace(Arc::clone(&next.admin));
-                term = next;
+                active = next;
             }
             Ok(())
         };

@@ -23,7 +23,7 @@ use crate::message::request::{ClientSignatures, is_safe};
 use crate::runtime::tasks::beside;
 use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
-use crate::storage::disk_space::RoomWatch;
+use crate::storage::disk_space::DiskMonitor;
 use crate::storage::ledger::Ledger;
 use crate::telemetry::status::{ReplayDifferences, ReplayProgress};
 use crate::telemetry::unix_milliseconds;
@@ -107,7 +107,7 @@ pub struct Driver {
     membership: Arc<Membership>,
     ledger: Arc<Ledger>,
     blobs: Arc<BlobStore>,
-    room: Arc<RoomWatch>,
+    disk: Arc<DiskMonitor>,
     app_volume: Arc<AppVolume>,
     lookups: Arc<Semaphore>,
     writes: Arc<Semaphore>,
@@ -124,7 +124,7 @@ impl Driver {
     pub fn channel(
         membership: Arc<Membership>,
         ledger: Arc<Ledger>,
-        (blobs, room): (Arc<BlobStore>, Arc<RoomWatch>),
+        (blobs, disk): (Arc<BlobStore>, Arc<DiskMonitor>),
         timeout: Duration,
     ) -> (Self, mpsc::Receiver<Submission>) {
         let (submissions, received) = mpsc::channel(SUBMISSION_QUEUE);
@@ -132,7 +132,7 @@ impl Driver {
             membership,
             ledger,
             blobs,
-            room,
+            disk,
             app_volume: Arc::default(),
             lookups: Arc::new(Semaphore::new(LOOKUPS)),
             writes: Arc::new(Semaphore::new(WRITES)),
@@ -160,9 +160,9 @@ impl Driver {
         Self { app_volume, ..self }
     }
 
-    fn has_room_for(&self, request: &Request) -> bool {
+    fn can_store(&self, request: &Request) -> bool {
         let (method, is_large) = (&request.method, request.body.blob().is_some());
-        self.room.is_enough() && (is_safe(method) || self.app_volume.admits_write(method, is_large))
+        self.disk.is_enough() && (is_safe(method) || self.app_volume.admits_write(method, is_large))
     }
 
     /// Whether the driver has ended, at a reconfiguration or for good.
@@ -221,9 +221,9 @@ impl Driver {
         if !self.await_start(DISPATCH_WAIT, || self.has_stopped()).await && !self.has_stopped() {
             return Err(SubmitError::NotAccepted(NotAccepted::CatchingUp));
         }
-        if !self.has_room_for(&request) || !self.keep(long).await {
-            let no_room = SubmitError::NotAccepted(NotAccepted::NoRoom);
-            return self.remembered(key_hash, id, no_room).await;
+        if !self.can_store(&request) || !self.keep(long).await {
+            let no_space = SubmitError::NotAccepted(NotAccepted::NoRoom);
+            return self.remembered(key_hash, id, no_space).await;
         }
         let blob = request.body.blob();
         let (reply, answer) = oneshot::channel();
@@ -271,7 +271,7 @@ impl Driver {
 
     /// Whether the disk has space for more requests of this client.
     pub(crate) fn has_space_for(&self, client: IpAddr) -> bool {
-        self.blobs.quota().admits(client, || self.room.space())
+        self.blobs.quota().admits(client, || self.disk.space())
     }
 
     /// Waits until the driver has sent the request to the other replicas, or has replied itself.

@@ -41,7 +41,7 @@ const TICK: Duration = Duration::from_millis(250);
 /// Messages that wait; more are dropped, and asked for again.
 const QUEUE: usize = 256;
 
-/// A message of a peer, and its room in the peer's share of memory.
+/// A message of a peer, and its part of the peer's memory budget.
 pub type Delivered = (ReplicaId, Bytes, OwnedSemaphorePermit);
 
 /// What the driver is asked to do.
@@ -133,13 +133,13 @@ impl Transfer {
         loop {
             tokio::select! {
                 delivered = self.inbox.recv() => {
-                    let Some((from, bytes, room)) = delivered else { return Ok(()) };
+                    let Some((from, bytes, permit)) = delivered else { return Ok(()) };
                     if let Some(message) = Message::decode(&bytes) {
                         self.take(from, message).await?;
                     } else {
                         tracing::warn!(%from, "cannot decode state transfer message");
                     }
-                    drop(room);
+                    drop(permit);
                 }
                 _ = ticks.tick() => {
                     self.check_following().await?;
@@ -227,7 +227,8 @@ impl Transfer {
         let bodies = self.parts.ledger.first_bodies();
         self.send(to, Message::Bodies { first: bodies }).await?;
         let ledger = Arc::clone(&self.parts.ledger);
-        // A liar may have led the peer past this end: the last certificate makes that final so far.
+        // A faulty replica may have led the peer past this end: the last certificate makes that
+        // final so far.
         let first = first.min(ledger.sequence());
         match beside(move || ledger.bare_entries(first)).await? {
             Some(entries) => self.send(to, Message::Entries(Box::new(entries))).await,

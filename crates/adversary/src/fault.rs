@@ -1,4 +1,4 @@
-//! The names of the liars, as `byz run --fault I=KIND` takes them.
+//! The names of the faults, as `byz run --fault I=KIND` takes them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -49,7 +49,7 @@ impl FromStr for Fault {
     }
 }
 
-/// There is no liar of this name.
+/// There is no fault of this name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("unknown fault {name:?}; choose one of {}", known())]
 pub struct UnknownFault {

@@ -87,8 +87,8 @@ mod tests {
 
     #[test]
     fn status_header_and_body_are_altered_in_turn_and_the_proof_stays() {
-        let liar = LyingGateway::new(Seed(0));
-        let lies = [(); 3].map(|()| liar.client_response(certified()));
+        let faulty = LyingGateway::new(Seed(0));
+        let lies = [(); 3].map(|()| faulty.client_response(certified()));
         assert_eq!(lies[0].status(), StatusCode::CONFLICT);
         assert_ne!(lies[1].headers()[header::CACHE_CONTROL], "no-store");
         assert_ne!(lies[2].body(), certified().body());
@@ -100,8 +100,8 @@ mod tests {
 
     #[test]
     fn what_has_no_proof_is_no_lie_worth_telling() {
-        let liar = LyingGateway::new(Seed(0));
+        let faulty = LyingGateway::new(Seed(0));
         let plain = Response::new(Bytes::from_static(b"busy"));
-        assert_eq!(liar.client_response(plain).status(), StatusCode::OK);
+        assert_eq!(faulty.client_response(plain).status(), StatusCode::OK);
     }
 }

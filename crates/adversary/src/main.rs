@@ -1,6 +1,6 @@
-//! `byzantine-sidecar-test`: the sidecar with its liars, for tests on a cluster.
+//! `byzantine-sidecar-test`: the sidecar with its faults, for tests on a cluster.
 //!
-//! A file `fault` beside the data directory names the liar; without it the replica is correct. A
+//! A file `fault` beside the data directory names the fault; without it the replica is correct. A
 //! file `isolate` there cuts it off from its peers while it runs.
 
 mod isolation;
@@ -23,10 +23,10 @@ fn main() -> ExitCode {
     program::run_volume_tool()
         .or_else(program::run_void_tool)
         .or_else(copy::run_if_asked)
-        .unwrap_or_else(|| program::run(NAME, &Arguments::parse(), liar))
+        .unwrap_or_else(|| program::run(NAME, &Arguments::parse(), faulty))
 }
 
-fn liar(config: &Config) -> Result<Box<dyn Interposer>, Box<dyn Error>> {
+fn faulty(config: &Config) -> Result<Box<dyn Interposer>, Box<dyn Error>> {
     let volume = config.data.parent().unwrap_or(&config.data);
     let fault = fs::read_to_string(volume.join("fault")).unwrap_or_default();
     eprintln!("{NAME}: this is a sidecar for tests; fault: {fault:?}");

@@ -1,4 +1,4 @@
-//! What all liars of the wire share: frames of which each peer gets its own.
+//! What all faults on the wire share: frames of which each peer gets its own.
 
 use byzantine_consensus::{Digest, Frame, Vote};
 use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
@@ -22,7 +22,7 @@ pub(crate) fn another(vote: Vote) -> Vote {
     Vote { digest, ..vote }
 }
 
-/// The replicas, messages and keys of the tests. Replica 0 is the liar.
+/// The replicas, messages and keys of the tests. Replica 0 is the faulty replica.
 #[cfg(test)]
 pub(crate) mod scene {
     use std::sync::Arc;
@@ -55,7 +55,7 @@ pub(crate) mod scene {
         Batch { sequence, content }
     }
 
-    /// The liar's vote for that batch.
+    /// The faulty replica's vote for that batch.
     pub(crate) fn vote() -> Signed<Vote> {
         let vote = Vote {
             view: View(0),
@@ -65,9 +65,9 @@ pub(crate) mod scene {
         members().sign(ReplicaId(0), vote)
     }
 
-    /// What a liar makes of a frame for all.
-    pub(crate) fn sent(liar: &impl Interposer, frame: &Frame) -> Vec<Outgoing> {
-        liar.outbound(&Outbound {
+    /// What a faulty replica makes of a frame for all.
+    pub(crate) fn sent(faulty: &impl Interposer, frame: &Frame) -> Vec<Outgoing> {
+        faulty.outbound(&Outbound {
             own: ReplicaId(0),
             peers: &[1, 2, 3].map(ReplicaId),
             frame,
@@ -76,8 +76,8 @@ pub(crate) mod scene {
     }
 
     /// The same, decoded.
-    pub(crate) fn heard(liar: &impl Interposer, frame: &Frame) -> Vec<Frame> {
-        let sent = sent(liar, frame).into_iter();
+    pub(crate) fn heard(faulty: &impl Interposer, frame: &Frame) -> Vec<Frame> {
+        let sent = sent(faulty, frame).into_iter();
         sent.map(|it| Frame::decode(&it.frame).unwrap()).collect()
     }
 }

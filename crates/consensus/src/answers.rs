@@ -80,7 +80,8 @@ impl Answers {
         self.slot(says.sequence).on_attest(cx, from, says);
     }
 
-    /// Takes a checked certificate from a NEW-VIEW: a liar may be the only member that has it.
+    /// Takes a checked certificate from a NEW-VIEW: a faulty replica may be the only member that
+    /// has it.
     pub(crate) fn learn(&mut self, cx: &Context, certificate: &Certificate) {
         if cx.in_window(certificate.sequence) == Ok(true) {
             self.slot(certificate.sequence).certificate = Some(certificate.clone());

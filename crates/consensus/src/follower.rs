@@ -45,7 +45,8 @@ impl Follower {
         mut has: impl FnMut(&Blob) -> bool,
     ) -> Result<Option<Certified>> {
         let shown = given.checkpoint.clone();
-        // A liar may be alone with the certificate that it showed, so one below that counts too.
+        // A faulty replica may be alone with the certificate that it showed, so one below that
+        // counts too.
         let within = shown.sequence() > self.end.sequence && shown.sequence() < self.next();
         let known = self.next().0.checked_sub(given.first.0);
         let known = known.and_then(|count| usize::try_from(count).ok());

@@ -301,7 +301,8 @@ impl Slot {
         }
     }
 
-    /// Not before the own COMMIT is sent: the q that came here may include a liar's that others lack.
+    /// Not before the own COMMIT is sent: the q that came here may include a faulty replica's that
+    /// others lack.
     fn is_closed(&self, cx: &Context) -> bool {
         let sent = self.prepared.iter().any(|it| it.vote.view == cx.view);
         self.committed_in_view && (sent || !cx.votes)

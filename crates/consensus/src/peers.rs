@@ -77,7 +77,7 @@ impl Peers {
     }
 
     /// Rule 30: whether an idle primary proposes an empty batch for a member that abstains. Each
-    /// member has a share of them, so that a liar cannot fill the ledger.
+    /// member has a share of them, so that a faulty replica cannot fill the ledger.
     pub(crate) fn grant_empty_batch(&mut self, cx: &Context, sequence: Sequence) -> bool {
         if cx.now() >= self.period_began + EMPTY_PERIOD {
             self.period_began = cx.now();

@@ -59,7 +59,8 @@ struct Share {
 
 impl Requests {
     /// Rule 3: holds a request for a minute from when a gateway took it in. A backup takes it in
-    /// the first half only: with requests about to lapse, a liar could have any primary suspected.
+    /// the first half only: with requests about to lapse, a faulty replica could have any primary
+    /// suspected.
     pub(crate) fn take(
         &mut self,
         cx: &Context,

@@ -1,7 +1,7 @@
 //! Leaving a primary: SUSPECT, VIEW-CHANGE, NEW-VIEW. (OSDI'99 §4.4)
 //!
-//! It takes q SUSPECTs to leave a view, so f liars and one slow link evict no primary. A replica
-//! that has left can show them, so all others follow it.
+//! It takes q SUSPECTs to leave a view, so f faulty replicas and one slow link evict no primary. A
+//! replica that has left can show them, so all others follow it.
 
 use std::collections::BTreeMap;
 
@@ -130,7 +130,8 @@ impl Views {
     }
 
     /// Rule 28: the primary's NEW-VIEW, once q VIEW-CHANGEs count. One counts when all batches that
-    /// it proves are here, so a liar cannot make the view demand what no correct replica has.
+    /// it proves are here, so a faulty replica cannot make the view demand what no correct replica
+    /// has.
     pub(crate) fn open(&self, cx: &Context, is_here: impl Fn(BatchId) -> bool) -> Option<NewView> {
         let (view, quorum) = (cx.view, cx.members.quorum);
         let counts = |it: &&Signed<ViewChange>| proved(cx, it).all(&is_here);

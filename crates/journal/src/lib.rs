@@ -5,7 +5,7 @@
 //! back by every later [`Journal::open`], in order, or `open` refuses with [`Damage`]; what was
 //! never synced may be lost, but only from the end; a crash at any point leaves a journal that
 //! opens. A synced end is written twice, by the group itself and by the seal behind it, which is
-//! how a rotten synced tail is told from a torn unsynced one.
+//! how a corrupt synced tail is told from a torn unsynced one.
 
 mod damage;
 mod disk;

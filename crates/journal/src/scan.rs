@@ -50,17 +50,17 @@ pub(crate) fn judge_tail(bytes: &[u8], salt: Salt, end: usize) -> Tail {
         .iter()
         .rposition(|byte| *byte != 0)
         .map_or(0, |last| last + 1);
-    let mut rotten = false;
+    let mut corrupt = false;
     for offset in (end + ALIGNMENT..written).step_by(ALIGNMENT) {
         match Mark::at(bytes, offset, salt) {
             Some(mark) if mark == Mark::seal(offset) => {
                 return Tail::Damaged(DamageKind::SyncedGroup);
             }
-            Some(mark) => rotten |= commits_written_group(bytes, mark, offset, end),
+            Some(mark) => corrupt |= commits_written_group(bytes, mark, offset, end),
             None => {}
         }
     }
-    if rotten {
+    if corrupt {
         Tail::Damaged(DamageKind::RottenTail)
     } else if written > end + MARK_BYTES {
         Tail::Torn { until: written }
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_sector_is_torn_and_a_changed_one_is_rotten() {
+    fn a_missing_sector_is_torn_and_a_changed_one_is_corrupt() {
         let (bytes, first, second) = segment(2000);
         let mut torn = bytes.clone();
         torn[1536..2048].fill(0);
@@ -195,10 +195,10 @@ mod tests {
             matches!(tail, Tail::Torn { until } if until > second - SECTOR_BYTES),
             "{tail:?}"
         );
-        let mut rotten = bytes;
-        rotten[1600] ^= 4;
+        let mut corrupt = bytes;
+        corrupt[1600] ^= 4;
         assert_eq!(
-            judge_tail(&rotten, SALT, first),
+            judge_tail(&corrupt, SALT, first),
             Tail::Damaged(DamageKind::RottenTail)
         );
     }

@@ -86,13 +86,13 @@ fn any_flipped_bit_is_refused_or_harmless() {
 }
 
 #[test]
-fn the_last_synced_group_is_damage_when_rotten_and_cut_when_torn() {
+fn the_last_synced_group_is_damage_when_corrupt_and_cut_when_torn() {
     let (disk, records) = written(3);
     let name = segments(&disk).remove(0);
     let end = last_seal(&disk, &name);
-    let rotten = copy(&disk);
-    damage(&rotten, &name, |bytes| bytes[end - 400] ^= 1);
-    let found = found(&rotten);
+    let corrupt = copy(&disk);
+    damage(&corrupt, &name, |bytes| bytes[end - 400] ^= 1);
+    let found = found(&corrupt);
     assert_eq!((found.kind, &found.file), (DamageKind::SyncedGroup, &name));
 
     let (mut journal, _) = Journal::open(disk.clone(), SMALL).expect("sound");
@@ -113,7 +113,7 @@ fn the_last_synced_group_is_damage_when_rotten_and_cut_when_torn() {
 }
 
 #[test]
-fn a_synced_tail_rots_unseen_by_its_seal_and_is_still_refused() {
+fn a_synced_tail_is_corrupted_unseen_by_its_seal_and_is_still_refused() {
     let (disk, _) = written(3);
     let name = segments(&disk).remove(0);
     let end = last_seal(&disk, &name);

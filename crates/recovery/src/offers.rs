@@ -22,7 +22,7 @@ pub struct Offers<M> {
     is_member: bool,
     offered: BTreeMap<ReplicaId, Vec<M>>,
     /// Who sent wrong bytes; nobody asks it again.
-    liars: BTreeSet<ReplicaId>,
+    excluded: BTreeSet<ReplicaId>,
     /// The last peer whose snapshot was fetched on its word alone.
     last_single: Option<ReplicaId>,
 }
@@ -35,7 +35,7 @@ impl<M: Snapshot> Offers<M> {
             quorum: membership.order_quorum(),
             is_member: membership.member(replica).is_some(),
             offered: BTreeMap::new(),
-            liars: BTreeSet::new(),
+            excluded: BTreeSet::new(),
             last_single: None,
         }
     }
@@ -48,7 +48,7 @@ impl<M: Snapshot> Offers<M> {
     /// A snapshot is wanted from now on. Earlier offers lapse: their peers may have diverged since.
     pub fn begin_search(&mut self) {
         self.offered.clear();
-        self.liars.clear();
+        self.excluded.clear();
     }
 
     /// Drops the offers of silent peers. Those that still run will offer again.
@@ -58,12 +58,12 @@ impl<M: Snapshot> Offers<M> {
 
     /// This peer has sent wrong bytes, and is no source for the rest of the search.
     pub fn exclude(&mut self, peer: ReplicaId) {
-        self.liars.insert(peer);
+        self.excluded.insert(peer);
     }
 
     /// Whether this peer has sent wrong bytes.
     pub fn is_excluded(&self, peer: ReplicaId) -> bool {
-        self.liars.contains(&peer)
+        self.excluded.contains(&peer)
     }
 
     /// The sequences of all offered snapshots.
@@ -121,7 +121,7 @@ impl<M: Snapshot> Offers<M> {
     /// The peers that may be asked for the chunks of a snapshot.
     pub fn sources(&self, snapshot: Digest) -> Vec<ReplicaId> {
         let offering = self.offered.iter().filter(|(peer, offered)| {
-            !self.liars.contains(peer) && offered.iter().any(|it| it.digest() == snapshot)
+            !self.excluded.contains(peer) && offered.iter().any(|it| it.digest() == snapshot)
         });
         offering.map(|(peer, _)| *peer).collect()
     }

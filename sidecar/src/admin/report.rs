@@ -12,7 +12,7 @@ use crate::config::Behavior;
 use crate::config::StateKind;
 use crate::driver::Snapshot;
 use crate::storage::app_volume::NEARLY_FULL;
-use crate::storage::disk_space::RoomWatch;
+use crate::storage::disk_space::DiskMonitor;
 use crate::storage::ledger::Ledger;
 use crate::storage::snapshots::Snapshots;
 use crate::submission::{AppHealth, Diverged};
@@ -41,7 +41,7 @@ pub struct Reporter {
     /// The snapshots of its app's state.
     pub snapshots: Arc<Snapshots>,
     /// How full its disk is.
-    pub room: Arc<RoomWatch>,
+    pub room: Arc<DiskMonitor>,
     /// Its app.
     pub health: watch::Receiver<AppHealth>,
     /// The behavior version of the service.
@@ -204,7 +204,7 @@ impl Reporter {
         Some(detail.map_or_else(|| what.to_owned(), |detail| format!("{what}: {detail}")))
     }
 
-    /// Lag behind what at least one correct replica has: f liars cannot invent it.
+    /// Lag behind what at least one correct replica has: f faulty replicas cannot invent it.
     fn lag(&self, standing: &Standing, snapshot: &Snapshot) -> Option<String> {
         let mut certified: Vec<Sequence> = snapshot
             .peers

@@ -13,7 +13,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use crate::runtime::connection_limit::Places;
+use crate::runtime::connection_limit::ConnectionSlots;
 use crate::runtime::listeners::accept;
 
 /// The most connections at a time; when another comes, the oldest goes.
@@ -38,16 +38,16 @@ pub(super) type Page = Response<Full<Bytes>>;
 
 /// Serves until it is dropped.
 pub(super) async fn serve<P: Pages>(pages: Arc<P>, listener: &TcpListener) {
-    let places = Places::new(CONNECTIONS, CONNECTION_TIMEOUT);
+    let slots = ConnectionSlots::new(CONNECTIONS, CONNECTION_TIMEOUT);
     let mut timeout_check = tokio::time::interval(TIMEOUT_CHECK);
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-            _ = timeout_check.tick() => places.end_silent(),
+            _ = timeout_check.tick() => slots.end_silent(),
             Some(_) = connections.join_next() => {}
             (stream, address) = accept(listener, "on the administration port") => {
-                if let Some(place) = places.take(address) {
-                    connections.spawn(place.hold(serve_connection(Arc::clone(&pages), stream)));
+                if let Some(slot) = slots.take(address) {
+                    connections.spawn(slot.hold(serve_connection(Arc::clone(&pages), stream)));
                 }
             }
         }
@@ -60,7 +60,7 @@ async fn serve_connection<P: Pages>(pages: Arc<P>, stream: TcpStream) {
         async move { Ok::<_, Infallible>(answer(pages.as_ref(), &request).await) }
     });
     let mut builder = hyper::server::conn::http1::Builder::new();
-    // Its place times the connection; one answer each frees it for the next who asks.
+    // Its slot times the connection; one answer each frees it for the next who asks.
     let builder = builder.keep_alive(false);
     let connection = builder.serve_connection(TokioIo::new(stream), service);
     if let Err(error) = connection.await {

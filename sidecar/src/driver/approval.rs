@@ -77,8 +77,8 @@ impl Driver {
         if since.elapsed() >= LAG {
             self.approval.marks = (newer, self.world.parts.ledger.sequence(), Instant::now());
         }
-        if self.term.proposal.has_changed().unwrap_or(false) {
-            let proposal = self.term.proposal.borrow_and_update().clone();
+        if self.configuration.proposal.has_changed().unwrap_or(false) {
+            let proposal = self.configuration.proposal.borrow_and_update().clone();
             self.take_proposal(proposal);
         }
         let waiting = self.approval.obstacle.is_some() && !self.core.is_suspended();
@@ -172,12 +172,16 @@ impl Driver {
 
     /// A guest may report its progress and ask for data. Nothing else of it is looked at.
     pub(super) fn on_guest(&mut self, from: ReplicaId, event: PeerEvent) {
-        if let PeerEvent::Frame { frame, room } = event {
-            self.on_guest_frame(from, frame, room);
+        if let PeerEvent::Frame {
+            frame,
+            room: permit,
+        } = event
+        {
+            self.on_guest_frame(from, frame, permit);
         }
     }
 
-    fn on_guest_frame(&mut self, from: ReplicaId, frame: Frame, room: OwnedSemaphorePermit) {
+    fn on_guest_frame(&mut self, from: ReplicaId, frame: Frame, permit: OwnedSemaphorePermit) {
         match frame {
             Frame::Status(status) => {
                 self.approval.guests.insert(from, (status, Instant::now()));
@@ -185,9 +189,9 @@ impl Driver {
             Frame::Ask(Ask::Blobs(names)) => self.world.owe_blobs(from, names),
             Frame::Ask(Ask::Entries(_)) => {
                 self.events.push(Event::Received { from, frame });
-                self.rooms.push(room);
+                self.permits.push(permit);
             }
-            Frame::State(message) => drop(self.transfer.try_send((from, message, room))),
+            Frame::State(message) => drop(self.transfer.try_send((from, message, permit))),
             _ => {}
         }
     }

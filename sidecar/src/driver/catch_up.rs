@@ -27,7 +27,8 @@ impl Driver {
                 for settled in &certified.sequences {
                     self.world.before_storing(&settled.batch)?;
                 }
-                let (ledger, start) = (&self.world.parts.ledger, self.term.members.start());
+                let (ledger, start) =
+                    (&self.world.parts.ledger, self.configuration.members.start());
                 // Rule 38: the log of this configuration ends with its RECONFIGURE.
                 if !self.is_superseded() {
                     let last = certified.sequences.last().filter(|it| it.sequence > start);
@@ -55,7 +56,7 @@ impl Driver {
             ledger: parts.ledger.tip(),
             records: self.replica.base(),
         };
-        let (config, members) = (self.config.clone(), self.term.members.clone());
+        let (config, members) = (self.config.clone(), self.configuration.members.clone());
         self.replica = Replica::among(config, members, recovered, time(self.started));
         self.world.comparison = Comparison::new(self.config.replica, parts.ledger.sequence());
         self.core = Core::Running;

@@ -68,8 +68,8 @@ impl History for CallHistory {
         let mut calls = self.ledger.calls_from(sequence, limit)?;
         let last = calls.last().map(|call| call.sequence);
         let later = |call: &Execution| call.sequence >= sequence && Some(call.sequence) > last;
-        let room = limit.saturating_sub(calls.len());
-        calls.extend(recent.into_iter().filter(later).take(room));
+        let remaining = limit.saturating_sub(calls.len());
+        calls.extend(recent.into_iter().filter(later).take(remaining));
         Ok(calls)
     }
 

@@ -96,7 +96,7 @@ impl JournalLog {
 
     pub(super) fn append(&mut self, record: &[u8]) -> Result<(), SidecarError> {
         let appended = match self.journal.append(record) {
-            // Early durability is harmless, and makes room.
+            // Early durability is harmless, and frees space.
             Err(JournalError::GroupFull { .. }) => {
                 self.sync()?;
                 self.journal.append(record)

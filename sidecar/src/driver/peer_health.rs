@@ -231,7 +231,7 @@ mod tests {
         assert_eq!(late_ones(delay), [false; 4]);
     }
 
-    /// A liar votes for what is to come, and often: nobody looks late for that.
+    /// A faulty replica votes for what is to come, and often: nobody looks late for that.
     #[test]
     fn early_votes_make_nobody_late() {
         let start = Instant::now();

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::{Driver, WorldParts};
 use crate::error::SidecarError;
 use crate::storage::blobs::BlobStore;
-use crate::storage::disk_space::{Room, RoomWatch};
+use crate::storage::disk_space::{DiskMonitor, FreeSpace};
 use crate::storage::ledger::Dispensable;
 use crate::storage::snapshots::Snapshots;
 use crate::telemetry::unix_milliseconds;
@@ -19,7 +19,7 @@ use crate::telemetry::unix_milliseconds;
 /// Between two measurements of the disk.
 const MEASURE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Between two tries to make room.
+/// Between two attempts to free space.
 const TIDY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Between two renewals at most, while there are long bodies that nothing may name any more.
@@ -47,7 +47,7 @@ pub struct Retained {
     /// Sequences between two renewals of the journal.
     pub interval: u64,
     /// How full the disk is.
-    pub room: Arc<RoomWatch>,
+    pub room: Arc<DiskMonitor>,
 }
 
 /// When each kind of upkeep was last done.
@@ -95,16 +95,16 @@ impl Driver {
         Ok(())
     }
 
-    /// Goes on at once where there is room. With little it drops what was kept long enough; without
+    /// Goes on at once where there is space. With little it drops what was kept long enough; without
     /// any it also waits until there is some. `false` if it is told to stop meanwhile.
-    pub(super) async fn await_room(&mut self) -> Result<bool, SidecarError> {
+    pub(super) async fn await_free_space(&mut self) -> Result<bool, SidecarError> {
         while is_due(&mut self.upkeep.measured, MEASURE_INTERVAL) {
-            let room = self.retained.room.measure(self.world.parts.ledger.spare());
-            let can_prune = room != Room::Enough && self.retained.room.space().is_writable();
+            let free = self.retained.room.measure(self.world.parts.ledger.spare());
+            let can_prune = free != FreeSpace::Enough && self.retained.room.space().is_writable();
             if can_prune && is_due(&mut self.upkeep.tidied, TIDY_INTERVAL) {
-                self.make_room()?;
+                self.free_space()?;
             }
-            if room != Room::None || self.shutdown.is_stopping() {
+            if free != FreeSpace::None || self.shutdown.is_stopping() {
                 break;
             }
             tracing::warn!("the disk is full: this replica is paused until space is freed");
@@ -120,9 +120,9 @@ impl Driver {
     /// Frees space for the first turn. The journal is not compacted, because it may have entries that
     /// only this turn adds to the ledger.
     pub(super) fn prune_before_start(&mut self) -> Result<(), SidecarError> {
-        let (room, spare) = (&self.retained.room, self.world.parts.ledger.spare());
+        let (disk, spare) = (&self.retained.room, self.world.parts.ledger.spare());
         // Under the first condition, `keep_journaled` has run.
-        if !room.is_enough() && room.measure(spare) == Room::None {
+        if !disk.is_enough() && disk.measure(spare) == FreeSpace::None {
             self.prune_expired()?;
         }
         Ok(())
@@ -136,10 +136,10 @@ impl Driver {
         self.prune(now, self.retained.snapshots.newest())
     }
 
-    fn make_room(&mut self) -> Result<(), SidecarError> {
+    fn free_space(&mut self) -> Result<(), SidecarError> {
         self.prune_expired()?;
         self.world.make_durable()?;
-        // A journal that finds no room for its new beginning goes on as it was.
+        // A journal that finds no space for its new beginning goes on as it was.
         match self.world.parts.journal.compact(&self.replica.base()) {
             Ok(()) => self.sweep(),
             Err(error) => tracing::warn!(%error, "journal compaction failed"),
@@ -207,7 +207,7 @@ pub(super) fn keep_journaled(records: &[Record], blobs: &BlobStore) {
     }
 }
 
-/// Files that stay take room, and do no other harm.
+/// Files that stay take space, and do no other harm.
 fn warn_unless_removed(removed: std::io::Result<()>) {
     if let Err(error) = removed {
         tracing::warn!(%error, "cannot remove unreferenced large bodies");

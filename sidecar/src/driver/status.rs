@@ -76,7 +76,7 @@ impl Driver {
         let awaited = self.world.clients.awaited();
         self.gauge(&standing, connected);
         let approvals = self.replica.approvals();
-        self.term
+        self.configuration
             .approvals
             .send_if_modified(|last| std::mem::replace(last, approvals) != approvals);
         self.snapshot.send_replace(Snapshot {
@@ -85,7 +85,7 @@ impl Driver {
             awaited,
             catching_up: self.core.is_suspended()
                 || self.startup.is_catching_up()
-                || standing.certified + WINDOW < self.term.members.start(),
+                || standing.certified + WINDOW < self.configuration.members.start(),
             rejoining: self.startup.is_rejoining(),
             guest: is_guest(self.config.replica),
             successor: self.successor_status(),

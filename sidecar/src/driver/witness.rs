@@ -7,7 +7,7 @@ use super::Driver;
 
 impl Driver {
     pub(super) fn witness(&mut self, from: ReplicaId, frame: &Frame) {
-        if let Some(store) = &self.term.evidence {
+        if let Some(store) = &self.configuration.evidence {
             for conflict in self.witness.hear(from, frame) {
                 store.keep(conflict);
             }

@@ -21,7 +21,7 @@ use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
 use super::stages::Stages;
-use super::{Backlog, CallHistory, JournalLog, Offers, Term};
+use super::{Backlog, CallHistory, ConfigurationParts, JournalLog, Offers};
 use crate::config::Behavior;
 use crate::error::SidecarError;
 use crate::message::signature_cache;
@@ -61,7 +61,7 @@ pub struct WorldParts {
 }
 
 /// The sidecar's [`World`].
-pub(super) struct Surroundings {
+pub(super) struct DriverIo {
     pub(super) parts: WorldParts,
     pub(super) clients: Clients,
     pub(super) reads: Reads,
@@ -86,12 +86,16 @@ pub(super) struct Surroundings {
     failure: Option<SidecarError>,
 }
 
-impl Surroundings {
-    pub(super) fn new(parts: WorldParts, config: &Config, term: &mut Term) -> Self {
+impl DriverIo {
+    pub(super) fn new(
+        parts: WorldParts,
+        config: &Config,
+        configuration: &mut ConfigurationParts,
+    ) -> Self {
         let (own, membership) = (config.replica, &config.membership);
         Self {
             clients: Clients::default(),
-            reads: Reads::new(term.reads.take()),
+            reads: Reads::new(configuration.reads.take()),
             notices: Notices::new(Arc::clone(&parts.telemetry), own, membership.n()),
             stages: Stages::default(),
             comparison: Comparison::new(own, parts.ledger.sequence()),
@@ -99,13 +103,13 @@ impl Surroundings {
             owed: BTreeMap::new(),
             others: membership.ids().filter(|id| *id != own).collect(),
             own,
-            members: term.members.clone(),
-            inherited: term.backlog.last,
-            backlog: std::mem::take(&mut term.backlog),
-            offers: term.offers.take(),
+            members: configuration.members.clone(),
+            inherited: configuration.backlog.last,
+            backlog: std::mem::take(&mut configuration.backlog),
+            offers: configuration.offers.take(),
             passed: Vec::new(),
-            health: term.health.clone(),
-            data: term.data.take(),
+            health: configuration.health.clone(),
+            data: configuration.data.take(),
             failure: None,
             parts,
         }
@@ -249,7 +253,7 @@ impl Surroundings {
     }
 }
 
-impl World for Surroundings {
+impl World for DriverIo {
     fn find(&mut self, key: &Digest, id: &RequestId) -> Result<Found, Stopped> {
         self.parts
             .ledger

@@ -79,7 +79,7 @@ impl CallFailure {
 
 /// Why an app could not be brought up to date.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Setback {
+pub(super) enum ReplayError {
     #[error(transparent)]
     Call(#[from] CallFailure),
     #[error("the ledger could not be read: {0}")]

@@ -13,7 +13,7 @@ use byzantine_proof::RequestBase;
 use super::app_state::AppState;
 use super::caller::{CallResult, Caller, LateResult};
 use super::failed_writes::{Certified, FailedWrites};
-use super::failure::{CallFailure, Setback};
+use super::failure::{CallFailure, ReplayError};
 use super::health::Health;
 use super::instance::Instance;
 use super::replay_check::{Expected, ReplayChecker, difference, has_failed, is_failure, is_write};
@@ -140,7 +140,7 @@ impl Replayer {
     }
 
     /// Sends the calls, and records in the state how far that went.
-    pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), Setback> {
+    pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), ReplayError> {
         if replay.calls.is_empty() {
             return Ok(());
         }
@@ -166,7 +166,7 @@ impl Replayer {
         replay: &mut Replay<'_>,
         batch: &Execution,
         logged: &mut Instant,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         for (position, item) in batch.items.iter().enumerate() {
             let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
                 continue;
@@ -230,7 +230,7 @@ impl Replayer {
         replay: &Replay<'_>,
         item: &ExecutionItem,
         ordinal: u64,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         let Some((pause, end)) = self.suspects.pause_after(ordinal) else {
             return Ok(());
         };
@@ -258,7 +258,7 @@ impl Replayer {
         health: &mut Health,
         (item, ordinal): (&ExecutionItem, u64),
         how: &str,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         if self.is_excused(item, ordinal) {
             self.checker.excused(item, how);
             self.last_difference = ordinal;
@@ -267,7 +267,7 @@ impl Replayer {
         }
         let mut verdict = self.differed(health, (item, ordinal), how);
         if verdict.is_ok() && self.failed_writes.depends_on(ordinal) {
-            verdict = Err(Setback::Mismatch(how.to_owned()));
+            verdict = Err(ReplayError::Mismatch(how.to_owned()));
         }
         if verdict.is_err() && !self.checker.is_new_version() {
             self.failed_writes.note_difference(ordinal);
@@ -281,7 +281,7 @@ impl Replayer {
         health: &mut Health,
         item: &ExecutionItem,
         ordinal: u64,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         self.skipped.remove(ordinal);
         if self.failures.0 != ordinal || self.failures.1 < MAX_REPLAY_ATTEMPTS {
             return Ok(());
@@ -296,9 +296,9 @@ impl Replayer {
         health: &mut Health,
         (item, ordinal): (&ExecutionItem, u64),
         how: &str,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         if self.offer_void(item, ordinal) {
-            return Err(Setback::Mismatch(ReplayChecker::blocked(item, how)));
+            return Err(ReplayError::Mismatch(ReplayChecker::blocked(item, how)));
         }
         self.differed(health, (item, ordinal), how)
     }
@@ -308,11 +308,11 @@ impl Replayer {
         health: &mut Health,
         (item, ordinal): (&ExecutionItem, u64),
         how: &str,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         let verdict = self.checker.differed(item, ordinal, how);
         self.last_difference = ordinal;
         health.set_differences(self.checker.reported());
-        verdict.map_err(Setback::Mismatch)
+        verdict.map_err(ReplayError::Mismatch)
     }
 
     async fn replay_call(
@@ -320,7 +320,7 @@ impl Replayer {
         replay: &mut Replay<'_>,
         (batch, item, ordinal): (&Execution, &ExecutionItem, u64),
         expected: Option<Expected<'_>>,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         let responder = &replay.app.rules(item.place).responder;
         let admitted = || responder.admit(item.place, &item.request);
         let base = match migrated_base(batch, item).map_or_else(admitted, Ok) {
@@ -334,7 +334,7 @@ impl Replayer {
         };
         let call = (batch, item, ordinal);
         let request = replay.app.begin_when_readable(call, replay.health).await;
-        let Some(request) = request.map_err(|_| Setback::MissingBody(batch.sequence))? else {
+        let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
             return Ok(());
         };
         self.snapshots.note_replayed();
@@ -407,7 +407,11 @@ impl Replayer {
 
     /// An app may drop a connection and take a while to exit. If the previous instance ended after
     /// this call, and this one does too, the call is skipped: the next one would be blamed for it.
-    async fn watch_for_exit(&mut self, replay: &Replay<'_>, ordinal: u64) -> Result<(), Setback> {
+    async fn watch_for_exit(
+        &mut self,
+        replay: &Replay<'_>,
+        ordinal: u64,
+    ) -> Result<(), ReplayError> {
         let (app, instance) = (&*replay.app, replay.instance);
         if !app.has_dropped(ordinal) || self.suspect.take_if(|it| *it == ordinal).is_none() {
             return Ok(());
@@ -485,7 +489,7 @@ impl Replayer {
                     position.is_some_and(|it| Expected::of(batch, it).is_some())
                 }
                 // All replicas may have skipped it rightly, so their data is not given up for this.
-                Err(Setback::History(LedgerError::Pruned { .. })) => false,
+                Err(ReplayError::History(LedgerError::Pruned { .. })) => false,
                 Err(_) => return None,
             };
             if is_acknowledged {
@@ -506,7 +510,7 @@ impl Replayer {
     }
 
     /// Where a call was ordered.
-    pub(super) async fn place_of(&self, call: u64) -> Result<Place, Setback> {
+    pub(super) async fn place_of(&self, call: u64) -> Result<Place, ReplayError> {
         let mut sequence = self.batch_of(call).await?;
         while let Some(batch) = self.read_history(sequence, 1).await?.pop() {
             let mut items = batch.items.iter();
@@ -515,15 +519,19 @@ impl Replayer {
             }
             sequence = batch.sequence.next();
         }
-        Err(Setback::MissingCall(call))
+        Err(ReplayError::MissingCall(call))
     }
 
-    async fn read_history(&self, from: Sequence, limit: usize) -> Result<Vec<Execution>, Setback> {
+    async fn read_history(
+        &self,
+        from: Sequence,
+        limit: usize,
+    ) -> Result<Vec<Execution>, ReplayError> {
         let history = Arc::clone(&self.history);
         Ok(beside(move || history.calls_from(from, limit)).await?)
     }
 
-    async fn batch_of(&self, ordinal: u64) -> Result<Sequence, Setback> {
+    async fn batch_of(&self, ordinal: u64) -> Result<Sequence, ReplayError> {
         let history = Arc::clone(&self.history);
         Ok(beside(move || history.batch_of_call(ordinal)).await?)
     }

@@ -15,7 +15,7 @@ use super::snapshot_io::BulkFailure;
 use super::stamp::ordinal;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::RestartPoint;
-use crate::storage::disk_space::RoomWatch;
+use crate::storage::disk_space::DiskMonitor;
 use crate::storage::snapshots::{Manifest, SnapshotWriter, Snapshots};
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
@@ -28,7 +28,7 @@ pub const SNAPSHOT_CHECKPOINTS: u64 = 16;
 /// When snapshots are taken.
 pub(super) struct SnapshotSchedule {
     snapshots: Arc<Snapshots>,
-    disk: Arc<RoomWatch>,
+    disk: Arc<DiskMonitor>,
     interval: u64,
     /// The last batch that called the app.
     last_called: Sequence,
@@ -37,7 +37,7 @@ pub(super) struct SnapshotSchedule {
 impl SnapshotSchedule {
     pub(super) const fn new(
         snapshots: Arc<Snapshots>,
-        disk: Arc<RoomWatch>,
+        disk: Arc<DiskMonitor>,
         checkpoint_interval: u64,
     ) -> Self {
         Self {

@@ -260,15 +260,15 @@ impl State {
             let _ = waiter.granted.send(());
         }
         self.growing = growing;
-        let mut place = 0;
-        while let Some(&address) = self.turns.get(place) {
+        let mut position = 0;
+        while let Some(&address) = self.turns.get(position) {
             if self.start_next(address) {
-                self.turns.remove(place);
+                self.turns.remove(position);
                 let waits = self.starting.contains_key(&address);
                 self.turns.extend(waits.then_some(address));
             } else if self.clients.contains_key(&address) {
                 // It has used its share, so others may pass it.
-                place += 1;
+                position += 1;
             } else {
                 break;
             }
@@ -301,13 +301,13 @@ mod tests {
     use tokio::task::JoinSet;
 
     use super::*;
-    use crate::runtime::connection_limit::Places;
+    use crate::runtime::connection_limit::ConnectionSlots;
 
     const LONG: Duration = Duration::from_secs(20);
 
     fn visitor(last: u8) -> Visitor {
-        let place = Places::new(1, LONG).take(IpAddr::from([10, 0, 0, last]));
-        place.unwrap().visitor().clone()
+        let slot = ConnectionSlots::new(1, LONG).take(IpAddr::from([10, 0, 0, last]));
+        slot.unwrap().visitor().clone()
     }
 
     fn waits(future: Pin<&mut impl Future>) -> bool {

@@ -15,7 +15,7 @@ use super::{Gateway, http2};
 use crate::config::limits::{
     CLIENT_CONNECTIONS, HTTP2_CONNECTIONS, IDLE_TIMEOUT, SILENCE_TIMEOUT, WIDE_CONNECTIONS,
 };
-use crate::runtime::connection_limit::Places;
+use crate::runtime::connection_limit::ConnectionSlots;
 use crate::runtime::listeners::{accept, backlog};
 use crate::runtime::process::connections_for_clients;
 
@@ -24,9 +24,9 @@ const IDLE_CHECK: Duration = Duration::from_secs(5);
 
 struct Server {
     gateway: Arc<Gateway>,
-    places: Places,
+    slots: ConnectionSlots,
     /// An h2c connection keeps its buffers while it is idle, so it needs one of these as well.
-    http2_places: Arc<Places>,
+    http2_slots: Arc<ConnectionSlots>,
     /// A permit for each h2c connection that may have the full number of streams.
     wide: Arc<Semaphore>,
     /// Every connection holds a receiver.
@@ -40,11 +40,11 @@ pub(super) async fn serve(
     stop: impl Future<Output = ()>,
     drain: Duration,
 ) {
-    let places = |most| Places::new(most, SILENCE_TIMEOUT).keeping_idle(IDLE_TIMEOUT);
+    let slots = |most| ConnectionSlots::new(most, SILENCE_TIMEOUT).keeping_idle(IDLE_TIMEOUT);
     let server = Server {
         gateway,
-        places: places(connections_for_clients(CLIENT_CONNECTIONS)),
-        http2_places: Arc::new(places(HTTP2_CONNECTIONS)),
+        slots: slots(connections_for_clients(CLIENT_CONNECTIONS)),
+        http2_slots: Arc::new(slots(HTTP2_CONNECTIONS)),
         wide: Arc::new(Semaphore::new(WIDE_CONNECTIONS)),
         stopping: watch::Sender::new(false),
     };
@@ -55,8 +55,8 @@ pub(super) async fn serve(
             biased;
             () = &mut stop => break,
             _ = idle_check.tick() => {
-                server.places.end_silent();
-                server.http2_places.end_silent();
+                server.slots.end_silent();
+                server.http2_slots.end_silent();
             }
             (stream, address) = accept(&listener, "a client's connection") => {
                 server.start(stream, address);
@@ -73,9 +73,9 @@ pub(super) async fn serve(
 }
 
 impl Server {
-    /// Starts a connection's task, if there is a place for it.
+    /// Starts a connection's task, if there is a slot for it.
     fn start(&self, stream: TcpStream, address: IpAddr) {
-        let Some(place) = self.places.take(address) else {
+        let Some(slot) = self.slots.take(address) else {
             return;
         };
         // Answers are small and waited for.
@@ -83,13 +83,13 @@ impl Server {
         let mut connection = Connection {
             gateway: Arc::clone(&self.gateway),
             stream: Screened::new(stream),
-            visitor: place.visitor().clone(),
+            visitor: slot.visitor().clone(),
             stopping: self.stopping.subscribe(),
         };
-        let (http2_places, wide) = (Arc::clone(&self.http2_places), Arc::clone(&self.wide));
-        tokio::spawn(place.hold(async move {
+        let (http2_slots, wide) = (Arc::clone(&self.http2_slots), Arc::clone(&self.wide));
+        tokio::spawn(slot.hold(async move {
             if connection.serve_http1().await == End::Http2 {
-                Box::pin(serve_http2(connection, &http2_places, &wide)).await;
+                Box::pin(serve_http2(connection, &http2_slots, &wide)).await;
             }
         }));
     }
@@ -109,18 +109,18 @@ impl Server {
     }
 }
 
-async fn serve_http2(connection: Connection, places: &Places, wide: &Semaphore) {
-    let Some(place) = places.take(connection.visitor.address()) else {
+async fn serve_http2(connection: Connection, slots: &ConnectionSlots, wide: &Semaphore) {
+    let Some(slot) = slots.take(connection.visitor.address()) else {
         return;
     };
-    // From now on the second place decides when the connection is idle.
+    // From now on the second slot decides when the connection is idle.
     let _work = connection.visitor.work();
-    let visitor = place.visitor().clone();
+    let visitor = slot.visitor().clone();
     let connection = Connection {
         visitor,
         ..connection
     };
-    if let Some(Err(error)) = place.hold(http2::serve(connection, wide)).await {
+    if let Some(Err(error)) = slot.hold(http2::serve(connection, wide)).await {
         tracing::debug!(%error, "a client's connection ended early");
     }
 }

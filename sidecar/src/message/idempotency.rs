@@ -34,7 +34,7 @@ pub fn key_of(headers: &HeaderMap, now: UnixMillis) -> Result<IdempotencyKey, Pr
 }
 
 /// Rule 2: refuses a key whose end is further ahead than keys are remembered. No other replica may
-/// hear of that request, or a liar could have it run later.
+/// hear of that request, or a faulty replica could have it run later.
 pub(crate) fn check_end(key: &str, now: UnixMillis, retention: Duration) -> Result<(), Problem> {
     let horizon = retention.max(REQUEST_LIFETIME);
     let latest = now.after(horizon);

@@ -16,11 +16,11 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::server::TlsStream;
 
 use super::bodies::BodyLinks;
-use super::framing::{Room, read_frame};
+use super::framing::{FrameBudget, read_frame};
 use super::identity::Identity;
 use super::pinning::member_of;
 use super::{PeerEvent, proofs};
-use crate::runtime::connection_limit::Places;
+use crate::runtime::connection_limit::ConnectionSlots;
 use crate::runtime::interposer::Isolation;
 use crate::runtime::listeners::accept;
 use crate::runtime::tasks::lock;
@@ -38,7 +38,7 @@ pub(super) struct Inbound {
     pub(super) heard: Arc<Notify>,
     /// Whether it has ever dialed a link here.
     has_dialed: Arc<AtomicBool>,
-    room: Arc<Room>,
+    budget: Arc<FrameBudget>,
 }
 
 /// Those of the other members and of the guests.
@@ -50,7 +50,7 @@ impl Inbound {
             events,
             heard: Arc::default(),
             has_dialed: Arc::default(),
-            room: Arc::new(Room::new(longest_frame)),
+            budget: Arc::new(FrameBudget::new(longest_frame)),
         }
     }
 
@@ -69,16 +69,16 @@ pub(super) async fn run(
 ) {
     let (mut handshakes, mut readers) = (JoinSet::new(), Readers::default());
     let mut transfers = JoinSet::new();
-    let places = Places::new(HANDSHAKES, HANDSHAKE_TIMEOUT);
+    let slots = ConnectionSlots::new(HANDSHAKES, HANDSHAKE_TIMEOUT);
     loop {
         tokio::select! {
             (stream, address) = accept(&listener, "a peer's connection") => {
                 if isolation.lasts() {
                     continue;
                 }
-                let Some(place) = places.take(address) else { continue };
+                let Some(slot) = slots.take(address) else { continue };
                 let handshake = handshake(stream, Arc::clone(&identity));
-                handshakes.spawn(place.hold(handshake));
+                handshakes.spawn(slot.hold(handshake));
             }
             Some(_) = transfers.join_next() => {}
             Some(done) = handshakes.join_next() => {
@@ -90,10 +90,10 @@ pub(super) async fn run(
                         let served = bodies.serve(peer, stream.into());
                         transfers.spawn(until_isolated(served, isolation.clone()));
                     }
-                } else if let Some(Inbound { events, heard, has_dialed, room }) = inbound {
+                } else if let Some(Inbound { events, heard, has_dialed, budget }) = inbound {
                     has_dialed.store(true, Ordering::Relaxed);
                     heard.notify_one();
-                    let reading = read(stream, events, room);
+                    let reading = read(stream, events, budget);
                     readers.replace(peer, until_isolated(reading, isolation.clone()));
                 }
             }
@@ -159,12 +159,19 @@ async fn handshake(
     }
 }
 
-async fn read(stream: TlsStream<TcpStream>, events: mpsc::Sender<PeerEvent>, room: Arc<Room>) {
+async fn read(
+    stream: TlsStream<TcpStream>,
+    events: mpsc::Sender<PeerEvent>,
+    budget: Arc<FrameBudget>,
+) {
     let mut stream = BufReader::with_capacity(64 * 1024, stream);
     loop {
-        let event = match read_frame(&mut stream, &room).await {
-            Ok(Some((bytes, room))) => match Frame::decode(&bytes) {
-                Some(frame) => PeerEvent::Frame { frame, room },
+        let event = match read_frame(&mut stream, &budget).await {
+            Ok(Some((bytes, permit))) => match Frame::decode(&bytes) {
+                Some(frame) => PeerEvent::Frame {
+                    frame,
+                    room: permit,
+                },
                 None => PeerEvent::Malformed,
             },
             Err(error) if error.kind() == io::ErrorKind::FileTooLarge => PeerEvent::Malformed,

@@ -8,13 +8,13 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// What one peer's frames may take of memory while they wait for the driver.
-pub(super) struct Room {
+pub(super) struct FrameBudget {
     bytes: Arc<Semaphore>,
     longest: usize,
 }
 
-impl Room {
-    /// Room for one of the longest frames and some short ones.
+impl FrameBudget {
+    /// Enough for one of the longest frames and some short ones.
     pub(super) fn new(longest: usize) -> Self {
         let bytes = Arc::new(Semaphore::new(longest));
         Self { bytes, longest }
@@ -32,10 +32,10 @@ pub(super) async fn write_frame(
     stream.write_all(frame).await
 }
 
-/// Reads one frame, after waiting for room; `None` at the end of the stream.
+/// Reads one frame, after waiting for memory; `None` at the end of the stream.
 pub(super) async fn read_frame(
     stream: &mut (impl AsyncRead + Unpin),
-    room: &Room,
+    budget: &FrameBudget,
 ) -> io::Result<Option<(Bytes, OwnedSemaphorePermit)>> {
     let mut length = [0; 4];
     if stream.read(&mut length[..1]).await? == 0 {
@@ -44,10 +44,10 @@ pub(super) async fn read_frame(
     stream.read_exact(&mut length[1..]).await?;
     let length = u32::from_be_bytes(length);
     let size = usize::try_from(length).unwrap_or(usize::MAX);
-    if size > room.longest {
+    if size > budget.longest {
         return Err(io::Error::from(io::ErrorKind::FileTooLarge));
     }
-    let permit = Arc::clone(&room.bytes).acquire_many_owned(length).await;
+    let permit = Arc::clone(&budget.bytes).acquire_many_owned(length).await;
     let permit = permit.map_err(io::Error::other)?;
     // Grown as bytes come, so that a length alone costs little memory.
     let mut frame = Vec::with_capacity(size.min(64 << 10));
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     async fn read(bytes: &[u8]) -> io::Result<Option<Bytes>> {
-        let frame = read_frame(&mut &bytes[..], &Room::new(9)).await?;
+        let frame = read_frame(&mut &bytes[..], &FrameBudget::new(9)).await?;
         Ok(frame.map(|(frame, _)| frame))
     }
 

@@ -37,7 +37,7 @@ struct Open {
 /// A frame that waits.
 pub(super) struct Queued {
     pub(super) frame: Bytes,
-    /// When it may be written; now, unless a liar delays on purpose.
+    /// When it may be written; now, unless a faulty replica delays on purpose.
     pub(super) due: Option<Instant>,
 }
 

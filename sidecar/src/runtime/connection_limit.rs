@@ -1,7 +1,7 @@
-//! The connections that one port has places for.
+//! Limits the connections of one port to a number of slots.
 //!
 //! When all are taken, the address with the most connections gives one up: that which has waited
-//! for its client longest. So one address may have every place, and cannot keep it from others.
+//! for its client longest. So one address may have every slot, and cannot keep it from others.
 //! A connection that is only kept alive, beyond the usual silence, goes before any of those.
 
 use std::collections::BTreeMap;
@@ -16,8 +16,8 @@ use crate::runtime::tasks::lock;
 /// The slowest that an answer may be read, in bytes a second.
 const SLOWEST_READER: u64 = 16 * 1024;
 
-/// The places of one port.
-pub(crate) struct Places {
+/// The slots of one port.
+pub(crate) struct ConnectionSlots {
     most: usize,
     idle_timeout: Duration,
     /// How much longer a connection without a request is kept.
@@ -41,7 +41,7 @@ struct Connection {
     exchanges: usize,
     /// How long its client may be silent.
     until: Instant,
-    /// Dropped when the place is needed.
+    /// Dropped when the slot is needed.
     _claim: oneshot::Sender<()>,
 }
 
@@ -51,8 +51,8 @@ impl Connection {
     }
 }
 
-impl Places {
-    /// So many places; a client may be silent for `idle_timeout` on one.
+impl ConnectionSlots {
+    /// So many slots; a client may be silent for `idle_timeout` on one.
     pub(crate) fn new(most: usize, idle_timeout: Duration) -> Self {
         let taken = Shared::default();
         Self {
@@ -63,15 +63,15 @@ impl Places {
         }
     }
 
-    /// Keeps a connection without an [`Exchange`] for this long instead, unless its place is needed.
+    /// Keeps a connection without an [`Exchange`] for this long instead, unless its slot is needed.
     pub(crate) fn keeping_idle(self, timeout: Duration) -> Self {
         let extension = timeout.saturating_sub(self.idle_timeout);
         Self { extension, ..self }
     }
 
-    /// A place for a connection from `address`, if need be another's; `None` while all are worked
+    /// A slot for a connection from `address`, if need be another's; `None` while all are worked
     /// on and no address has more than this one.
-    pub(crate) fn take(&self, address: IpAddr) -> Option<Place> {
+    pub(crate) fn take(&self, address: IpAddr) -> Option<ConnectionSlot> {
         let address = client(address);
         let mut taken = lock(&self.taken);
         if taken.count >= self.most {
@@ -93,7 +93,7 @@ impl Places {
             idle_timeout: self.idle_timeout,
             taken: Arc::clone(&self.taken),
         };
-        Some(Place { visitor, claimed })
+        Some(ConnectionSlot { visitor, claimed })
     }
 
     /// Ends the connections whose clients were silent for too long.
@@ -165,19 +165,19 @@ impl Taken {
     }
 }
 
-/// A taken place; free again when dropped.
-pub(crate) struct Place {
+/// A taken slot; free again when dropped.
+pub(crate) struct ConnectionSlot {
     visitor: Visitor,
     claimed: oneshot::Receiver<()>,
 }
 
-impl Place {
+impl ConnectionSlot {
     /// Who has it.
     pub(crate) fn visitor(&self) -> &Visitor {
         &self.visitor
     }
 
-    /// Serves a connection to its end, or until the place is needed; `None` then.
+    /// Serves a connection to its end, or until the slot is needed; `None` then.
     pub(crate) async fn hold<T>(mut self, connection: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             done = connection => Some(done),
@@ -186,14 +186,14 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let visitor = &self.visitor;
         lock(&visitor.taken).remove(visitor.address, visitor.number);
     }
 }
 
-/// The client on a place.
+/// The client on a slot.
 #[derive(Clone)]
 pub(crate) struct Visitor {
     address: IpAddr,
@@ -274,55 +274,56 @@ mod tests {
         IpAddr::from([10, 0, 0, last])
     }
 
-    fn ended(place: &mut Place) -> bool {
-        place.claimed.try_recv() == Err(oneshot::error::TryRecvError::Closed)
+    fn ended(slot: &mut ConnectionSlot) -> bool {
+        slot.claimed.try_recv() == Err(oneshot::error::TryRecvError::Closed)
     }
 
     #[test]
     fn the_crowd_gives_up_its_longest_silent_connection() {
-        let places = Places::new(3, IDLE_TIMEOUT);
-        let mut crowd: Vec<Place> = (0..3).filter_map(|_| places.take(address(1))).collect();
+        let slots = ConnectionSlots::new(3, IDLE_TIMEOUT);
+        let mut crowd: Vec<ConnectionSlot> =
+            (0..3).filter_map(|_| slots.take(address(1))).collect();
         crowd[0].visitor().expect_silence(0);
         let _work = crowd[1].visitor().work();
-        let mut newcomer = places.take(address(2)).unwrap();
+        let mut newcomer = slots.take(address(2)).unwrap();
         assert_eq!(
             crowd.iter_mut().map(ended).collect::<Vec<_>>(),
             [false, false, true]
         );
         // One who has less is worth more than work of one who has most.
         let _work = crowd[0].visitor().work();
-        let mut other = places.take(address(3)).unwrap();
+        let mut other = slots.take(address(3)).unwrap();
         assert!(ended(&mut crowd[0]) != ended(&mut crowd[1]));
         assert!(!ended(&mut newcomer) && !ended(&mut other));
     }
 
     #[test]
     fn nobody_displaces_own_work() {
-        let places = Places::new(2, IDLE_TIMEOUT);
-        let first = places.take(address(1)).unwrap();
-        let mut second = places.take(address(1)).unwrap();
+        let slots = ConnectionSlots::new(2, IDLE_TIMEOUT);
+        let first = slots.take(address(1)).unwrap();
+        let mut second = slots.take(address(1)).unwrap();
         let _work = first.visitor().work();
-        let third = places.take(address(1)).unwrap();
+        let third = slots.take(address(1)).unwrap();
         assert!(ended(&mut second));
         let _more = third.visitor().work();
-        assert!(places.take(address(1)).is_none());
+        assert!(slots.take(address(1)).is_none());
         drop(third);
-        assert!(places.take(address(1)).is_some());
+        assert!(slots.take(address(1)).is_some());
     }
 
     #[test]
     fn silence_ends_a_connection_and_work_does_not() {
-        let places = Places::new(3, IDLE_TIMEOUT);
-        let mut all: Vec<Place> = (0..3).filter_map(|_| places.take(address(1))).collect();
+        let slots = ConnectionSlots::new(3, IDLE_TIMEOUT);
+        let mut all: Vec<ConnectionSlot> = (0..3).filter_map(|_| slots.take(address(1))).collect();
         let work = all[0].visitor().work();
         all[1].visitor().expect_silence(1024 * 1024);
-        places.end_silent_at(Instant::now() + IDLE_TIMEOUT);
+        slots.end_silent_at(Instant::now() + IDLE_TIMEOUT);
         assert_eq!(
             all.iter_mut().map(ended).collect::<Vec<_>>(),
             [false, false, true]
         );
         drop(work);
-        places.end_silent_at(Instant::now() + IDLE_TIMEOUT);
+        slots.end_silent_at(Instant::now() + IDLE_TIMEOUT);
         assert_eq!(
             all.iter_mut().map(ended).collect::<Vec<_>>(),
             [true, false, true]
@@ -331,27 +332,27 @@ mod tests {
 
     #[test]
     fn only_a_connection_without_a_request_is_kept_for_longer() {
-        let places = Places::new(2, IDLE_TIMEOUT).keeping_idle(10 * IDLE_TIMEOUT);
-        let [mut idle, mut stalled] = [1, 2].map(|last| places.take(address(last)).unwrap());
+        let slots = ConnectionSlots::new(2, IDLE_TIMEOUT).keeping_idle(10 * IDLE_TIMEOUT);
+        let [mut idle, mut stalled] = [1, 2].map(|last| slots.take(address(last)).unwrap());
         drop(idle.visitor().exchange());
         let _unread = stalled.visitor().exchange();
-        places.end_silent_at(Instant::now() + IDLE_TIMEOUT);
+        slots.end_silent_at(Instant::now() + IDLE_TIMEOUT);
         assert_eq!((ended(&mut idle), ended(&mut stalled)), (false, true));
-        places.end_silent_at(Instant::now() + 9 * IDLE_TIMEOUT);
+        slots.end_silent_at(Instant::now() + 9 * IDLE_TIMEOUT);
         assert!(!ended(&mut idle));
-        places.end_silent_at(Instant::now() + 10 * IDLE_TIMEOUT);
+        slots.end_silent_at(Instant::now() + 10 * IDLE_TIMEOUT);
         assert!(ended(&mut idle));
     }
 
     #[test]
     fn a_connection_that_is_kept_for_longer_gives_way_to_anyone() {
-        let places = Places::new(4, Duration::ZERO).keeping_idle(IDLE_TIMEOUT);
-        let mut all = [1, 1, 2, 3].map(|last| places.take(address(last)).unwrap());
+        let slots = ConnectionSlots::new(4, Duration::ZERO).keeping_idle(IDLE_TIMEOUT);
+        let mut all = [1, 1, 2, 3].map(|last| slots.take(address(last)).unwrap());
         let _work = [all[0].visitor().work(), all[1].visitor().work()];
-        let newcomer = places.take(address(4)).unwrap();
+        let newcomer = slots.take(address(4)).unwrap();
         assert_eq!(all.each_mut().map(ended), [false, false, true, false]);
         let _more = newcomer.visitor().work();
-        let _busiest = places.take(address(1)).unwrap();
+        let _busiest = slots.take(address(1)).unwrap();
         assert_eq!(all.each_mut().map(ended), [false, false, true, true]);
     }
 

@@ -1,5 +1,5 @@
 //! Where a replica that lies on purpose would alter what leaves it. The sidecar itself knows only
-//! the honest form; the liars that the tests need live in a crate no sidecar links.
+//! the honest form; the faults that the tests need live in a crate no sidecar links.
 //!
 //! The seams are exactly where a compromised replica has power over others: its frames, its app's
 //! responses, and what its gateway tells clients. Nothing behind them trusts them.

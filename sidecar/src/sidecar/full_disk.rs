@@ -18,7 +18,7 @@ use crate::config::Config;
 use crate::error::{LedgerError, SidecarError};
 use crate::runtime::interposer::Interposer;
 use crate::runtime::listeners::{addresses, bind};
-use crate::storage::disk_space::{RETRY_INTERVAL, Room, RoomWatch, Space, is_full};
+use crate::storage::disk_space::{DiskMonitor, FreeSpace, RETRY_INTERVAL, Space, is_full};
 
 /// The pause before the process replaces itself.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -76,7 +76,7 @@ fn is_cause(error: &SidecarError, data: &Path) -> bool {
     if causes.any(|it| it.downcast_ref().is_some_and(is_full)) {
         return true;
     }
-    let is_exhausted = || RoomWatch::new(data.to_owned()).measure(0) == Room::None;
+    let is_exhausted = || DiskMonitor::new(data.to_owned()).measure(0) == FreeSpace::None;
     match error {
         SidecarError::Ledger(LedgerError::Storage(cause)) => match &**cause {
             redb::Error::Io(cause) => is_full(cause),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-use super::term::Seat;
+use super::configuration::Seat;
 use crate::config::StateKind;
 use crate::driver::{Replays, Retained};
 use crate::storage::snapshots::SnapshotError;
@@ -50,7 +50,7 @@ impl Seat<'_> {
             replays: self.replays(),
             keep_bodies: self.keep_bodies(),
             interval: self.foundation.config.consensus.checkpoint_interval,
-            room: Arc::clone(&stores.room),
+            room: Arc::clone(&stores.disk),
         }
     }
 }

@@ -19,7 +19,7 @@ pub(super) async fn export(stores: Stores, data: PathBuf) {
         if let Some(app) = stores.app_volume.space() {
             metrics.set_volume("app", [app.total, app.free, AppVolume::reserve(app)]);
         }
-        stores.room.note_app_volume(stores.app_volume.is_low());
+        stores.disk.note_app_volume(stores.app_volume.is_low());
         let damaged = stores.blobs.damage().all().len();
         metrics.damaged_bodies.set(integer(damaged));
         tokio::time::sleep(INTERVAL).await;

@@ -202,8 +202,8 @@ mod tests {
 
     use super::*;
 
-    /// Two liars of four let replica X cosign sequence 16, and end the configuration at 15 with
-    /// replica Y. If the members stay the same, so does the origin of X's next cosignature.
+    /// Two faulty replicas of four let replica X cosign sequence 16, and end the configuration at
+    /// 15 with replica Y. If the members stay the same, so does the origin of X's next cosignature.
     #[test]
     fn a_replica_that_cosigned_beyond_the_end_of_its_configuration_abstains() {
         let begins = |attested, ledger| {

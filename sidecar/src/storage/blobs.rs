@@ -166,10 +166,10 @@ impl BlobStore {
         let mut state = lock(&self.state);
         let arrived = state.arrived.entry((from, asked)).or_default();
         arrived.push_back(*blob);
-        let mut room = if asked { ASKED_BYTES } else { UNASKED_BYTES };
+        let mut remaining = if asked { ASKED_BYTES } else { UNASKED_BYTES };
         let kept = arrived.iter().rev().take_while(|blob| {
-            let fits = room >= blob.length;
-            room = room.saturating_sub(blob.length);
+            let fits = remaining >= blob.length;
+            remaining = remaining.saturating_sub(blob.length);
             fits
         });
         let over = arrived.len() - kept.count();
@@ -378,7 +378,7 @@ impl BlobStore {
         let part = self.next_part();
         let written = File::create(&part).and_then(|mut file| file.write_all(bytes));
         if let Err(error) = written {
-            // A full disk needs the room.
+            // A full disk needs the space.
             let _ = fs::remove_file(&part);
             return Err(error);
         }
@@ -545,22 +545,22 @@ mod tests {
     }
 
     #[test]
-    fn what_was_torn_or_rots_is_not_taken_for_the_body() {
+    fn what_was_torn_or_corrupted_is_not_taken_for_the_body() {
         let home = tempfile::tempdir().unwrap();
         let store_before = store(&home);
         let torn = keep(&store_before, &body(1, 100_000));
         fs::write(store_before.draft(&torn.digest), body(0, 100_000)).unwrap();
         let store = store(&home);
         assert!(!store.has(&torn));
-        let rots = keep(&store, &body(2, 100_000));
+        let corrupt = keep(&store, &body(2, 100_000));
         store.sync().unwrap();
-        fs::write(store.place(&rots.digest), body(0, 100_000)).unwrap();
-        let error = store.read(&rots).unwrap_err();
+        fs::write(store.place(&corrupt.digest), body(0, 100_000)).unwrap();
+        let error = store.read(&corrupt).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidData);
     }
 
     #[test]
-    fn a_peer_fills_its_own_room_and_no_more() {
+    fn a_peer_fills_its_own_quota_and_no_more() {
         let home = tempfile::tempdir().unwrap();
         let store = store(&home);
         let claimed = body(0, BLOB_BYTES);

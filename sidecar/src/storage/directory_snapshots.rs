@@ -5,6 +5,7 @@
 //!
 //! All methods block. `capture` and `restore` may be called only while no app process runs.
 
+mod anchored_path;
 mod apply;
 mod base;
 mod catalog;
@@ -20,7 +21,6 @@ mod hashes;
 mod listing;
 mod logs;
 mod omitted;
-mod place;
 mod roots;
 mod scan;
 mod shutdown;

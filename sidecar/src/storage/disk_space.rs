@@ -19,18 +19,22 @@ use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
 
-/// How much there is.
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{DiskMonitor as RoomWatch, FreeSpace as Room};
+
+/// How much free space a disk has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Room {
+pub enum FreeSpace {
     /// Enough to go on.
     Enough,
-    /// For what was accepted, and to make room.
+    /// For what was accepted, and to free space.
     Little,
     /// To start, and no more.
     None,
 }
 
-/// There is little room with less than this part of the disk, within two bounds.
+/// Free space is low at less than this part of the disk, within two bounds.
 const PART: u64 = 8;
 const LITTLE: std::ops::RangeInclusive<u64> = 40_000_000..=256_000_000;
 
@@ -59,7 +63,7 @@ pub(crate) struct Space {
 }
 
 impl Space {
-    /// A disk that does not answer is taken to have room: writing will tell.
+    /// A disk that does not answer is assumed to have space: a write will fail.
     pub(crate) fn of(directory: &Path) -> Self {
         let (total, free) = statvfs(directory).map_or((u64::MAX, u64::MAX), |disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
@@ -90,9 +94,9 @@ impl Space {
     }
 }
 
-/// Looks at the disk under a directory.
+/// Measures the disk under a directory.
 #[derive(Debug)]
-pub struct RoomWatch {
+pub struct DiskMonitor {
     directory: PathBuf,
     seen: AtomicU8,
     total: AtomicU64,
@@ -101,10 +105,10 @@ pub struct RoomWatch {
     app_is_low: AtomicBool,
 }
 
-impl RoomWatch {
+impl DiskMonitor {
     /// Has not looked yet.
     pub const fn new(directory: PathBuf) -> Self {
-        let seen = AtomicU8::new(Room::Enough as u8);
+        let seen = AtomicU8::new(FreeSpace::Enough as u8);
         Self {
             directory,
             seen,
@@ -125,15 +129,15 @@ impl RoomWatch {
     }
 
     /// Measures; `spare` bytes of the ledger's file are free to be written again. A disk that does not
-    /// answer is taken to have room: writing will tell.
-    pub fn measure(&self, spare: u64) -> Room {
+    /// answer is assumed to have space: a write will fail.
+    pub fn measure(&self, spare: u64) -> FreeSpace {
         let Space { total, free } = Space::of(&self.directory);
         self.total.store(total, Ordering::Relaxed);
         self.free.store(free, Ordering::Relaxed);
         self.spare.store(spare, Ordering::Relaxed);
-        let room = room(total, free.saturating_add(spare));
-        self.seen.store(room as u8, Ordering::Relaxed);
-        room
+        let level = classify(total, free.saturating_add(spare));
+        self.seen.store(level as u8, Ordering::Relaxed);
+        level
     }
 
     /// Whether a large response to a read may be stored.
@@ -167,7 +171,7 @@ impl RoomWatch {
 
     /// Whether there was enough when it was last looked at.
     pub fn is_enough(&self) -> bool {
-        self.seen.load(Ordering::Relaxed) == Room::Enough as u8
+        self.seen.load(Ordering::Relaxed) == FreeSpace::Enough as u8
     }
 }
 
@@ -196,14 +200,14 @@ pub(crate) async fn when_it_fits(mut write: impl FnMut() -> io::Result<()>) -> i
     }
 }
 
-fn room(total: u64, free: u64) -> Room {
+fn classify(total: u64, free: u64) -> FreeSpace {
     let little = Space { total, free }.low();
     if free >= little {
-        Room::Enough
+        FreeSpace::Enough
     } else if free >= little / NONE {
-        Room::Little
+        FreeSpace::Little
     } else {
-        Room::None
+        FreeSpace::None
     }
 }
 
@@ -214,20 +218,20 @@ mod tests {
     #[test]
     fn a_small_disk_keeps_a_larger_part_free() {
         const MB: u64 = 1_000_000;
-        assert_eq!(room(256 * MB, 40 * MB), Room::Enough);
-        assert_eq!(room(256 * MB, 39 * MB), Room::Little);
-        assert_eq!(room(256 * MB, 9 * MB), Room::None);
-        assert_eq!(room(1_000 * MB, 124 * MB), Room::Little);
-        assert_eq!(room(1_000_000 * MB, 256 * MB), Room::Enough);
-        assert_eq!(room(1_000_000 * MB, 255 * MB), Room::Little);
+        assert_eq!(classify(256 * MB, 40 * MB), FreeSpace::Enough);
+        assert_eq!(classify(256 * MB, 39 * MB), FreeSpace::Little);
+        assert_eq!(classify(256 * MB, 9 * MB), FreeSpace::None);
+        assert_eq!(classify(1_000 * MB, 124 * MB), FreeSpace::Little);
+        assert_eq!(classify(1_000_000 * MB, 256 * MB), FreeSpace::Enough);
+        assert_eq!(classify(1_000_000 * MB, 255 * MB), FreeSpace::Little);
     }
 
     #[test]
     fn it_looks_at_a_real_disk_and_counts_what_the_ledger_can_use_again() {
-        let watch = RoomWatch::new(std::env::temp_dir());
-        assert_eq!(watch.measure(*LITTLE.end()), Room::Enough);
+        let watch = DiskMonitor::new(std::env::temp_dir());
+        assert_eq!(watch.measure(*LITTLE.end()), FreeSpace::Enough);
         assert!(watch.is_enough());
-        let nowhere = RoomWatch::new("/no/such/directory".into());
-        assert_eq!(nowhere.measure(0), Room::Enough);
+        let nowhere = DiskMonitor::new("/no/such/directory".into());
+        assert_eq!(nowhere.measure(0), FreeSpace::Enough);
     }
 }

@@ -1,9 +1,8 @@
-//! A ledger that has rotted is set aside, and its replica begins anew with nothing but its keys.
+//! Quarantines a corrupt ledger, so that its replica starts again with nothing but its keys.
 //!
-//! What it held is at the others, who signed it. The journal and the snapshots go with it: they
-//! rest on it, and a replica without a journal knows that it has forgotten its votes. A crash on
-//! the way leaves either the rot, which is found again, or a journal that begins after the ledger's
-//! end.
+//! The other replicas have what it held. The journal and the snapshots go with it: they depend on
+//! it, and a replica without a journal knows that it has lost its votes. A crash on the way leaves
+//! either the corrupt ledger, which is found again, or a journal that begins after the ledger's end.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,14 +17,13 @@ use crate::storage::ledger::{Ledger, LedgerError};
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::set_aside";
 
-/// Where the last one that rotted lies, so that the cause can be found.
+/// Where the last corrupt ledger is kept, so that the cause can be found.
 const ASIDE: &str = "damaged";
 
 /// A ledger up to this length is checked before the replica starts, which takes about 50 ms.
 const CHECKED_FIRST_BYTES: u64 = 64 << 20;
 
-/// Opens the ledger in `data`; an empty one in place of one that has rotted, unless it is the only
-/// copy.
+/// Opens the ledger in `data`; an empty one in place of a corrupt one, unless it is the only copy.
 pub(crate) fn ledger(
     data: &Path,
     membership: &Arc<Membership>,
@@ -61,7 +59,7 @@ pub(crate) fn ledger(
     }
 }
 
-/// One is kept: rot that comes back must not fill the disk.
+/// Only one is kept: recurring corruption must not fill the disk.
 fn set_aside(data: &Path) -> Result<PathBuf, SidecarError> {
     let aside = data.join(ASIDE);
     let failed = |source| SidecarError::SetAside {

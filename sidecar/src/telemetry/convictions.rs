@@ -55,11 +55,11 @@ impl Convictions {
 
     /// The list with the files against current members, as far as they fit into a report.
     pub(super) fn report(&self) -> Vec<EvidenceStatus> {
-        let mut room = REPORTED_EVIDENCE_BYTES;
+        let mut remaining = REPORTED_EVIDENCE_BYTES;
         let with_lines = |it: &Conviction| {
             let mut status = it.status.clone();
-            if status.member && it.text.len() <= room {
-                room -= it.text.len();
+            if status.member && it.text.len() <= remaining {
+                remaining -= it.text.len();
                 status.lines = it.text.lines().map(str::to_owned).collect();
             }
             status

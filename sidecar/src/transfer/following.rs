@@ -1,8 +1,8 @@
 //! Bringing the ledger to where the others still have bodies, from certificate to certificate.
 //!
-//! It begins when f+1 peers say that they have dropped what comes next here, so that no liar alone
-//! makes a replica do without bodies, and ends when they do not say so any more. The core rests
-//! meanwhile: the ledger moves without it.
+//! It begins when f+1 peers say that they have dropped what comes next here, so that no faulty
+//! replica alone makes a replica do without bodies, and ends when they do not say so any more. The
+//! core rests meanwhile: the ledger moves without it.
 
 use std::time::{Duration, Instant};
 
@@ -122,7 +122,7 @@ impl Transfer {
     }
 }
 
-/// Drops all bodies. A follower checks none, so those of a liar must not reach the ledger.
+/// Drops all bodies. A follower checks none, so those of a faulty replica must not reach the ledger.
 fn without_bodies(mut given: Entries) -> Entries {
     for entry in &mut given.entries {
         entry.requests.clear();

@@ -15,7 +15,7 @@ use byzantine_sidecar::config::{App as AppConfig, AppState, ReplayCheck, StateKi
 use byzantine_sidecar::executor::determinism::Inputs;
 use byzantine_sidecar::executor::{Executor, ExecutorParts};
 use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::disk_space::RoomWatch;
+use byzantine_sidecar::storage::disk_space::DiskMonitor;
 use byzantine_sidecar::storage::ledger::LedgerError;
 use byzantine_sidecar::storage::snapshots::Snapshots;
 use byzantine_sidecar::submission::{AppHealth, ExecutorPort, History, OutcomeSender};
@@ -419,7 +419,7 @@ fn start(
         history,
         snapshots: Arc::new(Snapshots::open(directory.join("snapshots")).unwrap()),
         blobs: Arc::new(BlobStore::open(directory.join("blobs"), |_| false).unwrap()),
-        room: Arc::new(RoomWatch::new(directory.to_owned())),
+        room: Arc::new(DiskMonitor::new(directory.to_owned())),
         checkpoint_interval: 8,
         responder: responder(),
         inputs: Inputs::open(&app).unwrap(),

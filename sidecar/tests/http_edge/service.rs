@@ -17,7 +17,7 @@ use byzantine_sidecar::gateway::{Gateway, GatewayParts};
 use byzantine_sidecar::message::request::RequestRules;
 use byzantine_sidecar::message::response::{AppBody, AppResponse, Place, Responder};
 use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::disk_space::RoomWatch;
+use byzantine_sidecar::storage::disk_space::DiskMonitor;
 use byzantine_sidecar::storage::ledger::Ledger;
 use byzantine_sidecar::submission::{Driver, Proved, Submission, SubmitError};
 use byzantine_sidecar::telemetry::Telemetry;
@@ -98,7 +98,7 @@ pub(crate) async fn start(setup: Setup) -> Service {
     let ledger = Arc::new(Ledger::open(&path, Arc::clone(&members), ReplicaId(0)).unwrap());
     let timeout = Duration::from_secs(20);
     let blobs = BlobStore::open(directory.path().join("blobs"), |_| false).unwrap();
-    let room = RoomWatch::new(directory.path().to_owned());
+    let room = DiskMonitor::new(directory.path().to_owned());
     let disk = (Arc::new(blobs), Arc::new(room));
     let (driver, submissions) = Driver::channel(Arc::clone(&members), ledger, disk, timeout);
     let gateway = Gateway::new(GatewayParts {

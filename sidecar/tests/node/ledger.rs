@@ -466,7 +466,8 @@ fn entries_that_do_not_reach_a_certificate_lead_on_to_it_by_hashes() {
     assert_eq!(taker.tip(), giver.tip());
 }
 
-/// Whatever rots on a disk: what a replica reads then is what it wrote, or it says that it cannot.
+/// Whatever is corrupted on a disk: what a replica reads then is what it wrote, or it says that it
+/// cannot.
 #[test]
 fn rot_is_told_or_harmless() {
     let directory = tempfile::tempdir().unwrap();
@@ -481,9 +482,9 @@ fn rot_is_told_or_harmless() {
     let used = (0..bytes.len()).filter(|place| bytes[*place] != 0);
     let mut told = 0;
     for place in used.step_by(1499) {
-        let mut rotten = bytes.clone();
-        rotten[place] ^= 0x55;
-        std::fs::write(&path, &rotten).unwrap();
+        let mut corrupt = bytes.clone();
+        corrupt[place] ^= 0x55;
+        std::fs::write(&path, &corrupt).unwrap();
         match chain.open(&path).and_then(|ledger| contents(&ledger)) {
             Ok(read) => assert_eq!(read, written, "byte {place}"),
             Err(LedgerError::Damaged { .. }) => told += 1,

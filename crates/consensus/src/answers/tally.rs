@@ -53,8 +53,8 @@ impl Tally {
         all.find(|it| it.sender == member).map(|it| &it.body)
     }
 
-    /// Takes RESULTs that agree in place of those that are here: a liar may have told this replica
-    /// something else than it told the others.
+    /// Takes RESULTs that agree in place of those that are here: a faulty replica may have told
+    /// this replica something else than it told the others.
     pub(super) fn replace(&mut self, results: Results) {
         self.unchecked.clear();
         self.results = results;
@@ -144,7 +144,7 @@ impl Tally {
     }
 
     /// Rule 21: whether the sequence needs a RESOLVE. Where RESULTs agree, a certificate gets some
-    /// time first, so a liar's PROMISE costs nothing.
+    /// time first, so a faulty replica's PROMISE costs nothing.
     pub(super) fn wants_resolve(&self, cx: &Context) -> bool {
         let overdue = |(_, since): &(_, Duration)| cx.has_come(*since + cx.short_timeout());
         self.promises.len() >= cx.members.correct

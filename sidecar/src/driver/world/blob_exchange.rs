@@ -10,7 +10,7 @@ use byzantine_consensus::limits::{BLOB_BYTES, NAMES, SEQUENCES};
 use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
 
-use super::Surroundings;
+use super::DriverIo;
 use crate::config::limits::OFFERED_BYTES;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
@@ -81,7 +81,7 @@ impl Lack {
     }
 }
 
-impl Surroundings {
+impl DriverIo {
     /// Has a body fetched from the peer that referred to it.
     pub(super) fn fetch_blob(&mut self, holder: ReplicaId, blob: Blob) {
         if self.is_framed(&blob) {

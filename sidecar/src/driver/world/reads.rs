@@ -14,7 +14,7 @@ use byzantine_consensus::{
 use byzantine_proof::ReplicaId;
 use tokio::sync::{mpsc, oneshot};
 
-use super::Surroundings;
+use super::DriverIo;
 use crate::submission::reads::{ReadInput, ReadPort};
 
 /// No state transfer message begins with the byte 255.
@@ -75,7 +75,7 @@ impl Reads {
     }
 }
 
-impl Surroundings {
+impl DriverIo {
     /// Rule 54: a new link may lead to another release.
     pub(in crate::driver) fn greet_reader(&mut self, peer: ReplicaId) {
         self.reads.readers.remove(&peer);

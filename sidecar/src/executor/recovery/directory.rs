@@ -11,7 +11,7 @@ use super::tracker::Tracker;
 use crate::error::LedgerError;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
-use crate::executor::failure::Setback;
+use crate::executor::failure::ReplayError;
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::rebuild_backoff::RebuildBackoff;
@@ -79,8 +79,8 @@ impl Directory {
                 self.pass_restart_point(tracker, app, &instance).await;
             } else {
                 let calls = next..end.min(last + 1);
-                if let Err(setback) = tracker.replay_calls(app, &instance, calls).await {
-                    self.handle_setback(tracker, app, instance, setback).await;
+                if let Err(error) = tracker.replay_calls(app, &instance, calls).await {
+                    self.handle_setback(tracker, app, instance, error).await;
                 }
             }
         }
@@ -105,9 +105,9 @@ impl Directory {
         let ordinal = self.last_call();
         let next = match tracker.replayer.place_of(ordinal + 1).await {
             Ok(place) => place,
-            Err(setback) => {
+            Err(error) => {
                 return self
-                    .handle_setback(tracker, app, instance.clone(), setback)
+                    .handle_setback(tracker, app, instance.clone(), error)
                     .await;
             }
         };
@@ -131,29 +131,29 @@ impl Directory {
         tracker: &mut Tracker,
         app: &mut Caller,
         instance: Instance,
-        setback: Setback,
+        error: ReplayError,
     ) {
-        match setback {
-            Setback::Mismatch(detail) if self.falls_back().await => {
+        match error {
+            ReplayError::Mismatch(detail) if self.falls_back().await => {
                 tracing::warn!(detail, "the replay from an uncertified snapshot differs");
                 tracker.forget_state();
             }
-            Setback::Mismatch(_) => {
+            ReplayError::Mismatch(_) => {
                 self.has_differed = true;
                 self.points.request_snapshot();
-                tracker.handle_setback(app, instance, setback).await;
+                tracker.handle_setback(app, instance, error).await;
             }
-            Setback::History(LedgerError::Pruned { first, .. }) => {
+            ReplayError::History(LedgerError::Pruned { first, .. }) => {
                 self.await_snapshot(tracker, Sequence(first)).await;
             }
-            Setback::MissingBody(_) if self.points.newest() > tracker.applied() => {
+            ReplayError::MissingBody(_) if self.points.newest() > tracker.applied() => {
                 tracker.forget_state();
             }
-            Setback::MissingBody(batch) => {
+            ReplayError::MissingBody(batch) => {
                 tracker.snapshots.want(batch);
                 self.wants_snapshot = true;
             }
-            setback => tracker.handle_setback(app, instance, setback).await,
+            error => tracker.handle_setback(app, instance, error).await,
         }
     }
 

@@ -8,7 +8,7 @@ use super::tracker::{Restarter, Tracker};
 use crate::config::StateKind;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::{Caller, LateResult};
-use crate::executor::failure::{CallFailure, Setback};
+use crate::executor::failure::{CallFailure, ReplayError};
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::suspects::End;
@@ -59,34 +59,34 @@ impl Tracker {
         self.wait_until_up(app).await;
     }
 
-    /// A setback that no snapshot cures.
+    /// A error that no snapshot cures.
     pub(super) async fn handle_setback(
         &mut self,
         app: &mut Caller,
         instance: Instance,
-        setback: Setback,
+        error: ReplayError,
     ) {
-        match setback {
-            Setback::Mismatch(detail) => self.retry_or_halt(app, instance, detail).await,
-            Setback::VoidWrite(call) => {
+        match error {
+            ReplayError::Mismatch(detail) => self.retry_or_halt(app, instance, detail).await,
+            ReplayError::VoidWrite(call) => {
                 self.void_write = Some((instance.clone(), call));
                 self.state = AppState::Invalid { instance };
             }
-            Setback::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
-            setback => self.replay_failed(app, instance, &setback).await,
+            ReplayError::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
+            error => self.replay_failed(app, instance, &error).await,
         }
     }
 
-    async fn replay_failed(&mut self, app: &mut Caller, instance: Instance, setback: &Setback) {
+    async fn replay_failed(&mut self, app: &mut Caller, instance: Instance, error: &ReplayError) {
         tracing::warn!(
             target: "byzantine_sidecar::executor::replay",
-            %setback,
+            %error,
             "bringing the app up to date failed"
         );
-        let detail = format!("Replaying earlier calls failed: {setback}.");
+        let detail = format!("Replaying earlier calls failed: {error}.");
         self.health.unhealthy(&detail);
-        match setback {
-            Setback::Call(failure) if !failure.may_have_run() => {
+        match error {
+            ReplayError::Call(failure) if !failure.may_have_run() => {
                 self.wait_after(app, failure).await;
             }
             _ if app.kind() == StateKind::Memory => self.state = AppState::Doubtful { instance },

@@ -10,7 +10,7 @@ use crate::config::StateKind;
 use crate::error::LedgerError;
 use crate::executor::caller::Caller;
 use crate::executor::data_marks::{DataMarks, Source};
-use crate::executor::failure::Setback;
+use crate::executor::failure::ReplayError;
 use crate::executor::instance::Instance;
 use crate::executor::probe::LONGEST_PAUSE;
 use crate::executor::snapshot_restore::{Cause, Failure, LOG_TARGET, upload};
@@ -95,7 +95,9 @@ impl Rebuilder {
         calls: Range<u64>,
     ) {
         let mut result = tracker.replay_calls(app, instance, calls.clone()).await;
-        while let (Err(Setback::MissingBody(batch)), Some(applied)) = (&result, tracker.applied()) {
+        while let (Err(ReplayError::MissingBody(batch)), Some(applied)) =
+            (&result, tracker.applied())
+        {
             tracker.snapshots.want(*batch);
             self.restore(tracker, app, instance, applied + 1).await;
             if self.marks.is_restoring() {
@@ -109,19 +111,19 @@ impl Rebuilder {
                 }
                 None => Ok(()),
             };
-            if !matches!(result, Err(Setback::MissingBody(_))) {
+            if !matches!(result, Err(ReplayError::MissingBody(_))) {
                 tracker.snapshots.satisfied();
             }
         }
         match result {
             Ok(()) => {}
-            Err(Setback::History(LedgerError::Pruned { first, .. })) => {
+            Err(ReplayError::History(LedgerError::Pruned { first, .. })) => {
                 let mut progress = Progress::default();
                 progress.pruned = Some(Sequence(first.saturating_sub(1)));
                 self.prepare(tracker, app, instance, progress).await;
             }
-            Err(Setback::Mismatch(_)) if self.gives_up_failed_write(tracker) => {}
-            Err(setback) => tracker.handle_setback(app, instance.clone(), setback).await,
+            Err(ReplayError::Mismatch(_)) if self.gives_up_failed_write(tracker) => {}
+            Err(error) => tracker.handle_setback(app, instance.clone(), error).await,
         }
     }
 
@@ -230,7 +232,7 @@ impl Rebuilder {
         match &had {
             Ok(true) => tracker.snapshots.discard(stored, "it has a void write"),
             Ok(false) => {}
-            Err(setback) => tracker.snapshots.note_trouble(&setback.to_string()),
+            Err(error) => tracker.snapshots.note_trouble(&error.to_string()),
         }
         matches!(had, Ok(false))
     }

@@ -10,7 +10,7 @@ use super::LOG_TARGET;
 use crate::config::StateKind;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
-use crate::executor::failure::Setback;
+use crate::executor::failure::ReplayError;
 use crate::executor::health::Health;
 use crate::executor::instance::Instance;
 use crate::executor::replay::{Replay, Replayer};
@@ -127,7 +127,7 @@ impl Tracker {
         app: &mut Caller,
         instance: &Instance,
         calls: Range<u64>,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         let end = calls.end;
         let replay = Replay {
             app,

@@ -6,7 +6,7 @@ use super::Recovery;
 use crate::config::StateKind;
 use crate::executor::app_state::AppState;
 use crate::executor::caller::Caller;
-use crate::executor::failure::Setback;
+use crate::executor::failure::ReplayError;
 use crate::executor::replay::Voids;
 
 const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \
@@ -29,7 +29,7 @@ impl Recovery {
     pub(super) async fn check_for_void_write(
         &mut self,
         app: &mut Caller,
-        counted: Result<(), Setback>,
+        counted: Result<(), ReplayError>,
     ) {
         let mut executed = counted.map(|()| None);
         if let (Ok(_), Some(applied)) = (&executed, self.tracker.applied()) {
@@ -40,8 +40,8 @@ impl Recovery {
                 self.tracker.void_write = Some((instance.clone(), call));
                 self.discard_void_write(app).await;
             }
-            (Err(setback), state) => {
-                tracing::warn!(%setback, "cannot read the votes for void requests");
+            (Err(error), state) => {
+                tracing::warn!(%error, "cannot read the votes for void requests");
                 // The app must not pass a vote unchecked. The next replay reads them again.
                 if matches!(state, AppState::Current { .. }) {
                     self.tracker.forget_state();

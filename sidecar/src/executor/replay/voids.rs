@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::Replayer;
 use crate::error::LedgerError;
-use crate::executor::failure::Setback;
+use crate::executor::failure::ReplayError;
 use crate::executor::health::Health;
 use crate::executor::replay_check::{has_failed, is_write, summary};
 use crate::executor::stamp::ordinal;
@@ -60,7 +60,7 @@ impl Replayer {
     pub(in crate::executor) async fn count_votes(
         &mut self,
         batch: &Execution,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         if self.voids.as_mut().is_none_or(|it| it.log.passes(batch)) {
             return Ok(());
         }
@@ -77,7 +77,7 @@ impl Replayer {
         &mut self,
         (first, applied): (Sequence, u64),
         health: &Health,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), ReplayError> {
         let Some(voids) = &mut self.voids else {
             return Ok(());
         };
@@ -85,10 +85,14 @@ impl Replayer {
         voids.view.send_modify(|it| it.blocker = None);
         self.read_votes(first, Some(health)).await?;
         let executed = self.executed_void(applied).await?;
-        executed.map_or(Ok(()), |call| Err(Setback::VoidWrite(call)))
+        executed.map_or(Ok(()), |call| Err(ReplayError::VoidWrite(call)))
     }
 
-    async fn read_votes(&mut self, from: Sequence, health: Option<&Health>) -> Result<(), Setback> {
+    async fn read_votes(
+        &mut self,
+        from: Sequence,
+        health: Option<&Health>,
+    ) -> Result<(), ReplayError> {
         let Some(voids) = &mut self.voids else {
             return Ok(());
         };
@@ -115,7 +119,7 @@ impl Replayer {
     pub(in crate::executor) async fn executed_void(
         &mut self,
         applied: u64,
-    ) -> Result<Option<u64>, Setback> {
+    ) -> Result<Option<u64>, ReplayError> {
         let all = self.voids.iter().flat_map(|it| it.log.voids());
         let pending = all.filter(|(_, void)| void.decided_at > applied);
         let is_final = |call: &Position| {
@@ -126,7 +130,7 @@ impl Replayer {
         let (mut lacking, mut executed) = (Vec::new(), None);
         for call in pending.map(|(call, _)| *call).collect::<Vec<_>>() {
             let batches = match self.read_history(Sequence(call.sequence()), 1).await {
-                Err(Setback::History(LedgerError::Pruned { .. })) => continue,
+                Err(ReplayError::History(LedgerError::Pruned { .. })) => continue,
                 batches => batches?,
             };
             let mut items = batches.iter().flat_map(|it| &it.items);
@@ -152,7 +156,7 @@ impl Replayer {
         &mut self,
         (batch, ordinal): (Sequence, u64),
         health: &Health,
-    ) -> Result<bool, Setback> {
+    ) -> Result<bool, ReplayError> {
         self.read_votes(batch.next(), Some(health)).await?;
         let next = Position::new(batch.next().0, 0);
         let had = |it: &Voids| it.log.excuses(next, ordinal);
@@ -234,7 +238,7 @@ impl Replayer {
         for call in unjudged.take(MAX_LOOKUPS).copied().collect::<Vec<_>>() {
             match self.judge(call).await {
                 Ok(Judged::Dispensable(position)) => judged.push((call, Some(position))),
-                Ok(Judged::Needed) | Err(Setback::History(LedgerError::Pruned { .. })) => {
+                Ok(Judged::Needed) | Err(ReplayError::History(LedgerError::Pruned { .. })) => {
                     judged.push((call, None));
                 }
                 Ok(Judged::Uncertified) | Err(_) => {}
@@ -252,7 +256,7 @@ impl Replayer {
         positions.filter(is_open).collect()
     }
 
-    async fn judge(&self, call: u64) -> Result<Judged, Setback> {
+    async fn judge(&self, call: u64) -> Result<Judged, ReplayError> {
         let batches = self.read_history(self.batch_of(call).await?, 1).await?;
         let Some(batch) = batches.first().filter(|it| it.recorded.is_some()) else {
             return Ok(Judged::Uncertified);

@@ -13,6 +13,7 @@ use std::path::Path;
 
 use nix::sys::stat::Mode;
 
+use super::anchored_path::{AnchoredPath, Child, children};
 use super::base::Base;
 use super::chunks::Chunks;
 use super::databases::{self, SetAside};
@@ -22,7 +23,6 @@ use super::files::{self, MODE_BITS, Unlocked, failed};
 use super::hashes::Hashes;
 use super::listing::{Content, FileTime, Node, Tree};
 use super::logs::Logs;
-use super::place::{Child, Place, children};
 use super::scan::link_target;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
 use crate::error::SnapshotError;
@@ -165,7 +165,7 @@ impl Apply<'_> {
             fits && *links == names.len() as u64
         });
         for (path, _) in names {
-            let (place, node) = (Place::new(self.root, path)?, &tree[*path]);
+            let (place, node) = (AnchoredPath::new(self.root, path)?, &tree[*path]);
             let is_link = matches!(node, Node::HardLink { .. });
             if is_link && !intact {
                 fs::remove_file(&place).map_err(failed(&place))?;
@@ -211,7 +211,7 @@ impl Apply<'_> {
         about: &Metadata,
         excluded: bool,
     ) -> Result<(), SnapshotError> {
-        let place = Place::new(self.root, path)?;
+        let place = AnchoredPath::new(self.root, path)?;
         let database = excluded.then(|| databases::find(&place, path, about));
         let is_disposable = excluded || about.file_type().is_socket();
         match (&mut self.leftovers, database.flatten()) {
@@ -226,13 +226,14 @@ impl Apply<'_> {
     }
 
     fn create(&mut self, path: &[u8], node: &Node, tree: &Tree) -> Result<(), SnapshotError> {
-        let place = Place::new(self.root, path)?;
+        let place = AnchoredPath::new(self.root, path)?;
         match node {
             Node::Removed => return Ok(()),
             Node::Directory { .. } => return fs::create_dir(&place).map_err(failed(&place)),
             Node::File { content, .. } => self.write(path, &place, content)?,
             Node::HardLink { target } => {
-                fs::hard_link(Place::new(self.root, target)?, &place).map_err(failed(&place))?;
+                fs::hard_link(AnchoredPath::new(self.root, target)?, &place)
+                    .map_err(failed(&place))?;
             }
             Node::Symlink { target, .. } => {
                 symlink(OsStr::from_bytes(target), &place).map_err(failed(&place))?;
@@ -304,7 +305,7 @@ impl Apply<'_> {
             } else {
                 self.base.directory_time(path)
             };
-            let place = Place::new(self.root, path)?;
+            let place = AnchoredPath::new(self.root, path)?;
             let about = files::inspect(&place)?;
             correct(&place, &about, Some(mode | inherited), time).map_err(failed(&place))?;
         }

@@ -4,11 +4,11 @@ use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::anchored_path::Child;
 use super::exclude::Exclude;
 use super::files::{self, failed};
 use super::hashes::Hashes;
 use super::listing::{Content, FileTime, Node, Tree, has_parent, parent};
-use super::place::Child;
 use super::scan::{describe, walk};
 use crate::error::SnapshotError;
 

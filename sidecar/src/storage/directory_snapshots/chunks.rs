@@ -15,7 +15,7 @@ use super::listing::Content;
 use crate::config::limits::DIRECTORY_CHUNK_BYTES;
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
-use crate::storage::disk_space::{Room, RoomWatch};
+use crate::storage::disk_space::{DiskMonitor, FreeSpace};
 
 /// For more new chunks than this, syncing the file system once is faster than syncing each.
 const SYNCED_SINGLY: usize = 32;
@@ -24,7 +24,7 @@ const SYNCED_SINGLY: usize = 32;
 pub(super) struct Chunks {
     directory: PathBuf,
     present: Mutex<HashSet<Digest>>,
-    room: RoomWatch,
+    disk: DiskMonitor,
 }
 
 /// New chunks that are not durable yet. Those that are not committed are removed on drop.
@@ -48,7 +48,7 @@ impl Chunks {
             }
         }
         Ok(Self {
-            room: RoomWatch::new(directory.clone()),
+            disk: DiskMonitor::new(directory.clone()),
             directory,
             present: Mutex::new(present),
         })
@@ -132,7 +132,7 @@ impl Staging {
         if self.has(&digest) {
             return Ok(());
         }
-        if self.chunks.room.measure(0) == Room::None {
+        if self.chunks.disk.measure(0) == FreeSpace::None {
             return Err(failed(&self.chunks.directory)(
                 io::ErrorKind::StorageFull.into(),
             ));

@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use super::anchored_path::shown;
 use super::files::{self, failed};
-use super::place::shown;
 use crate::config::limits::DISPLACED_COPY_BYTES;
 use crate::error::SnapshotError;
 

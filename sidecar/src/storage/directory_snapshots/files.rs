@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use byzantine_files::set_mode;
 use nix::fcntl::OFlag;
 
+use super::anchored_path::{AnchoredPath, shown};
 use super::listing::FileTime;
-use super::place::{Place, shown};
 use crate::error::SnapshotError;
 
 const OWNER_ALL: u32 = 0o700;
@@ -34,7 +34,7 @@ impl<'a> Unlocked<'a> {
 
     pub(super) fn unlock(&mut self, path: &[u8], about: &Metadata) -> Result<(), SnapshotError> {
         if about.mode() & OWNER_ALL != OWNER_ALL {
-            let place = Place::new(self.root, path)?;
+            let place = AnchoredPath::new(self.root, path)?;
             set_mode(&place, about.mode() | OWNER_ALL).map_err(failed(&place))?;
             self.modes.push((path.to_vec(), about.mode()));
         }
@@ -51,7 +51,7 @@ impl Drop for Unlocked<'_> {
     fn drop(&mut self) {
         for (path, mode) in self.modes.iter().rev() {
             // The next restore corrects a mode that cannot be set now.
-            let _ = Place::new(self.root, path).map(|place| set_mode(&place, *mode));
+            let _ = AnchoredPath::new(self.root, path).map(|place| set_mode(&place, *mode));
         }
     }
 }

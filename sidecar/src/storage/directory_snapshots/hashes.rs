@@ -14,9 +14,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
+use super::anchored_path::shown;
 use super::files::{self, failed};
 use super::listing::{Content, FileTime};
-use super::place::shown;
 use crate::config::limits::{DIRECTORY_CHUNK_BYTES, DIRECTORY_FILE_BYTES};
 use crate::error::SnapshotError;
 

@@ -171,11 +171,11 @@ impl Listing {
         }
         let mut rest = bytes.strip_prefix(MAGIC).ok_or(ListingError::Malformed)?;
         let mut roots = BTreeMap::new();
-        let mut room = DIRECTORY_ENTRIES;
+        let mut remaining = DIRECTORY_ENTRIES;
         for _ in 0..read::<u32>(&mut rest)? {
             let name: String = read(&mut rest)?;
             let count = read::<u32>(&mut rest)? as usize;
-            room = room.checked_sub(count).ok_or(ListingError::TooLarge)?;
+            remaining = remaining.checked_sub(count).ok_or(ListingError::TooLarge)?;
             let sorted = roots.last_key_value().is_none_or(|(last, _)| *last < name);
             if count == 0 || !sorted || !is_name(name.as_bytes()) {
                 return Err(ListingError::Malformed);

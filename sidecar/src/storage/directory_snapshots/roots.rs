@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use byzantine_proof::Digest;
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 
+use super::anchored_path::{AnchoredPath, Child, shown};
 use super::apply::{Apply, Leftovers};
 use super::base::Base;
 use super::chunks::{Chunks, Staging};
@@ -17,7 +18,6 @@ use super::hashes::{Hashes, hash};
 use super::listing::{FileTime, Listing, Node, Tree};
 use super::logs::Logs;
 use super::omitted::Omitted;
-use super::place::{Child, Place, shown};
 use super::scan::{describe, walk};
 use super::summary::RestartPoint;
 use super::times::Times;
@@ -118,7 +118,10 @@ impl Roots {
             let mut unlocked = Unlocked::new(&root.path);
             for (path, node) in listing.0.get(&root.name).into_iter().flatten() {
                 if node.is_directory() {
-                    unlocked.unlock(path, &files::inspect(&Place::new(&root.path, path)?)?)?;
+                    unlocked.unlock(
+                        path,
+                        &files::inspect(&AnchoredPath::new(&root.path, path)?)?,
+                    )?;
                 }
                 let Some(content) = node.content() else {
                     continue;
@@ -126,7 +129,7 @@ impl Roots {
                 if content.chunks.iter().all(|digest| staging.has(digest)) {
                     continue;
                 }
-                let place = Place::new(&root.path, path)?;
+                let place = AnchoredPath::new(&root.path, path)?;
                 let mut stored = Ok(());
                 let read = hash(&place, &mut |digest, bytes| {
                     if stored.is_ok() {

@@ -5,9 +5,9 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
+use super::anchored_path::{Child, children, shown};
 use super::files::failed;
 use super::listing::{Content, DIRECTORY_MODE, FILE_MODE, FileTime, Node, is_within_limits};
-use super::place::{Child, children, shown};
 use crate::config::limits::{DIRECTORY_DEPTH, DIRECTORY_ENTRIES, DIRECTORY_PATH_BYTES};
 use crate::error::SnapshotError;
 

@@ -54,8 +54,8 @@ impl SnapshotWriter {
             return Err(SnapshotError::TooLarge { limit });
         }
         while !bytes.is_empty() {
-            let room = CHUNK_BYTES - self.chunk.len();
-            let (fits, rest) = bytes.split_at(room.min(bytes.len()));
+            let remaining = CHUNK_BYTES - self.chunk.len();
+            let (fits, rest) = bytes.split_at(remaining.min(bytes.len()));
             self.chunk.extend_from_slice(fits);
             bytes = rest;
             if self.chunk.len() == CHUNK_BYTES {

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::stat::Mode;
 
+use super::super::anchored_path::AnchoredPath;
 use super::super::files::{self, MODE_BITS, failed};
 use super::super::listing::{Content, FileTime, Node, Tree};
-use super::super::place::Place;
 use super::CopyError;
 use super::wire::Remote;
 use crate::error::SnapshotError;
@@ -40,7 +40,7 @@ pub(super) fn receive(
         }
     };
     for (path, node) in &remote.inventory.tree {
-        let place = Place::new(root, path)?;
+        let place = AnchoredPath::new(root, path)?;
         let Some(content) = node.content() else {
             create(root, &place, node).map_err(failed(&place))?;
             continue;
@@ -95,7 +95,7 @@ pub(super) fn settle(root: &Path, tree: &Tree) -> Result<(), SnapshotError> {
                 Some(*mode)
             }
         };
-        let place = Place::new(root, path)?;
+        let place = AnchoredPath::new(root, path)?;
         correct(&place, mode, node.modified().unwrap_or(newest)).map_err(failed(&place))?;
     }
     correct(root, None, newest).map_err(failed(root))

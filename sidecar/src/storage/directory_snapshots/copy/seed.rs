@@ -7,10 +7,10 @@ use byzantine_proof::Digest;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
+use super::super::anchored_path::AnchoredPath;
 use super::super::files::{self, Unlocked, failed};
 use super::super::hashes::Hashes;
 use super::super::listing::{Node, Tree, parent};
-use super::super::place::Place;
 use super::CopyError;
 use super::receive::{receive, settle};
 use super::source::{Inventory, Source};
@@ -64,10 +64,13 @@ fn create_pipes(root: &Path, tree: &Tree) -> Result<(), SnapshotError> {
         .iter()
         .filter(|(_, it)| matches!(it, Node::Fifo { .. }));
     for (path, _) in pipes {
-        let place = Place::new(root, path)?;
+        let place = AnchoredPath::new(root, path)?;
         if fs::symlink_metadata(&place).is_err() {
             let directory = parent(path).unwrap_or_default();
-            unlocked.unlock(directory, &files::inspect(&Place::new(root, directory)?)?)?;
+            unlocked.unlock(
+                directory,
+                &files::inspect(&AnchoredPath::new(root, directory)?)?,
+            )?;
             mkfifo(&*place, Mode::S_IRUSR).map_err(|it| failed(&place)(it.into()))?;
         }
     }

@@ -20,7 +20,7 @@ use crate::submission::reads::ReadPort;
 const LINGER: Duration = Duration::from_millis(10);
 
 /// The configuration of a driver.
-pub(crate) struct Term {
+pub(crate) struct ConfigurationParts {
     pub(crate) members: Members,
     pub(crate) proposal: watch::Receiver<Proposal>,
     /// Where the approvals that the core sees are published.
@@ -60,7 +60,7 @@ pub(crate) struct Inheritance {
     pub(crate) backlog: Backlog,
 }
 
-impl Term {
+impl ConfigurationParts {
     /// A configuration that nothing ends.
     pub(super) fn permanent(members: Members) -> Self {
         Self {
@@ -82,7 +82,7 @@ impl Driver {
     pub(super) fn is_superseded(&self) -> bool {
         self.core == Core::Ended
             || self.replica.ending().is_some()
-            || *self.term.superseded.borrow()
+            || *self.configuration.superseded.borrow()
     }
 
     /// Closes journal and links. Waiting clients find their replies dropped, and submit again.

@@ -21,7 +21,7 @@ use crate::error::SnapshotError;
 const DESCRIPTORS: &str = "/proc/self/fd";
 
 /// A path in which only the last component can be a symbolic link.
-pub(super) struct Place {
+pub(super) struct AnchoredPath {
     path: PathBuf,
     _directory: Rc<OwnedFd>,
 }
@@ -30,11 +30,11 @@ pub(super) struct Place {
 pub(super) struct Child {
     /// Relative to the root.
     pub(super) path: Vec<u8>,
-    pub(super) place: Place,
+    pub(super) place: AnchoredPath,
     pub(super) about: Metadata,
 }
 
-impl Place {
+impl AnchoredPath {
     /// The entry `path` of `root`; the root itself if `path` is empty.
     pub(super) fn new(root: &Path, path: &[u8]) -> Result<Self, SnapshotError> {
         let directory = open_directory(root, parent(path).unwrap_or_default())?;
@@ -56,7 +56,7 @@ impl Place {
     }
 }
 
-impl Deref for Place {
+impl Deref for AnchoredPath {
     type Target = Path;
 
     fn deref(&self) -> &Path {
@@ -64,7 +64,7 @@ impl Deref for Place {
     }
 }
 
-impl AsRef<Path> for Place {
+impl AsRef<Path> for AnchoredPath {
     fn as_ref(&self) -> &Path {
         &self.path
     }
@@ -92,7 +92,7 @@ pub(super) fn children(
         let name = entry.file_name();
         Ok(Child {
             path: [&prefix, name.as_bytes()].concat(),
-            place: Place::within(Rc::clone(&directory), &name),
+            place: AnchoredPath::within(Rc::clone(&directory), &name),
             about: entry.metadata().map_err(&unreadable)?,
         })
     });
@@ -147,12 +147,12 @@ mod tests {
             fs::create_dir_all(&directory).unwrap();
             fs::write(directory.join("file"), text).unwrap();
         }
-        let place = Place::new(&root, b"d/file").unwrap();
+        let place = AnchoredPath::new(&root, b"d/file").unwrap();
         fs::rename(root.join("d"), root.join("moved")).unwrap();
         symlink(&keys, root.join("d")).unwrap();
         assert_eq!(fs::read_to_string(&place).unwrap(), "state");
         assert!(shown(&place).ends_with("root/moved/file"));
-        assert!(Place::new(&root, b"d/file").is_err() && children(&root, b"d").is_err());
+        assert!(AnchoredPath::new(&root, b"d/file").is_err() && children(&root, b"d").is_err());
 
         fs::remove_file(&place).unwrap();
         symlink(keys.join("file"), &place).unwrap();

@@ -29,6 +29,9 @@ use crate::storage::void_approval::VoidApproval;
 use crate::submission::reads::{ReadPort, Reader};
 use crate::submission::{Driver, Submission};
 
+/// The `target` of log lines, which is part of the JSON output and does not follow this file.
+const LOG_TARGET: &str = "byzantine_sidecar::sidecar::term";
+
 /// How long a state transfer may take to notice that its driver has ended.
 const TRANSFER_STOP: Duration = Duration::from_secs(5);
 
@@ -48,8 +51,8 @@ pub(super) struct Opened<'a> {
     journal: (JournalLog, Vec<Record>),
 }
 
-/// A configuration at work.
-pub(super) struct Term {
+/// A configuration whose driver runs.
+pub(super) struct ActiveConfiguration {
     pub(super) chain: Chain,
     pub(super) gateway: GatewayParts,
     pub(super) front: Arc<Front>,
@@ -84,7 +87,7 @@ impl Foundation {
             stores.ledger.make_durable()?;
             self.configurations().store(&chain, known.steps().len())?;
             let (configuration, epoch) = (current.number(), current.membership().epoch());
-            tracing::info!(
+            tracing::info!(target: LOG_TARGET,
                 configuration,
                 epoch,
                 after = chain.start(),
@@ -136,7 +139,7 @@ impl Opened<'_> {
         self,
         shared: &Shared,
         inherited: Inheritance,
-    ) -> Result<Term, SidecarError> {
+    ) -> Result<ActiveConfiguration, SidecarError> {
         let (seat, (journal, records)) = (self.seat, self.journal);
         let superseded = watch::Sender::new(false);
         let (transfer, messages, commands) = seat.transfer()?;
@@ -164,7 +167,7 @@ impl Opened<'_> {
             transfer: messages,
             retained: seat.retained(),
         };
-        let term = driver::Term {
+        let configuration = driver::ConfigurationParts {
             members: seat.members(),
             proposal: shared.proposal.subscribe(),
             approvals: shared.approvals.clone(),
@@ -176,8 +179,8 @@ impl Opened<'_> {
             backlog: inherited.backlog,
             offers: shared.offers.clone(),
         };
-        let mut term = Term {
-            driver: driver::spawn_term(parts, term)?,
+        let mut active = ActiveConfiguration {
+            driver: driver::spawn_configured(parts, configuration)?,
             front: seat.front(&gateway, links, reader),
             admin: Arc::new(seat.admin(shared, releases.clone())),
             watcher: seat.watcher(shared, &gateway.driver, releases),
@@ -186,12 +189,12 @@ impl Opened<'_> {
             transfer: JoinSet::new(),
             chain: seat.chain,
         };
-        term.transfer.spawn(transfer.run());
-        Ok(term)
+        active.transfer.spawn(transfer.run());
+        Ok(active)
     }
 }
 
-impl Term {
+impl ActiveConfiguration {
     /// Waits for the end of the configuration and starts the next; `None` once the driver has
     /// stopped because it was told to.
     pub(super) async fn next(
@@ -351,7 +354,7 @@ impl Seat<'_> {
         let (driver, submissions) = Driver::channel(
             Arc::new(self.membership().clone()),
             Arc::clone(&stores.ledger),
-            (Arc::clone(&stores.blobs), Arc::clone(&stores.room)),
+            (Arc::clone(&stores.blobs), Arc::clone(&stores.disk)),
             timeout,
         );
         let rules = rules.current().responder.rules().clone();
@@ -399,7 +402,7 @@ impl Seat<'_> {
             replica: self.foundation.replica,
             ledger: Arc::clone(&stores.ledger),
             snapshots: Arc::clone(&stores.snapshots),
-            room: Arc::clone(&stores.room),
+            room: Arc::clone(&stores.disk),
             health: shared.health.clone(),
             behavior: self.behavior(),
             state: config.app.state.kind,
