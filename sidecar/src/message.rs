@@ -2,10 +2,12 @@
 
 pub mod diff;
 pub mod idempotency;
-pub mod migrated;
+pub(crate) mod legacy;
 pub mod problem;
 pub mod request;
 pub mod response;
 pub(crate) mod rules;
 pub(crate) mod signature_cache;
 pub mod void_vote;
+
+pub use legacy::migrated;

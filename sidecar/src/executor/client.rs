@@ -24,7 +24,7 @@ use super::response_body::{CallProgress, receive};
 use super::stream::AppStream;
 use super::unread_body;
 use crate::config::Behavior;
-use crate::message::migrated::MigratedCall;
+use crate::message::legacy::migrated::MigratedCall;
 use crate::message::response::{AppBody, AppResponse, Received, Responder};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::resolver::connect;

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Place, Sequence};
-use byzantine_proof::RequestBase;
 
 use super::app_state::AppState;
 use super::caller::{CallResult, Caller, LateResult};
@@ -22,7 +21,7 @@ use super::stamp::ordinal;
 use super::suspects::{End, Suspects};
 use crate::config::ReplayCheck;
 use crate::error::LedgerError;
-use crate::message::migrated::MigratedCall;
+use crate::message::legacy::migrated::migrated_base;
 use crate::message::void_vote::is_vote;
 use crate::runtime::tasks::beside;
 use crate::storage::blobs::BlobStore;
@@ -535,14 +534,6 @@ impl Replayer {
         let history = Arc::clone(&self.history);
         Ok(beside(move || history.batch_of_call(ordinal)).await?)
     }
-}
-
-/// The digests of a call that release `ab6b100` admitted; today's rules do not apply to it.
-fn migrated_base(batch: &Execution, item: &ExecutionItem) -> Option<RequestBase> {
-    MigratedCall::of(&item.request)?;
-    let mut certified = batch.items.iter().zip(batch.recorded.as_ref()?);
-    let (_, answer) = certified.find(|(it, _)| it.place == item.place)?;
-    MigratedCall::base(&item.request, answer.as_ref()?)
 }
 
 impl Replay<'_> {

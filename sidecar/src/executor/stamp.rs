@@ -1,13 +1,15 @@
 //! The HTTP request that the app receives for an ordered one.
 
+mod legacy;
+
 use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, RequestId, UnixMillis};
-use byzantine_proof::{CLIENT_HEADER, Digest, IdempotencyKey};
+use byzantine_proof::{CLIENT_HEADER, Digest};
 use http::{HeaderName, HeaderValue, header};
 
 use crate::config::Behavior;
 use crate::executor::determinism::Inputs;
 use crate::message::idempotency::KEY_HEADER;
-use crate::message::migrated::MigratedCall;
+use crate::message::legacy::migrated::MigratedCall;
 use crate::message::request::RequestRules;
 
 /// What replicas tell the app besides the request; equal on all of them.
@@ -86,30 +88,6 @@ impl Stamp {
             && expects_content(&request.method)
         {
             builder = builder.header(header::CONTENT_LENGTH, 0);
-        }
-        builder.body(body).ok()
-    }
-
-    /// The request exactly as release `ab6b100` sent it.
-    fn migrated_request<B>(
-        &self,
-        call: &MigratedCall,
-        request: &Request,
-        body: B,
-    ) -> Option<http::Request<B>> {
-        let key = IdempotencyKey::new(&request.key).ok()?;
-        let mut builder = http::Request::builder()
-            .method(request.method.as_str())
-            .uri(request.target.as_str())
-            .extension(call.clone())
-            .header(header::HOST, &call.host)
-            .header(header::ACCEPT_ENCODING, "identity")
-            .header(KEY_HEADER, key.to_string())
-            .header("byzantine-time", self.time.0)
-            .header("byzantine-seed", call.seed.to_string())
-            .header("byzantine-ordinal", self.ordinal);
-        for (name, value) in request.fields() {
-            builder = builder.header(name, value.as_slice());
         }
         builder.body(body).ok()
     }

@@ -7,6 +7,7 @@
 mod content_digest;
 mod context;
 mod hosts;
+mod legacy;
 mod limits;
 mod per_attempt;
 mod signatures;
@@ -21,7 +22,7 @@ use http::{HeaderMap, Method, Version, header};
 
 use crate::config::Behavior;
 use crate::message::idempotency::key_of;
-use crate::message::migrated::MigratedCall;
+use crate::message::legacy::migrated::MigratedCall;
 use crate::message::problem::{Problem, ProblemKind};
 use crate::telemetry::unix_milliseconds;
 
@@ -200,7 +201,10 @@ impl RequestRules {
     pub fn check(&self, request: &Request) -> Result<RequestBase, Problem> {
         MigratedCall::refuse(request)?;
         check_method(&request.method)?;
-        let limits = HeadLimits::of(self.behavior());
+        let limits = match self.behavior {
+            Behavior::V1 => legacy::HEAD_LIMITS,
+            Behavior::V2 | Behavior::V3 => limits::HEAD_LIMITS,
+        };
         self.check_headers(request, limits)?;
         check_body(request, self.max_body_bytes)?;
         let problem = |error: ProofError| {

@@ -1,11 +1,15 @@
 //! A replica's data directory: one process uses it, and only in the format that it was made with.
 
+mod legacy;
+
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use crate::config::Behavior;
 use crate::error::SidecarError;
+
+pub(crate) use legacy::allow_reconfiguration;
 
 /// The ledger's file.
 pub(crate) const LEDGER: &str = "ledger.redb";
@@ -29,24 +33,8 @@ const fn format(behavior: Behavior) -> &'static [u8] {
     }
 }
 
-/// Format 4 with reconfigurations, which releases that know none must not open.
-const RECONFIGURED_V1: &[u8] = b"byzantine-data/6\n";
-
-/// Rule 55: called before a RECONFIGURE or its proof is stored. Until then a sidecar can go back to
-/// a release of format 4.
-pub(crate) fn allow_reconfiguration(path: &Path) -> Result<(), SidecarError> {
-    let file = path.join(FORMAT_FILE);
-    let changed = fs::read(&file).and_then(|named| {
-        if named == format(Behavior::V1) {
-            byzantine_files::write_atomically(&file, RECONFIGURED_V1)?;
-        }
-        Ok(())
-    });
-    changed.map_err(|source| unusable(path, source))
-}
-
 fn behavior_of(named: &[u8]) -> Option<Behavior> {
-    if named == RECONFIGURED_V1 {
+    if named == legacy::RECONFIGURED_V1 {
         return Some(Behavior::V1);
     }
     let mut known = Behavior::ALL.into_iter();

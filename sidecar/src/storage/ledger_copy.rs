@@ -21,7 +21,7 @@ use super::ledger::{History as _, Ledger, LedgerError};
 use super::void_log::VoidLog;
 use crate::config::Config;
 use crate::error::SidecarError;
-use crate::message::migrated::MigratedCall;
+use crate::message::legacy::migrated::is_migrated;
 use crate::message::rules::{HttpRules, RulesHistory};
 
 /// A ledger that is being copied.
@@ -290,17 +290,6 @@ fn step_at(chain: &Chain, sequence: Sequence) -> Option<&Step> {
 fn verifier(membership: &Membership) -> Arc<dyn Authority> {
     let key = || SecretKey::from_seed(&[0; 32]);
     Arc::new(Keys::new(membership.clone(), key(), key()))
-}
-
-/// Whether it has a call that was executed as a migrated one, and not just refused as one.
-fn is_migrated(settled: &Settled) -> bool {
-    let requests = settled.requests.iter().filter_map(|it| Request::decode(it));
-    let mut marked = requests.filter(|it| MigratedCall::of(it).is_some());
-    marked.any(|request| {
-        let (id, mut answers) = (request.identity(), settled.answers.iter());
-        let own = answers.find(|it| it.request_id == id);
-        own.is_some_and(|it| MigratedCall::base(&request, &it.answer).is_some())
-    })
 }
 
 fn misjudged(settled: &Settled, found: &Misjudgement) -> Objection {

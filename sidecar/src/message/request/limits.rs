@@ -1,8 +1,6 @@
 //! The limits of a request's head. They decide certified refusals, so they belong to a version.
 
-use byzantine_consensus::limits::{EXTENDED_REQUEST_FIELDS, KEY_BYTES, REQUEST_FIELDS};
-
-use crate::config::Behavior;
+use byzantine_consensus::limits::EXTENDED_REQUEST_FIELDS;
 
 /// What a canonical request may hold.
 #[derive(Debug, Clone, Copy)]
@@ -21,27 +19,13 @@ pub(super) struct HeadLimits {
     pub(super) opaque_values: bool,
 }
 
-impl HeadLimits {
-    pub(super) const fn of(behavior: Behavior) -> Self {
-        match behavior {
-            Behavior::V1 => Self {
-                target_bytes: 8 << 10,
-                fields: REQUEST_FIELDS,
-                field_bytes: 16 << 10,
-                name_bytes: 1 << 10,
-                head_bytes: 24 << 10,
-                key_bytes: KEY_BYTES,
-                opaque_values: false,
-            },
-            Behavior::V2 | Behavior::V3 => Self {
-                target_bytes: 60 << 10,
-                fields: EXTENDED_REQUEST_FIELDS,
-                field_bytes: 64 << 10,
-                name_bytes: 32 << 10,
-                head_bytes: 66 << 10,
-                key_bytes: 255,
-                opaque_values: true,
-            },
-        }
-    }
-}
+/// The limits from behavior version 2 on.
+pub(super) const HEAD_LIMITS: HeadLimits = HeadLimits {
+    target_bytes: 60 << 10,
+    fields: EXTENDED_REQUEST_FIELDS,
+    field_bytes: 64 << 10,
+    name_bytes: 32 << 10,
+    head_bytes: 66 << 10,
+    key_bytes: 255,
+    opaque_values: true,
+};

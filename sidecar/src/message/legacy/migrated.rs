@@ -5,7 +5,7 @@
 //! live execution refuses it, and a replay sends it only if its certified leaf is not that refusal.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use byzantine_consensus::{Answer, Request};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Request, Settled};
 use byzantine_proof::{Digest, FieldBlock, RequestBase};
 
 use crate::message::diff::leaf;
@@ -54,11 +54,30 @@ impl MigratedCall {
     }
 
     /// Keeps such a request from being executed as a new one.
-    pub(super) fn refuse(request: &Request) -> Result<(), Problem> {
+    pub(in crate::message) fn refuse(request: &Request) -> Result<(), Problem> {
         let detail = "The request claims to have been migrated from an earlier release.";
         let refusal = |_| Err(Problem::new(ProblemKind::MalformedRequest, detail));
         Self::of(request).map_or(Ok(()), refusal)
     }
+}
+
+/// The digests of a call that release `ab6b100` admitted; today's rules do not apply to it.
+pub(crate) fn migrated_base(batch: &Execution, item: &ExecutionItem) -> Option<RequestBase> {
+    MigratedCall::of(&item.request)?;
+    let mut certified = batch.items.iter().zip(batch.recorded.as_ref()?);
+    let (_, answer) = certified.find(|(it, _)| it.place == item.place)?;
+    MigratedCall::base(&item.request, answer.as_ref()?)
+}
+
+/// Whether a sequence has a call that was executed as a migrated one, and not just refused as one.
+pub(crate) fn is_migrated(settled: &Settled) -> bool {
+    let requests = settled.requests.iter().filter_map(|it| Request::decode(it));
+    let mut marked = requests.filter(|it| MigratedCall::of(it).is_some());
+    marked.any(|request| {
+        let (id, mut answers) = (request.identity(), settled.answers.iter());
+        let own = answers.find(|it| it.request_id == id);
+        own.is_some_and(|it| MigratedCall::base(&request, &it.answer).is_some())
+    })
 }
 
 #[cfg(test)]

@@ -1,0 +1,3 @@
+//! Messages that only the ledgers of earlier releases contain.
+
+pub mod migrated;
