@@ -65,7 +65,7 @@ use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, History};
 use crate::switch::Roles;
 
-use caller::{CallResult, Caller, CallerParts};
+use caller::{CallResult, Caller, CallerParts, OrderedCall};
 use client::AppClient;
 use data_marks::{DataMarks, EarlyMark};
 use determinism::Inputs;
@@ -169,7 +169,8 @@ impl Executor {
         let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
         let replayer = Replayer::new(
             Arc::clone(&parts.history),
-            (Arc::clone(&parts.blobs), Arc::clone(&parts.snapshots)),
+            Arc::clone(&parts.blobs),
+            Arc::clone(&parts.snapshots),
             ReplayChecker::new(mode, kind, marker),
             SkippedCalls::open(parts.left_out),
         );
@@ -192,18 +193,13 @@ impl Executor {
             late_timeout: parts.late_timeout,
         });
         let health = Health::new(parts.health).naming(protocol);
+        let snapshots = Arc::clone(&parts.snapshots);
         Self {
             port: parts.port,
             reads: ReadQueue::default(),
             app,
             early_mark: marks.early_mark(),
-            recovery: Recovery::new(
-                kind,
-                health,
-                replayer,
-                Arc::clone(&parts.snapshots),
-                (idle, marks),
-            ),
+            recovery: Recovery::new(kind, health, replayer, snapshots, idle, marks),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 Arc::clone(&parts.room),
@@ -432,7 +428,7 @@ impl Executor {
             };
             for outcome in next {
                 let is_read = is_safe(&execution.items[outcomes.len()].request.method);
-                let outcome = Self::set_apart((&self.blobs, &self.disk), outcome, is_read).await?;
+                let outcome = Self::set_apart(&self.blobs, &self.disk, outcome, is_read).await?;
                 when_it_fits(|| log.note(&outcome)).await?;
                 if !is_read {
                     log.require_sync();
@@ -506,8 +502,13 @@ impl Executor {
         while attempts < MAX_ATTEMPTS {
             let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
             let tentative = self.tentative.as_mut();
-            let held = tentative.and_then(|it| it.take((&instance, ordinal), &self.blobs));
-            let (call, health) = ((execution, item, ordinal), self.recovery.health());
+            let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
+            let call = OrderedCall {
+                batch: execution,
+                item,
+                ordinal,
+            };
+            let health = self.recovery.health();
             let result = if let Some(result) = held {
                 result
             } else {
@@ -528,10 +529,7 @@ impl Executor {
                 continue;
             }
             let counts = !matches!(result, Err(CallFailure::BodyUnreadable(_)));
-            match self
-                .conclude((item, &base), instance, ordinal, result)
-                .await
-            {
+            match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,
                 None => attempts += usize::from(counts && self.recovery.is_in_doubt()),
             }
@@ -543,7 +541,8 @@ impl Executor {
     /// What a call's result means; `None` when it is to be sent again.
     async fn conclude(
         &mut self,
-        (item, base): (&ExecutionItem, &RequestBase),
+        item: &ExecutionItem,
+        base: &RequestBase,
         instance: Instance,
         ordinal: u64,
         result: CallResult,
@@ -552,7 +551,7 @@ impl Executor {
             response: self.interposed(it.response),
             ..it
         });
-        match self.app.answer((item, base), ordinal, result) {
+        match self.app.answer(item, base, ordinal, result) {
             Ok(answer) => {
                 if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {
                     self.recovery.note_failed_write(ordinal);
@@ -571,7 +570,7 @@ impl Executor {
                 }
                 let safe = is_safe(&item.request.method);
                 self.recovery
-                    .call_failed(&mut self.app, (instance, ordinal), safe, &failure)
+                    .call_failed(&mut self.app, instance, ordinal, safe, &failure)
                     .await;
                 matches!(failure, CallFailure::TimedOut).then_some(None)
             }
@@ -599,7 +598,7 @@ impl Executor {
                 .admit(item.place, &item.request);
             let concluded = match (result, base) {
                 (Some(result), Ok(base)) if self.recovery.applied().is_some() => {
-                    self.conclude((item, &base), instance.clone(), number, result)
+                    self.conclude(item, &base, instance.clone(), number, result)
                         .await
                 }
                 _ => None,
@@ -617,7 +616,8 @@ impl Executor {
     /// The response to a write waits for space. That to a read is lost instead, since nothing of a
     /// batch can be pruned before its end, and its responses may exceed the disk.
     async fn set_apart(
-        (blobs, disk): (&BlobStore, &DiskMonitor),
+        blobs: &BlobStore,
+        disk: &DiskMonitor,
         outcome: Outcome,
         is_read: bool,
     ) -> io::Result<Outcome> {

@@ -136,6 +136,12 @@ enum Served {
     Streamed(http::Response<Incoming>, (Work, Charge)),
 }
 
+/// What the body of a request occupies until the request is ordered.
+struct HeldBody {
+    charge: Charge,
+    _stored: Option<Stored>,
+}
+
 impl Gateway {
     /// A gateway that serves nobody yet.
     #[allow(
@@ -232,7 +238,7 @@ impl Gateway {
                 self.add_fields(&head, reply.headers_mut());
                 self.interposer.client_response(reply).map(|first| {
                     let download =
-                        Download::new((first, *rest), visitor, (admission, charge, buffers));
+                        Download::new(first, *rest, visitor, (admission, charge, buffers));
                     Either::Right(download.boxed_unsync())
                 })
             }
@@ -275,7 +281,7 @@ impl Gateway {
             return Served::Whole(preflight);
         }
         if let Some(route) = public_ledger::route(head) {
-            let served = self.public_ledger(front, route, (visitor, charge)).await;
+            let served = self.public_ledger(front, route, visitor, charge).await;
             return served.unwrap_or_else(|problem| Served::Whole(reply::problem(&problem)));
         }
         if is_well_known(head.uri.path()) {
@@ -297,8 +303,18 @@ impl Gateway {
         if let Some(reply) = self.read(front, head, &request, charge).await {
             return Served::Whole(reply);
         }
-        self.order(front, (head, visitor), request, (upload, stored), charge)
-            .await
+        self.order(
+            front,
+            head,
+            visitor,
+            request,
+            HeldBody {
+                charge: upload,
+                _stored: stored,
+            },
+            charge,
+        )
+        .await
     }
 
     /// Sends a request on an unordered path to the app.
@@ -313,7 +329,7 @@ impl Gateway {
         let charge = charge.map_err(|_| overloaded())?;
         Ok((
             unordered
-                .pass(request, (&front.rules, front.driver.blobs()))
+                .pass(request, &front.rules, front.driver.blobs())
                 .await?,
             charge,
         ))
@@ -399,7 +415,8 @@ impl Gateway {
         &self,
         front: &Front,
         certified: &Proved,
-        (asked, visitor): (&Asked, &Visitor),
+        asked: &Asked,
+        visitor: &Visitor,
         charge: &mut Charge,
     ) -> Result<Served, Problem> {
         let buffered = buffered_bytes(front.rules.max_body_bytes());
@@ -443,7 +460,7 @@ impl Gateway {
             .content(&certified.answer)
             .map_err(|it| unreadable(&it))?;
         let digest = |known| asked.digests.repr_digest(known, &content);
-        let reply = reply::certified(certified, (content.clone(), digest), asked, self.transport);
+        let reply = reply::certified(certified, content.clone(), digest, asked, self.transport);
         Ok(Served::Whole(reply))
     }
 
@@ -458,7 +475,7 @@ impl Gateway {
         let (wanted, whole, mut rest) = (asked.digests, blobs.reader(&blob)?, blobs.reader(&blob)?);
         let digest = beside(move || wanted.stored_repr_digest(blob.digest, whole)).await?;
         let first = rest.chunk().await?.unwrap_or_default();
-        let reply = reply::certified(certified, (first, |_| digest), asked, self.transport);
+        let reply = reply::certified(certified, first, |_| digest, asked, self.transport);
         Ok((reply, rest))
     }
 
@@ -466,9 +483,10 @@ impl Gateway {
     async fn order(
         &self,
         front: &Arc<Front>,
-        (head, visitor): (&Parts, &Visitor),
+        head: &Parts,
+        visitor: &Visitor,
         mut request: Request,
-        upload: (Charge, Option<Stored>),
+        upload: HeldBody,
         charge: &mut Charge,
     ) -> Served {
         let mut copies = None;
@@ -490,15 +508,12 @@ impl Gateway {
             digests: WantedDigests::of(&head.headers),
         };
         let submitted = self
-            .submit(Arc::clone(front), (head, request), upload.0.address())
+            .submit(Arc::clone(front), head, request, upload.charge.address())
             .await;
         // Held until now, which also bounds the bodies that wait on the disk.
         drop((upload, copies));
         let served = match submitted {
-            Ok(certified) => {
-                self.reply(front, &certified, (&asked, visitor), charge)
-                    .await
-            }
+            Ok(certified) => self.reply(front, &certified, &asked, visitor, charge).await,
             Err(problem) => Err(problem),
         };
         served.unwrap_or_else(|problem| Served::Whole(refusal(&problem, &asked)))

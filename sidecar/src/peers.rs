@@ -30,13 +30,12 @@ use tokio::task::JoinSet;
 use crate::error::SidecarError;
 use crate::runtime::interposer::{Isolation, Outgoing};
 use crate::runtime::tasks::lock;
-use crate::storage::blobs::BlobStore;
 use accept::{Inbound, Inbounds};
 use identity::Identity;
 use lane::Lane;
 use releases::Release;
 
-pub(crate) use bodies::BodyLinks;
+pub(crate) use bodies::{BodyLinks, BodyStore};
 pub(crate) use peer_releases::Releases;
 pub(crate) use proofs::fetch_proofs;
 
@@ -111,24 +110,30 @@ impl Peers {
         link_key: &SecretKey,
         listener: TcpListener,
     ) -> Result<(Self, PeerEvents), SidecarError> {
-        Self::start_in(neighbourhood, link_key, (Arc::new(listener), None), None)
+        Self::start_in(neighbourhood, link_key, Arc::new(listener), None, None)
     }
 
     /// The same in the newest configuration of a chain; without one, the links are those of a
-    /// release that cannot reconfigure. With a store and a body limit, large bodies are streamed.
+    /// release that cannot reconfigure. With a store, large bodies are streamed.
     pub(crate) fn start_in(
         neighbourhood: Neighbourhood,
         link_key: &SecretKey,
-        (listener, chain): (Arc<TcpListener>, Option<Chain>),
-        store: Option<(Arc<BlobStore>, usize)>,
+        listener: Arc<TcpListener>,
+        chain: Option<Chain>,
+        store: Option<BodyStore>,
     ) -> Result<(Self, PeerEvents), SidecarError> {
         let identity = Arc::new(Identity::new(link_key, neighbourhood.membership, chain)?);
         let all = identity.membership().ids().zip(neighbourhood.addresses);
         let others: Vec<_> = all.filter(|(id, _)| *id != neighbourhood.replica).collect();
         let (isolation, mut tasks) = (neighbourhood.isolation, JoinSet::new());
         let bodies = store.map(|store| {
-            let own = (Arc::clone(&identity), isolation.clone());
-            BodyLinks::new(own, others.iter().cloned(), store, &mut tasks)
+            BodyLinks::new(
+                Arc::clone(&identity),
+                isolation.clone(),
+                others.iter().cloned(),
+                store,
+                &mut tasks,
+            )
         });
         let mut peers = Self {
             identity,

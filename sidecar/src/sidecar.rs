@@ -369,9 +369,14 @@ impl Foundation {
         else {
             return Ok(None);
         };
-        let snapshots = (Arc::clone(store), Arc::clone(&stores.snapshots));
-        let settings = (settings, self.behavior);
-        RestartPoints::open(settings, snapshots, Arc::clone(&stores.telemetry)).map(Some)
+        RestartPoints::open(
+            settings,
+            self.behavior,
+            Arc::clone(store),
+            Arc::clone(&stores.snapshots),
+            Arc::clone(&stores.telemetry),
+        )
+        .map(Some)
     }
 
     fn executor(
@@ -437,16 +442,17 @@ impl Stores {
     fn open(config: &Config, chain: &Chain, behavior: Behavior) -> Result<Self, SidecarError> {
         let membership = &Arc::new(chain.at(0).membership().clone());
         let is_only_copy = config.replica == 0 && chain.current().membership().n() == 1;
-        let owner = (ReplicaId(config.replica), is_only_copy);
         let telemetry = Arc::new(Telemetry::new(membership)?);
         let disk = Arc::new(DiskMonitor::new(config.data.clone()));
         let compacts = disk.measure(0) != FreeSpace::Enough;
-        let mut ledger = quarantine::ledger(&config.data, membership, owner, compacts)?;
+        let replica = ReplicaId(config.replica);
+        let open = || quarantine::ledger(&config.data, membership, replica, is_only_copy, compacts);
+        let mut ledger = open()?;
         if compacts && let Err(error) = ledger.compact() {
             // Compaction needs space too, and the store is unusable after a failed write.
             tracing::warn!(%error, "cannot compact the ledger");
             drop(ledger);
-            ledger = quarantine::ledger(&config.data, membership, owner, compacts)?;
+            ledger = open()?;
         }
         // A service of behavior version 1 must be able to go back to a release of ledger format 7.
         if behavior != Behavior::V1 {

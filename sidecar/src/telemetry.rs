@@ -68,7 +68,7 @@ impl Telemetry {
     /// Notes that a replica's answer to a request is not the settled one.
     pub fn outvoted(&self, replica: u8, own: u8, sequence: u64, index: u32) {
         let mut seen = lock(&self.seen);
-        seen.divergences.outvoted(replica, own, (sequence, index));
+        seen.divergences.outvoted(replica, own, sequence, index);
     }
 
     /// Changes the counters that the status shows.

@@ -199,7 +199,7 @@ impl Transfer {
                 snapshot,
                 index,
                 bytes,
-            } => self.on_chunk(from, (snapshot, index), &bytes).await,
+            } => self.on_chunk(from, snapshot, index, &bytes).await,
             Message::Directory(message) => {
                 self.exchange(move |exchange| exchange.receive(from, message, Instant::now()))
                     .await

@@ -66,7 +66,7 @@ impl Draft {
             ..Head::default()
         };
         let mut checkpoints = Vec::new();
-        translation.run((report, "translating the log"), |translated| {
+        translation.run(report, "translating the log", |translated| {
             let new = translated.new;
             (head.last, head.calls, head.root) = (new.sequence.0, new.ordinal, Some(new.root));
             if new.ordinal > 0 {

@@ -41,7 +41,7 @@ pub fn migrate_service(
     };
     let (.., scratch) = members.first().ok_or_else(too_few)?;
     let sources: Vec<_> = replicas.iter().map(ReplicaFiles::source).collect();
-    let history = History::read(&sources, (old, settings), scratch, report)?;
+    let history = History::read(&sources, old, settings, scratch, report)?;
     history.require_journals(old.order_quorum())?;
     let translation = Translation {
         history: &history,
@@ -54,7 +54,7 @@ pub fn migrate_service(
     let offers: Vec<_> = offers.collect();
     let quorum = Quorum::among(&offers, &membership).ok_or_else(too_few)?;
     for (replica, _, _, work) in &members {
-        Stage::build((work, *replica), &translation, &quorum, report)?;
+        Stage::build(work, *replica, &translation, &quorum, report)?;
     }
     drop(history);
     for (_, _, files, _) in &members {

@@ -45,14 +45,15 @@ impl Stage {
 
     /// Writes the log durably, then opens it again and compares it with the original.
     pub(crate) fn build(
-        (directory, replica): (&Path, ReplicaId),
+        directory: &Path,
+        replica: ReplicaId,
         translation: &Translation<'_>,
         quorum: &Quorum<'_>,
         report: Report<'_>,
     ) -> Result<()> {
         let open = || Self::open(directory, translation.membership, replica);
         let activity = format!("writing the ledger of replica {replica}");
-        open()?.write(translation, quorum, (report, &activity))?;
+        open()?.write(translation, quorum, report, &activity)?;
         let stage = open()?;
         let activity = format!("verifying the ledger of replica {replica}");
         let progress = Progress::new(report, &activity, translation.history.last());
@@ -70,10 +71,11 @@ impl Stage {
         self,
         translation: &Translation<'_>,
         quorum: &Quorum<'_>,
-        progress: (Report<'_>, &str),
+        report: Report<'_>,
+        activity: &str,
     ) -> Result<()> {
         let (mut sequences, mut certificates) = (Vec::new(), 0);
-        translation.run(progress, |translated| {
+        translation.run(report, activity, |translated| {
             for exchange in translated.old.calls.iter().flat_map(|it| &it.exchange) {
                 self.keep_if_long(&exchange.request.body)?;
                 self.keep_if_long(&exchange.content)?;

@@ -58,7 +58,8 @@ impl Translation<'_> {
     /// Passes every sequence to `each`, in order.
     pub(crate) fn run(
         &self,
-        (report, activity): (Report<'_>, &str),
+        report: Report<'_>,
+        activity: &str,
         mut each: impl FnMut(Translated) -> Result<()>,
     ) -> Result<()> {
         let mut progress = Progress::new(report, activity, self.history.last());
@@ -85,7 +86,7 @@ impl Translation<'_> {
     fn sequence(&self, old: Executed, before: u64, tree: &mut Frontier) -> Option<Translated> {
         let (sequence, time) = (Sequence(old.sequence), UnixMillis(old.time));
         let calls = (0..).zip(&old.calls);
-        let calls = calls.map(|(index, call)| self.call(call, (sequence, index), before));
+        let calls = calls.map(|(index, call)| self.call(call, sequence, index, before));
         let calls: Vec<NewCall> = calls.collect::<Option<_>>()?;
         let id = |it: &NewCall| {
             it.request
@@ -147,8 +148,8 @@ impl Translation<'_> {
     }
 
     /// `before` is the ordinal of the last call of the previous sequence.
-    fn call(&self, call: &Call, place: (Sequence, u32), before: u64) -> Option<NewCall> {
-        let mut leaf = self.bare_leaf(call, place);
+    fn call(&self, call: &Call, sequence: Sequence, index: u32, before: u64) -> Option<NewCall> {
+        let mut leaf = self.bare_leaf(call, sequence, index);
         let (mut request, mut fields, mut content) = (None, Bytes::new(), Bytes::new());
         if let Some(exchange) = &call.exchange {
             let stored = request.insert(self.request(exchange)?);
@@ -178,7 +179,7 @@ impl Translation<'_> {
     }
 
     /// The leaf of a call without bodies. It keeps the old digests of request and field block.
-    fn bare_leaf(&self, call: &Call, (sequence, index): (Sequence, u32)) -> ResponseLeaf {
+    fn bare_leaf(&self, call: &Call, sequence: Sequence, index: u32) -> ResponseLeaf {
         let old = &call.leaf;
         ResponseLeaf {
             service: self.membership.service().clone(),

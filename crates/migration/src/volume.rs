@@ -127,8 +127,7 @@ impl Migration<'_> {
     fn history(&self) -> Result<History> {
         let others = self.volume.others.iter().map(|data| files::source(data));
         let sources: Vec<_> = [self.files.source()].into_iter().chain(others).collect();
-        let service = (&self.old, self.settings);
-        let history = History::read(&sources, service, &self.work, self.report)?;
+        let history = History::read(&sources, &self.old, self.settings, &self.work, self.report)?;
         // With fewer than a quorum, its own journal must be among them.
         history.require_journals(sources.len().min(self.old.order_quorum()))?;
         Ok(history)
@@ -206,8 +205,13 @@ impl Migration<'_> {
         let is_same = history.first_bodies() <= head.first_bodies
             && Draft::of(&translation, self.report)?.head == head;
         if is_same {
-            let target = (self.work.as_path(), self.replica);
-            Stage::build(target, &translation, quorum, self.report)?;
+            Stage::build(
+                self.work.as_path(),
+                self.replica,
+                &translation,
+                quorum,
+                self.report,
+            )?;
         }
         Ok(is_same)
     }

@@ -49,8 +49,12 @@ impl ConfiguredAdmin {
 
     fn voids(&self) -> Page {
         let now = unix_milliseconds().max(self.admin.reporter.ledger.time().0);
-        let members = (self.chain.current().membership(), &self.releases);
-        json(&voids::status(&self.voids.borrow(), members, now))
+        json(&voids::status(
+            &self.voids.borrow(),
+            self.chain.current().membership(),
+            &self.releases,
+            now,
+        ))
     }
 
     fn status(&self) -> Page {

@@ -10,7 +10,8 @@ use crate::telemetry::status::{BlockingRequest, VoidStatus};
 
 pub(super) fn status(
     view: &VoidView,
-    (members, releases): (&Membership, &Releases),
+    members: &Membership,
+    releases: &Releases,
     now: u64,
 ) -> VoidStatus {
     let last = |ground| {

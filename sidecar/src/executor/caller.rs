@@ -16,7 +16,7 @@ use super::client::{AppClient, CallBody};
 use super::determinism::Inputs;
 use super::failure::CallFailure;
 use super::health::Health;
-use super::instance::{Instance, Instances};
+use super::instance::{Callee, Instance, Instances};
 use super::probe::Prober;
 use super::response_body::CallProgress;
 use super::stamp::{Stamp, ordinal};
@@ -112,6 +112,15 @@ pub(super) struct LateResult {
     pub(super) abandoned: Vec<u64>,
 }
 
+/// A request of a batch that goes to the app.
+#[derive(Clone, Copy)]
+pub(super) struct OrderedCall<'a> {
+    pub(super) batch: &'a Execution,
+    pub(super) item: &'a ExecutionItem,
+    /// Its number among all calls.
+    pub(super) ordinal: u64,
+}
+
 impl Caller {
     pub(super) fn new(parts: CallerParts) -> Self {
         let (client, instances) = (Arc::new(parts.client), Arc::new(parts.instances));
@@ -120,9 +129,13 @@ impl Caller {
         let uses_http = parts.responder.rules().behavior() == Behavior::V1
             || parts.app.health_path.is_some()
             || !parts.inputs.are_provided();
-        let shared = (Arc::clone(&client), Arc::clone(&instances));
         Self {
-            prober: Prober::new(shared, &parts.app, uses_http),
+            prober: Prober::new(
+                Arc::clone(&client),
+                Arc::clone(&instances),
+                &parts.app,
+                uses_http,
+            ),
             app: parts.app,
             client,
             instances,
@@ -194,12 +207,16 @@ impl Caller {
     /// the app's state would be wrong.
     pub(super) async fn begin_when_readable(
         &mut self,
-        (execution, item, ordinal): (&Execution, &ExecutionItem, u64),
+        OrderedCall {
+            batch,
+            item,
+            ordinal,
+        }: OrderedCall<'_>,
         health: &Health,
     ) -> io::Result<Option<http::Request<CallBody>>> {
         let deadline = Instant::now() + BODY_WAIT;
         loop {
-            let error = match self.begin(execution, item, ordinal) {
+            let error = match self.begin(batch, item, ordinal) {
                 Ok(request) => return Ok(request),
                 Err(error) => error,
             };
@@ -225,10 +242,7 @@ impl Caller {
         ordinal: u64,
     ) -> io::Result<Option<http::Request<CallBody>>> {
         let rules = self.client.use_rules_at(item.place.sequence);
-        let (request, site) = (
-            &item.request,
-            (rules.responder.rules(), rules.host.as_str()),
-        );
+        let request = &item.request;
         let buffered = buffered_bytes(rules.responder.rules().max_body_bytes()) as u64;
         let body = match &request.body {
             Body::Inline(bytes) => Either::Left(Full::new(bytes.clone())),
@@ -238,7 +252,13 @@ impl Caller {
             Body::Blob(blob) => Either::Right(self.blobs.reader(blob)?),
         };
         let stamp = Stamp::new(execution.batch, item.place, ordinal);
-        Ok(stamp.request(&self.inputs, site, request, body))
+        Ok(stamp.request(
+            &self.inputs,
+            rules.responder.rules(),
+            rules.host.as_str(),
+            request,
+            body,
+        ))
     }
 
     /// Sends a call. One that exceeds `app.timeout` continues as the late call.
@@ -255,7 +275,12 @@ impl Caller {
         let progress = call.progress.clone();
         let exchange = async move {
             client
-                .call(request, (&instances, &sent_to), (call, late_timeout))
+                .call(
+                    request,
+                    Callee::new(&instances, &sent_to),
+                    call,
+                    late_timeout,
+                )
                 .await
         };
         let (mut exchange, started) = (Box::pin(exchange), Instant::now());
@@ -306,11 +331,12 @@ impl Caller {
             let request = ordinal(item).and_then(|it| self.request(execution, item, it).ok()?);
             let Some(request) = request else { continue };
             let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
-            let (instance, limit) = (
-                instance.clone(),
-                (CallProgress::new(&self.blobs), self.app.timeout),
-            );
-            let call = async move { client.call(request, (&instances, &instance), limit).await };
+            let (instance, limit) = (instance.clone(), self.app.timeout);
+            let progress = CallProgress::new(&self.blobs);
+            let call = async move {
+                let callee = Callee::new(&instances, &instance);
+                client.call(request, callee, progress, limit).await
+            };
             calls.spawn(async move { (position, call.await) });
         }
         let mut results: Vec<_> = items.iter().map(|_| None).collect();
@@ -326,7 +352,8 @@ impl Caller {
     /// The answer to a call that the app has finished.
     pub(super) fn answer(
         &mut self,
-        (item, base): (&ExecutionItem, &RequestBase),
+        item: &ExecutionItem,
+        base: &RequestBase,
         ordinal: u64,
         result: CallResult,
     ) -> Result<Answer, CallFailure> {

@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::failure::CallFailure;
-use super::instance::{Instance, Instances};
+use super::instance::{Callee, Instance, Instances};
 use super::listening::ListeningSockets;
 use super::protocol::Protocol;
 use super::response_body::{CallProgress, receive};
@@ -184,8 +184,12 @@ impl AppClient {
     pub(super) async fn call(
         &self,
         request: http::Request<CallBody>,
-        (instances, instance): (&Instances, &Instance),
-        (call, limit): (CallProgress, Duration),
+        Callee {
+            instances,
+            instance,
+        }: Callee<'_>,
+        call: CallProgress,
+        limit: Duration,
     ) -> Result<Received, CallFailure> {
         let request = request.map(|body| match body {
             Either::Right(streamed) => {
@@ -195,7 +199,14 @@ impl AppClient {
             whole @ Either::Left(_) => whole,
         });
         // Pinned here and boxed on its rare paths, so that each call copies little of this future.
-        let exchange = pin!(self.exchange(request, (instances, instance), &call));
+        let exchange = pin!(self.exchange(
+            request,
+            Callee {
+                instances,
+                instance
+            },
+            &call
+        ));
         let result = call.progress.within(limit, exchange).await;
         match result.map_err(|_| CallFailure::TimedOut)? {
             Err(CallFailure::Broken(_))
@@ -213,7 +224,10 @@ impl AppClient {
     pub(super) async fn read(
         &self,
         request: http::Request<CallBody>,
-        (instances, instance): (&Instances, &Instance),
+        Callee {
+            instances,
+            instance,
+        }: Callee<'_>,
         limit: usize,
     ) -> Option<AppResponse> {
         let (mut connection, _) = self.connection(instances, instance).await.ok()?;
@@ -290,7 +304,10 @@ impl AppClient {
     async fn exchange(
         &self,
         mut request: http::Request<CallBody>,
-        (instances, instance): (&Instances, &Instance),
+        Callee {
+            instances,
+            instance,
+        }: Callee<'_>,
         call: &CallProgress,
     ) -> Result<Received, CallFailure> {
         let last = self.is_last(request.body(), instance);

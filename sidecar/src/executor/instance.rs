@@ -42,6 +42,22 @@ pub(super) enum Instance {
     Supervised(u64),
 }
 
+/// The instance that a request must reach, with the means to notice that it was replaced.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Callee<'a> {
+    pub(super) instances: &'a Instances,
+    pub(super) instance: &'a Instance,
+}
+
+impl<'a> Callee<'a> {
+    pub(super) const fn new(instances: &'a Instances, instance: &'a Instance) -> Self {
+        Self {
+            instances,
+            instance,
+        }
+    }
+}
+
 /// Tells instances apart.
 #[derive(Debug)]
 pub(super) struct Instances {

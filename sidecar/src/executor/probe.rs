@@ -39,7 +39,8 @@ pub(super) struct Prober {
 
 impl Prober {
     pub(super) fn new(
-        (client, instances): (Arc<AppClient>, Arc<Instances>),
+        client: Arc<AppClient>,
+        instances: Arc<Instances>,
         app: &App,
         uses_http: bool,
     ) -> Self {

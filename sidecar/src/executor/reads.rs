@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Executor;
-use super::instance::Instance;
+use super::instance::{Callee, Instance};
 use super::recovery::Readiness;
 use super::stamp::Stamp;
 use crate::message::response::{AppBody, Received};
@@ -86,17 +86,21 @@ impl Executor {
         let rules = self.app.client().use_rules_at(place.sequence);
         let responder = &rules.responder;
         let base = responder.admit(place, request).ok()?;
-        let site = (responder.rules(), rules.host.as_str());
         let stamp = Stamp::of_read(call.ticket.id, place);
         let outgoing = stamp.request(
             self.app.inputs(),
-            site,
+            responder.rules(),
+            rules.host.as_str(),
             request,
             Either::Left(Full::default()),
         )?;
         let (client, instances) = (self.app.client(), self.app.instances());
         let response = client
-            .read(outgoing, (instances, instance), READ_RESPONSE_BYTES)
+            .read(
+                outgoing,
+                Callee::new(instances, instance),
+                READ_RESPONSE_BYTES,
+            )
             .await?;
         // A small coded body can decode to a large one.
         if response.body == AppBody::TooLarge || responder.codings(&response.headers).is_some() {

@@ -59,7 +59,8 @@ impl Recovery {
         health: Health,
         replayer: Replayer,
         snapshots: Arc<Snapshots>,
-        (idle, marks): (IdleRecord, DataMarks),
+        idle: IdleRecord,
+        marks: DataMarks,
     ) -> Self {
         Self {
             tracker: Tracker::new(health, replayer, snapshots),
@@ -149,7 +150,8 @@ impl Recovery {
     pub(super) async fn call_failed(
         &mut self,
         app: &mut Caller,
-        (instance, ordinal): (Instance, u64),
+        instance: Instance,
+        ordinal: u64,
         safe: bool,
         failure: &CallFailure,
     ) {
@@ -193,7 +195,7 @@ impl Recovery {
                     "the app did not finish a call that exceeded app.timeout"
                 );
                 let harmless = matches!(failure, CallFailure::Late);
-                self.call_failed(app, (late.instance, ordinal), harmless, &failure)
+                self.call_failed(app, late.instance, ordinal, harmless, &failure)
                     .await;
             }
             _ => self.tracker.state.skip(ordinal),

@@ -10,7 +10,7 @@ use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Place, Sequence};
 
 use super::app_state::AppState;
-use super::caller::{CallResult, Caller, LateResult};
+use super::caller::{CallResult, Caller, LateResult, OrderedCall};
 use super::failed_writes::{Certified, FailedWrites};
 use super::failure::{CallFailure, ReplayError};
 use super::health::Health;
@@ -84,7 +84,8 @@ pub(super) struct Replay<'a> {
 impl Replayer {
     pub(super) fn new(
         history: Arc<dyn History>,
-        (blobs, snapshots): (Arc<BlobStore>, Arc<Snapshots>),
+        blobs: Arc<BlobStore>,
+        snapshots: Arc<Snapshots>,
         checker: ReplayChecker,
         skipped: SkippedCalls,
     ) -> Self {
@@ -146,8 +147,7 @@ impl Replayer {
         let mut logged = Instant::now();
         let mut sequence = self.batch_of(replay.calls.start).await?;
         let applied = replay.calls.start - 1;
-        self.prepare_voids((sequence, applied), replay.health)
-            .await?;
+        self.prepare_voids(sequence, applied, replay.health).await?;
         while sequence <= replay.last_batch {
             let mut batches = self.read_history(sequence, REPLAYED_BATCHES).await?;
             batches.retain(|batch| batch.sequence <= replay.last_batch);
@@ -186,7 +186,7 @@ impl Replayer {
                 // A response that is not certified yet may be on its way to the client.
                 if is_write(item) && (expected.is_some() || batch.recorded.is_none()) {
                     let how = "made the app exit or hang after its response, each time";
-                    self.did_not_survive(replay.health, (item, ordinal), how)?;
+                    self.did_not_survive(replay.health, item, ordinal, how)?;
                 }
                 self.skip_from_now_on(ordinal);
             }
@@ -196,12 +196,20 @@ impl Replayer {
                     self.skipped.await_confirmation(ordinal, batch.sequence);
                 } else if is_write(item) && expected.is_some() && !is_convicted {
                     let how = "was skipped, because the app crashes or hangs on it";
-                    self.differed(replay.health, (item, ordinal), how)?;
+                    self.differed(replay.health, item, ordinal, how)?;
                 }
             } else if !self.omits(batch, position, ordinal) {
                 replay.report_progress(ordinal, logged);
-                self.replay_call(replay, (batch, item, ordinal), expected)
-                    .await?;
+                self.replay_call(
+                    replay,
+                    OrderedCall {
+                        batch,
+                        item,
+                        ordinal,
+                    },
+                    expected,
+                )
+                .await?;
             }
             replay.state.set_applied(replay.instance.clone(), ordinal);
             self.pause_after(replay, item, ordinal).await?;
@@ -255,7 +263,8 @@ impl Replayer {
     fn responded_differently(
         &mut self,
         health: &mut Health,
-        (item, ordinal): (&ExecutionItem, u64),
+        item: &ExecutionItem,
+        ordinal: u64,
         how: &str,
     ) -> Result<(), ReplayError> {
         if self.is_excused(item, ordinal) {
@@ -264,7 +273,7 @@ impl Replayer {
             health.set_differences(self.checker.reported());
             return Ok(());
         }
-        let mut verdict = self.differed(health, (item, ordinal), how);
+        let mut verdict = self.differed(health, item, ordinal, how);
         if verdict.is_ok() && self.failed_writes.depends_on(ordinal) {
             verdict = Err(ReplayError::Mismatch(how.to_owned()));
         }
@@ -287,25 +296,27 @@ impl Replayer {
         }
         self.failures = (0, 0);
         let how = "got no response: the app closed the connection, exited or hung each time";
-        self.did_not_survive(health, (item, ordinal), how)
+        self.did_not_survive(health, item, ordinal, how)
     }
 
     fn did_not_survive(
         &mut self,
         health: &mut Health,
-        (item, ordinal): (&ExecutionItem, u64),
+        item: &ExecutionItem,
+        ordinal: u64,
         how: &str,
     ) -> Result<(), ReplayError> {
         if self.offer_void(item, ordinal) {
             return Err(ReplayError::Mismatch(ReplayChecker::blocked(item, how)));
         }
-        self.differed(health, (item, ordinal), how)
+        self.differed(health, item, ordinal, how)
     }
 
     fn differed(
         &mut self,
         health: &mut Health,
-        (item, ordinal): (&ExecutionItem, u64),
+        item: &ExecutionItem,
+        ordinal: u64,
         how: &str,
     ) -> Result<(), ReplayError> {
         let verdict = self.checker.differed(item, ordinal, how);
@@ -317,9 +328,14 @@ impl Replayer {
     async fn replay_call(
         &mut self,
         replay: &mut Replay<'_>,
-        (batch, item, ordinal): (&Execution, &ExecutionItem, u64),
+        call: OrderedCall<'_>,
         expected: Option<Expected<'_>>,
     ) -> Result<(), ReplayError> {
+        let OrderedCall {
+            batch,
+            item,
+            ordinal,
+        } = call;
         let responder = &replay.app.rules(item.place).responder;
         let admitted = || responder.admit(item.place, &item.request);
         let base = match migrated_base(batch, item).map_or_else(admitted, Ok) {
@@ -328,10 +344,9 @@ impl Replayer {
             Err(_) => {
                 let how = "was refused by this sidecar, whose `http` settings differ from the \
                            other replicas'";
-                return self.differed(replay.health, (item, ordinal), how);
+                return self.differed(replay.health, item, ordinal, how);
             }
         };
-        let call = (batch, item, ordinal);
         let request = replay.app.begin_when_readable(call, replay.health).await;
         let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
             return Ok(());
@@ -347,7 +362,7 @@ impl Replayer {
             self.note_failure(ordinal, &CallFailure::Dropped);
             return Err(CallFailure::Dropped.into());
         }
-        match replay.app.answer((item, &base), ordinal, result) {
+        match replay.app.answer(item, &base, ordinal, result) {
             Ok(answer) => {
                 let now = Some(Instant::now());
                 self.suspects.responded(replay.instance, ordinal, now);
@@ -356,7 +371,7 @@ impl Replayer {
                         self.failed_writes.note_success(ordinal);
                     }
                     let how = difference(&answer, &self.with_content(expected.answer));
-                    self.responded_differently(replay.health, (item, ordinal), &how)?;
+                    self.responded_differently(replay.health, item, ordinal, &how)?;
                 }
                 self.watch_for_exit(replay, ordinal).await
             }

@@ -161,7 +161,7 @@ impl Rerun {
             .flatten()
             .ok_or("the request's body cannot be read")?;
         let result = self.app.call(request, &instance, ordinal).await;
-        let answer = self.app.answer((item, &base), ordinal, result);
+        let answer = self.app.answer(item, &base, ordinal, result);
         answer.map_err(|failure| failure.to_string())
     }
 

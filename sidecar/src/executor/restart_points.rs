@@ -59,8 +59,10 @@ pub(crate) struct RestartPoints {
 impl RestartPoints {
     /// Listens for the app's supervisor.
     pub(crate) fn open(
-        (config, behavior): (&StateDirectory, Behavior),
-        (store, report): (Arc<DirectorySnapshots>, Arc<Snapshots>),
+        config: &StateDirectory,
+        behavior: Behavior,
+        store: Arc<DirectorySnapshots>,
+        report: Arc<Snapshots>,
         telemetry: Arc<Telemetry>,
     ) -> Result<Self, SidecarError> {
         let supervisor = Supervisor::listen(&config.control).map_err(|source| {
@@ -121,9 +123,8 @@ impl RestartPoints {
             self.report.note_trouble(&error.to_string());
         }
         let snapshot = began.elapsed().saturating_sub(stop);
-        let started = (stopped, Some(point));
         let instance = self
-            .start(started, app, health, READY_WHILE_STARTING)
+            .start(stopped, Some(point), app, health, READY_WHILE_STARTING)
             .await
             .ok_or(StopFailure::Unusable)?;
         let pause = began.elapsed();
@@ -206,7 +207,7 @@ impl RestartPoints {
                 continue;
             }
             health.rebuilding("The app is starting.");
-            let started = self.start((stopped, point), app, health, Duration::ZERO);
+            let started = self.start(stopped, point, app, health, Duration::ZERO);
             if let Some(instance) = started.await {
                 return (instance, self.started_after);
             }
@@ -250,7 +251,8 @@ impl RestartPoints {
 
     async fn start(
         &mut self,
-        (stopped, point): (Stopped, Option<RestartPoint>),
+        stopped: Stopped,
+        point: Option<RestartPoint>,
         app: &mut Caller,
         health: &Health,
         silent_for: Duration,

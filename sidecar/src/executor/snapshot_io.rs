@@ -14,7 +14,7 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::client::AppClient;
 use super::failure::CallFailure;
-use super::instance::{Instance, Instances};
+use super::instance::{Callee, Instance, Instances};
 use crate::message::response::stated_digest;
 use crate::storage::snapshots::{SnapshotError, SnapshotWriter};
 
@@ -41,7 +41,10 @@ impl AppClient {
         &self,
         path: &str,
         writer: &mut SnapshotWriter,
-        (instances, instance): (&Instances, &Instance),
+        Callee {
+            instances,
+            instance,
+        }: Callee<'_>,
     ) -> Result<(), BulkFailure> {
         let request = self.bulk(Method::GET, path, Empty::<Bytes>::new());
         let exchange = async {
@@ -65,8 +68,12 @@ impl AppClient {
     pub(super) async fn upload(
         &self,
         path: &str,
-        (file, length): (File, u64),
-        (instances, instance): (&Instances, &Instance),
+        file: File,
+        length: u64,
+        Callee {
+            instances,
+            instance,
+        }: Callee<'_>,
     ) -> Result<Option<Digest>, BulkFailure> {
         let mut request = self.bulk(Method::PUT, path, FileBody { file, left: length });
         let binary = HeaderValue::from_static("application/octet-stream");

@@ -6,7 +6,7 @@ use byzantine_proof::Digest;
 pub(super) use byzantine_recovery::RestoreFailure as Cause;
 
 use super::caller::Caller;
-use super::instance::Instance;
+use super::instance::{Callee, Instance};
 use super::snapshot_io::BulkFailure;
 use crate::config::StateKind;
 use crate::runtime::tasks::beside;
@@ -38,8 +38,11 @@ pub(super) async fn upload(
     let (shared, wanted) = (Arc::clone(snapshots), manifest.clone());
     let file = beside(move || shared.checked(&wanted)).await;
     let file = file.map_err(|error| Failure::new(Cause::Unreadable, error.to_string()))?;
-    let (body, to) = ((file, manifest.bytes), (app.instances(), instance));
-    let uploaded = app.client().upload(path, body, to).await;
+    let callee = Callee::new(app.instances(), instance);
+    let uploaded = app
+        .client()
+        .upload(path, file, manifest.bytes, callee)
+        .await;
     let state = uploaded.map_err(|failure| match failure {
         BulkFailure::Refused { .. } => Failure::new(Cause::Refused, failure.to_string()),
         _ => Failure::new(Cause::Interrupted, failure.to_string()),

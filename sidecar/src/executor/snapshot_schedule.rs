@@ -9,7 +9,7 @@ use byzantine_consensus::{Execution, Sequence};
 use byzantine_recovery::snapshot_due;
 
 use super::caller::Caller;
-use super::instance::Instance;
+use super::instance::{Callee, Instance};
 use super::recovery::Recovery;
 use super::snapshot_io::BulkFailure;
 use super::stamp::ordinal;
@@ -101,7 +101,7 @@ impl SnapshotSchedule {
         if self.snapshots.is_verified_at(sequence) {
             return;
         }
-        match download(&self.snapshots, (app, &instance), (sequence, applied)).await {
+        match download(&self.snapshots, app, &instance, sequence, applied).await {
             Ok(writer) => self.store(writer),
             Err(failure) => {
                 let path = app.snapshot_path().unwrap_or_default();
@@ -131,13 +131,14 @@ impl SnapshotSchedule {
 /// Takes a snapshot outside the schedule, and syncs it. The error is for the administrator.
 pub(super) async fn take_snapshot(
     store: &Arc<Snapshots>,
-    (app, instance): (&Caller, &Instance),
+    app: &Caller,
+    instance: &Instance,
     point: RestartPoint,
 ) -> Result<Manifest, String> {
     let path = app
         .snapshot_path()
         .ok_or("it has no app.state.snapshotPath")?;
-    let writer = download(store, (app, instance), (point.sequence, point.ordinal)).await;
+    let writer = download(store, app, instance, point.sequence, point.ordinal).await;
     let writer = writer.map_err(|failure| format!("GET {path} failed: {failure}"))?;
     let stored = beside(move || writer.finish()).await;
     stored.map_err(|error| error.to_string())
@@ -145,13 +146,14 @@ pub(super) async fn take_snapshot(
 
 async fn download(
     store: &Arc<Snapshots>,
-    (app, instance): (&Caller, &Instance),
-    (sequence, ordinal): (Sequence, u64),
+    app: &Caller,
+    instance: &Instance,
+    sequence: Sequence,
+    ordinal: u64,
 ) -> Result<SnapshotWriter, BulkFailure> {
     let mut writer = store.begin(sequence, ordinal)?;
     let path = app.snapshot_path().unwrap_or_default();
-    app.client()
-        .download(path, &mut writer, (app.instances(), instance))
-        .await?;
+    let callee = Callee::new(app.instances(), instance);
+    app.client().download(path, &mut writer, callee).await?;
     Ok(writer)
 }

@@ -52,7 +52,8 @@ impl Stamp {
     pub(super) fn request<B>(
         &self,
         inputs: &Inputs,
-        (rules, fixed_host): (&RequestRules, &str),
+        rules: &RequestRules,
+        fixed_host: &str,
         request: &Request,
         body: B,
     ) -> Option<http::Request<B>> {
@@ -134,7 +135,7 @@ mod tests {
         let stamp = Stamp::new(batch, place(1), 9);
         let (inputs, body) = (Inputs::headers_alone(), Bytes::from_static(b"body"));
         let rules = RequestRules::new(byzantine_proof::FieldNames::default(), 1024);
-        let sent = stamp.request(&inputs, (&rules, "wallet.bank"), &request, body);
+        let sent = stamp.request(&inputs, &rules, "wallet.bank", &request, body);
         let sent = sent.unwrap();
         let headers = sent.headers();
         assert_eq!(

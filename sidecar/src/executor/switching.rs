@@ -42,7 +42,8 @@ pub(crate) struct Switching {
 impl Switching {
     pub(crate) fn new(
         roles: Roles,
-        (versions, ledger): (Arc<Versions>, Arc<Ledger>),
+        versions: Arc<Versions>,
+        ledger: Arc<Ledger>,
         attempts: watch::Sender<Option<Attempt>>,
     ) -> Self {
         Self {

@@ -68,7 +68,8 @@ impl Tentative {
     /// The result of a call, unless the app has been replaced or a large response was removed since.
     pub(super) fn take(
         &mut self,
-        (instance, ordinal): (&Instance, u64),
+        instance: &Instance,
+        ordinal: u64,
         blobs: &BlobStore,
     ) -> Option<CallResult> {
         let (called, result) = self.released.remove(&ordinal)?;

@@ -25,7 +25,8 @@ pub(super) struct Download {
 impl Download {
     /// The connection stays open for as long as the client keeps reading.
     pub(super) fn new(
-        (first, rest): (Bytes, BlobReader),
+        first: Bytes,
+        rest: BlobReader,
         visitor: &Visitor,
         kept: impl Send + 'static,
     ) -> Self {

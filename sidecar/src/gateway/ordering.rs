@@ -19,7 +19,8 @@ impl Gateway {
     pub(super) async fn submit(
         &self,
         mut front: Arc<Front>,
-        (head, mut request): (&Parts, Request),
+        head: &Parts,
+        mut request: Request,
         client: IpAddr,
     ) -> Result<Proved, Problem> {
         loop {

@@ -30,7 +30,8 @@ impl Gateway {
         &self,
         front: &Front,
         route: &str,
-        (visitor, charge): (&Visitor, &mut Charge),
+        visitor: &Visitor,
+        charge: &mut Charge,
     ) -> Result<Served, Problem> {
         let Some(settings) = &front.published else {
             return Err(missing("This service does not publish its ledger."));

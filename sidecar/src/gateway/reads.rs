@@ -83,7 +83,7 @@ impl Gateway {
         let mut reply = reply::head(&leaf, block.fields());
         let (status, headers) = (reply.status(), reply.headers_mut());
         let digest = |known| asked.digests.repr_digest(known, &answer.content);
-        reply::add_missing(headers, asked, status, (leaf.content, digest));
+        reply::add_missing(headers, asked, status, leaf.content, digest);
         headers.insert(READ_PROOF_HEADER, proof);
         if asked.method != Method::HEAD {
             *reply.body_mut() = answer.content;

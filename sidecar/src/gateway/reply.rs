@@ -74,7 +74,8 @@ pub fn name_key(headers: &mut HeaderMap, key: &IdempotencyKey) {
 /// The certified answer with its content, or the first chunk of that, and its proof.
 pub(super) fn certified(
     certified: &Proved,
-    (content, repr_digest): (Bytes, impl FnOnce(Digest) -> Option<HeaderValue>),
+    content: Bytes,
+    repr_digest: impl FnOnce(Digest) -> Option<HeaderValue>,
     asked: &Asked,
     transport: ProofTransport,
 ) -> Reply {
@@ -85,7 +86,7 @@ pub(super) fn certified(
     };
     let mut reply = head(&leaf, block.fields());
     let (status, headers) = (reply.status(), reply.headers_mut());
-    add_missing(headers, asked, status, (leaf.content, repr_digest));
+    add_missing(headers, asked, status, leaf.content, repr_digest);
     add_proof(headers, certified, &leaf, transport);
     if asked.method != Method::HEAD {
         *reply.body_mut() = content;
@@ -116,7 +117,8 @@ pub(super) fn add_missing(
     headers: &mut HeaderMap,
     asked: &Asked,
     status: StatusCode,
-    (known, repr_digest): (Digest, impl FnOnce(Digest) -> Option<HeaderValue>),
+    known: Digest,
+    repr_digest: impl FnOnce(Digest) -> Option<HeaderValue>,
 ) {
     name_key(headers, &asked.key);
     let readable = matches!(asked.method, Method::GET | Method::POST);

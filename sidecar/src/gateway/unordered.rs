@@ -62,7 +62,8 @@ impl Unordered {
     pub(super) async fn pass(
         &self,
         request: &Request,
-        (rules, blobs): (&RequestRules, &BlobStore),
+        rules: &RequestRules,
+        blobs: &BlobStore,
     ) -> Result<Response<Incoming>, Problem> {
         let progress = Progress::new(SLOWEST_CLIENT);
         let body = match &request.body {

@@ -306,7 +306,7 @@ impl RequestRules {
                 );
                 return Err(Problem::new(ProblemKind::HeadersTooLarge, detail));
             }
-            self.check_field((name, value), signed, limits)?;
+            self.check_field(name, value, signed, limits)?;
         }
         // An overlong target has a refusal of its own.
         if bytes + request.target.len().min(limits.target_bytes) > limits.head_bytes {
@@ -344,7 +344,8 @@ impl RequestRules {
     /// Whether a field of an ordered request is one that [`forwarded`] could have made.
     fn check_field(
         &self,
-        (name, value): (&str, &[u8]),
+        name: &str,
+        value: &[u8],
         signed: bool,
         limits: HeadLimits,
     ) -> Result<(), Problem> {

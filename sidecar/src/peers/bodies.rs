@@ -36,6 +36,12 @@ const SERVED_BODIES: usize = SENT_BODIES + 4;
 /// The shortest wait for the remaining peers once a quorum has a body.
 const STRAGGLER_WAIT: Duration = Duration::from_secs(1);
 
+/// Where streamed bodies are kept, and how long they may be.
+pub(crate) struct BodyStore {
+    pub(crate) blobs: Arc<BlobStore>,
+    pub(crate) max_body_bytes: usize,
+}
+
 /// The transfers of one replica.
 pub(crate) struct BodyLinks {
     identity: Arc<Identity>,
@@ -66,9 +72,13 @@ pub(crate) struct Copies {
 
 impl BodyLinks {
     pub(super) fn new(
-        (identity, isolation): (Arc<Identity>, Isolation),
+        identity: Arc<Identity>,
+        isolation: Isolation,
         addresses: impl Iterator<Item = (ReplicaId, String)>,
-        (blobs, max_body_bytes): (Arc<BlobStore>, usize),
+        BodyStore {
+            blobs,
+            max_body_bytes,
+        }: BodyStore,
         tasks: &mut JoinSet<()>,
     ) -> Arc<Self> {
         let peer = |address| Peer {

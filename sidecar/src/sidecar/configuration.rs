@@ -21,7 +21,7 @@ use crate::config::limits::buffered_bytes;
 use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts};
 use crate::error::SidecarError;
 use crate::gateway::{Front, GatewayParts};
-use crate::peers::{BodyLinks, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
+use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, Releases, guest_id};
 use crate::storage::directory;
 use crate::storage::evidence::EvidenceStore;
 use crate::storage::keystore::Keystore;
@@ -202,13 +202,11 @@ impl ActiveConfiguration {
         foundation: &Foundation,
         shared: &Shared,
     ) -> Result<Option<Self>, SidecarError> {
-        let (subject, isolation) = (
-            (&*foundation.config, &self.chain),
-            shared.interposer.isolation(),
-        );
+        let isolation = shared.interposer.isolation();
+        let snapshot = shared.snapshot.subscribe();
         let (ended, later) = tokio::select! {
             ended = &mut self.driver => (ended, None),
-            later = later_chain(subject, shared.snapshot.subscribe(), isolation) => {
+            later = later_chain(&foundation.config, &self.chain, snapshot, isolation) => {
                 self.superseded.send_replace(true);
                 ((&mut self.driver).await, Some(later))
             }
@@ -255,9 +253,13 @@ impl Seat<'_> {
     fn watcher(&self, shared: &Shared, driver: &Driver, releases: Releases) -> JoinSet<()> {
         let mut watcher = JoinSet::new();
         if self.member {
-            let subject = (Arc::clone(&self.foundation.config), self.chain.clone());
             let (verdict, proposal) = (shared.verdict.subscribe(), shared.proposal.clone());
-            watcher.spawn(watch_successor(subject, verdict, proposal));
+            watcher.spawn(watch_successor(
+                Arc::clone(&self.foundation.config),
+                self.chain.clone(),
+                verdict,
+                proposal,
+            ));
             let voting = Voting {
                 member: self.id,
                 key: self.keys.vote.clone(),
@@ -337,9 +339,17 @@ impl Seat<'_> {
             isolation: shared.interposer.isolation(),
             longest_frame: longest(most_members(&self.chain), buffered_bytes(limit)),
         };
-        let store = (buffered_bytes(limit) < limit).then(|| (Arc::clone(blobs), limit));
-        let port = (Arc::clone(&shared.peer_port), Some(self.chain.clone()));
-        Peers::start_in(neighbourhood, &self.keys.link, port, store)
+        let store = (buffered_bytes(limit) < limit).then(|| BodyStore {
+            blobs: Arc::clone(blobs),
+            max_body_bytes: limit,
+        });
+        Peers::start_in(
+            neighbourhood,
+            &self.keys.link,
+            Arc::clone(&shared.peer_port),
+            Some(self.chain.clone()),
+            store,
+        )
     }
 
     fn gateway(&self, shared: &Shared) -> (GatewayParts, mpsc::Receiver<Submission>) {

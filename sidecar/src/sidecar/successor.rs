@@ -28,7 +28,8 @@ const ASK_INTERVAL: Duration = Duration::from_secs(1);
 /// Publishes the successor until it is dropped. `verdict` is the one that the executor has derived
 /// during a pause; the administrator's file takes precedence.
 pub(super) async fn watch_successor(
-    (config, chain): (Arc<Config>, Chain),
+    config: Arc<Config>,
+    chain: Chain,
     verdict: watch::Receiver<Option<Configuration>>,
     proposal: watch::Sender<Proposal>,
 ) {
@@ -130,7 +131,8 @@ fn check(
 
 /// Rule 40: resolves with a longer chain once a peer to which no link is up has one.
 pub(super) async fn later_chain(
-    (config, chain): (&Config, &Chain),
+    config: &Config,
+    chain: &Chain,
     snapshot: watch::Receiver<Snapshot>,
     isolation: Isolation,
 ) -> Chain {

@@ -34,11 +34,15 @@ impl Foundation {
         let mut tasks = JoinSet::new();
         tasks.spawn(arbiter.run());
         tasks.spawn(forward_successor(shared.proposal.subscribe(), successor));
-        let stores = (
-            Arc::clone(&self.stores.versions),
-            Arc::clone(&self.stores.ledger),
-        );
-        (Switching::new(roles, stores, attempts), tasks)
+        (
+            Switching::new(
+                roles,
+                Arc::clone(&self.stores.versions),
+                Arc::clone(&self.stores.ledger),
+                attempts,
+            ),
+            tasks,
+        )
     }
 }
 

@@ -124,7 +124,7 @@ impl DirectorySnapshots {
     ) -> Result<(), SnapshotError> {
         let mut roots = lock(&self.roots);
         let captured = roots.prepare(false).and_then(|()| {
-            let captured = self.capture_roots(&mut roots, (point, shutdown), true);
+            let captured = self.capture_roots(&mut roots, point, shutdown, true);
             roots.finish();
             captured
         });
@@ -312,7 +312,8 @@ impl DirectorySnapshots {
     fn capture_roots(
         &self,
         roots: &mut Roots,
-        (point, shutdown): (RestartPoint, Shutdown),
+        point: RestartPoint,
+        shutdown: Shutdown,
         normalize: bool,
     ) -> Result<Summary, SnapshotError> {
         let mut staging = self.chunks.stage("capture");
@@ -329,7 +330,7 @@ impl DirectorySnapshots {
         if normalize {
             let mut aside = SetAside::new(&self.displaced, point.ordinal);
             let leftovers = Leftovers::Capture(&mut aside);
-            let applied = roots.apply((&listing, Some(point)), &self.chunks, leftovers);
+            let applied = roots.apply(&listing, Some(point), &self.chunks, leftovers);
             if let Some(warning) = aside.finish() {
                 self.warn(Topic::ExcludedDatabase, warning);
             }
@@ -361,9 +362,9 @@ impl DirectorySnapshots {
         while let Some(summary) = self.newest_summary() {
             let point = Some(summary.point);
             let listing = self.listing(&summary);
-            match listing.and_then(|it| {
-                roots.apply((&it, point), &self.chunks, Leftovers::Restore(displaced))
-            }) {
+            match listing
+                .and_then(|it| roots.apply(&it, point, &self.chunks, Leftovers::Restore(displaced)))
+            {
                 Err(error @ SnapshotError::Damaged { .. }) => {
                     tracing::warn!(%error, ordinal = summary.point.ordinal, "cannot restore a snapshot");
                     lock(&self.catalog).set_complete(summary.digest(), false);
@@ -382,7 +383,8 @@ impl DirectorySnapshots {
         }
         *lock(&self.origin) = Origin::Clean;
         roots.apply(
-            (&Listing::default(), None),
+            &Listing::default(),
+            None,
             &self.chunks,
             Leftovers::Restore(displaced),
         )?;

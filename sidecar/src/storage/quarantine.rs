@@ -27,7 +27,8 @@ const CHECKED_FIRST_BYTES: u64 = 64 << 20;
 pub(crate) fn ledger(
     data: &Path,
     membership: &Arc<Membership>,
-    (replica, is_only_copy): (ReplicaId, bool),
+    replica: ReplicaId,
+    is_only_copy: bool,
     compacts: bool,
 ) -> Result<Ledger, SidecarError> {
     // The only copy is never written to before it is checked, and compaction moves every page.

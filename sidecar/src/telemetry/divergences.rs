@@ -35,11 +35,11 @@ impl Divergences {
     }
 
     /// A quorum settled another answer than `replica`'s.
-    pub(super) fn outvoted(&mut self, replica: u8, own: u8, place: (u64, u32)) {
+    pub(super) fn outvoted(&mut self, replica: u8, own: u8, sequence: u64, index: u32) {
         let outvoted = Outvoted {
             replica,
             own,
-            place,
+            place: (sequence, index),
         };
         for known in std::mem::take(&mut self.known) {
             let mut judged = known;
@@ -118,8 +118,8 @@ mod tests {
         let mut divergences = Divergences::default();
         divergences.add(divergence(1, 5));
         divergences.add(divergence(1, 6));
-        divergences.outvoted(1, 0, (5, 0));
-        divergences.outvoted(0, 0, (6, 0));
+        divergences.outvoted(1, 0, 5, 0);
+        divergences.outvoted(0, 0, 6, 0);
         let list = divergences.list();
         assert_eq!((list[0].replica, list[0].settled), (1, true));
         assert_eq!((list[1].replica, list[1].settled), (0, true));
@@ -127,9 +127,9 @@ mod tests {
     #[test]
     fn a_difference_noticed_after_it_was_settled_is_settled() {
         let mut divergences = Divergences::default();
-        divergences.outvoted(1, 0, (5, 0));
+        divergences.outvoted(1, 0, 5, 0);
         divergences.add(divergence(1, 5));
-        divergences.outvoted(0, 0, (6, 0));
+        divergences.outvoted(0, 0, 6, 0);
         divergences.add(divergence(2, 6));
         divergences.add(divergence(3, 6));
         divergences.add(divergence(2, 7));

@@ -147,7 +147,8 @@ impl Transfer {
     pub(super) async fn on_chunk(
         &mut self,
         from: ReplicaId,
-        (snapshot, index): (Digest, u32),
+        snapshot: Digest,
+        index: u32,
         bytes: &[u8],
     ) -> Result<(), Ended> {
         let Some(current) = &mut self.fetching.current else {

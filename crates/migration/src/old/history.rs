@@ -30,7 +30,8 @@ impl History {
     /// Damaged ledgers and journals are reported and skipped. `scratch` is a directory for copies.
     pub(crate) fn read(
         sources: &[Source],
-        (membership, settings): (&Membership, &Settings),
+        membership: &Membership,
+        settings: &Settings,
         scratch: &Path,
         report: Report<'_>,
     ) -> Result<Self> {

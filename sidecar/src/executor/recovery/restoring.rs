@@ -226,8 +226,11 @@ impl Rebuilder {
 
     /// A certified state vouches for a single peer's snapshot even if it has a void write.
     async fn lacks_void_writes(tracker: &mut Tracker, stored: &Stored) -> bool {
-        let end = (stored.manifest.sequence, stored.manifest.ordinal);
-        let had = tracker.replayer.had_approved_void(end, &tracker.health);
+        let had = tracker.replayer.had_approved_void(
+            stored.manifest.sequence,
+            stored.manifest.ordinal,
+            &tracker.health,
+        );
         let had = had.await;
         match &had {
             Ok(true) => tracker.snapshots.discard(stored, "it has a void write"),

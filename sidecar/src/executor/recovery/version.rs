@@ -96,7 +96,7 @@ impl Recovery {
         };
         let points = directory.points();
         points
-            .migrate((source, summary), app, &self.tracker.health)
+            .migrate(source, summary, app, &self.tracker.health)
             .await
     }
 

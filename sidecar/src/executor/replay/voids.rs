@@ -75,7 +75,8 @@ impl Replayer {
     /// Before a replay that begins in this batch, to an app that has the calls up to `applied`.
     pub(super) async fn prepare_voids(
         &mut self,
-        (first, applied): (Sequence, u64),
+        first: Sequence,
+        applied: u64,
         health: &Health,
     ) -> Result<(), ReplayError> {
         let Some(voids) = &mut self.voids else {
@@ -154,7 +155,8 @@ impl Replayer {
     /// administrators gave up later.
     pub(in crate::executor) async fn had_approved_void(
         &mut self,
-        (batch, ordinal): (Sequence, u64),
+        batch: Sequence,
+        ordinal: u64,
         health: &Health,
     ) -> Result<bool, ReplayError> {
         self.read_votes(batch.next(), Some(health)).await?;

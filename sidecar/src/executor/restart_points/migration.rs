@@ -22,7 +22,8 @@ impl RestartPoints {
     /// digest of its snapshot.
     pub(in crate::executor) async fn migrate(
         &mut self,
-        (source, summary): (&Arc<DirectorySnapshots>, Summary),
+        source: &Arc<DirectorySnapshots>,
+        summary: Summary,
         app: &mut Caller,
         health: &Health,
     ) -> Result<Digest, String> {
@@ -68,7 +69,7 @@ impl RestartPoints {
             let stopped = self.supervisor.kill().await;
             let point = self.restore_files(health).await;
             let point = point.ok_or("The new version's snapshot is corrupt; check the disk.")?;
-            let started = self.start((stopped, Some(point)), app, health, Duration::ZERO);
+            let started = self.start(stopped, Some(point), app, health, Duration::ZERO);
             if let Some(instance) = started.await {
                 return Ok((instance, point.ordinal));
             }

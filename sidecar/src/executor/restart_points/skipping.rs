@@ -45,8 +45,8 @@ impl RestartPoints {
     /// Records that the next restart point is skipped. False if it must be tried again instead.
     pub(super) async fn record_skip(&self) -> bool {
         let (store, grace) = (Arc::clone(&self.store), self.stops.grace());
-        let points = (self.passed, self.last_call());
-        let added = beside(move || store.skipped_points().add(points, grace)).await;
+        let (previous, point) = (self.passed, self.last_call());
+        let added = beside(move || store.skipped_points().add(previous, point, grace)).await;
         if let Err(error) = &added {
             tracing::warn!(%error, "cannot record a skipped restart point; check the disk");
         }

@@ -137,7 +137,7 @@ impl Executor {
         let store = self.handover()?;
         store.clear();
         let Some(directories) = store.directories().cloned() else {
-            let taken = take_snapshot(&store, (&self.app, instance), point).await;
+            let taken = take_snapshot(&store, &self.app, instance, point).await;
             return taken.map(|manifest| manifest.digest());
         };
         let export = move || {

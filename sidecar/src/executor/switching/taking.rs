@@ -185,7 +185,7 @@ impl<'a> Candidate<'a> {
         }
         let paths = own.directories().zip(before).and_then(|(store, before)| {
             let after = store.newest_summary()?;
-            let paths = store.differing_paths((&before, &after), SHOWN_PATHS).ok()?;
+            let paths = store.differing_paths(&before, &after, SHOWN_PATHS).ok()?;
             Some(format!(" They differ in {}.", paths.join(", ")))
         });
         Err(format!(
@@ -244,7 +244,7 @@ impl<'a> Candidate<'a> {
             format!("The new version did not load the snapshot of sequence {sequence}: {why}.")
         })?;
         let own = self.recovery.snapshots();
-        let taken = take_snapshot(&own, (self.app, &instance), point).await;
+        let taken = take_snapshot(&own, self.app, &instance, point).await;
         let taken = taken.map_err(|why| format!("The new version gave no snapshot: {why}."))?;
         Ok(taken.digest())
     }

@@ -85,7 +85,7 @@ impl BodyLinks {
     ) -> io::Result<Pinned> {
         *lock(&self.arriving).entry(blob).or_default() += 1;
         let _arrival = Arrival(self, blob);
-        wire::receive(link, blob, (&self.blobs, space)).await
+        wire::receive(link, blob, &self.blobs, space).await
     }
 }
 

@@ -96,7 +96,8 @@ pub(super) async fn send(link: &mut Link, body: BlobReader) -> io::Result<()> {
 pub(super) async fn receive(
     link: &mut Link,
     blob: Blob,
-    (blobs, space): (&Arc<BlobStore>, &mut Reservation),
+    blobs: &Arc<BlobStore>,
+    space: &mut Reservation,
 ) -> io::Result<Pinned> {
     let (progress, mut body) = (Progress::new(SLOWEST), link.take(blob.length));
     let received = async {

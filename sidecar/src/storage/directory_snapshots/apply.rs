@@ -219,7 +219,7 @@ impl Apply<'_> {
                 displaced.take(&place, self.name, path)
             }
             (Leftovers::Capture(aside), Some(database)) => {
-                aside.take(&place, self.name, (path, &database))
+                aside.take(&place, self.name, path, &database)
             }
             _ => byzantine_files::remove_all(&place).map_err(failed(&place)),
         }

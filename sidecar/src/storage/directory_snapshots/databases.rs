@@ -92,7 +92,8 @@ impl SetAside {
         &mut self,
         from: &Path,
         root: &str,
-        (path, database): (&[u8], &[u8]),
+        path: &[u8],
+        database: &[u8],
     ) -> Result<(), SnapshotError> {
         self.first
             .get_or_insert_with(|| format!("{root}/{}", database.escape_ascii()));

@@ -18,7 +18,7 @@ impl DirectorySnapshots {
         roots.prepare(false)?;
         roots.forget();
         self.has_garbage.store(true, Ordering::Relaxed);
-        self.capture_roots(&mut roots, (point, Shutdown::Clean), false)
+        self.capture_roots(&mut roots, point, Shutdown::Clean, false)
     }
 
     /// Makes the roots equal to their bases with the changes in a snapshot of another store.
@@ -27,8 +27,12 @@ impl DirectorySnapshots {
         roots.prepare(true)?;
         let listing = source.listing(summary)?;
         let mut displaced = Displaced::new(&self.displaced, true);
-        let changes = (&listing, Some(summary.point));
-        roots.apply(changes, &source.chunks, Leftovers::Restore(&mut displaced))?;
+        roots.apply(
+            &listing,
+            Some(summary.point),
+            &source.chunks,
+            Leftovers::Restore(&mut displaced),
+        )?;
         roots.finish();
         displaced.finish()
     }
@@ -36,7 +40,8 @@ impl DirectorySnapshots {
     /// The first `limit` paths at which two local snapshots differ, as printable text.
     pub(crate) fn differing_paths(
         &self,
-        (one, other): (&Summary, &Summary),
+        one: &Summary,
+        other: &Summary,
         limit: usize,
     ) -> Result<Vec<String>, SnapshotError> {
         let (one, other) = (self.listing(one)?, self.listing(other)?);

@@ -31,7 +31,7 @@ impl Omitted {
         }
     }
 
-    pub(super) fn inspect(&mut self, (root, path): (&str, &[u8]), place: &Path, about: &Metadata) {
+    pub(super) fn inspect(&mut self, root: &str, path: &[u8], place: &Path, about: &Metadata) {
         let shown = || format!("{root}/{}", path.escape_ascii());
         // The root may be a mount point, whose owner and access list the system has set.
         if self.owner.is_none() && !path.is_empty() && about.uid() != self.user.as_raw() {

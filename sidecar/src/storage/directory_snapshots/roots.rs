@@ -98,8 +98,14 @@ impl Roots {
         let times = Times::new(point, self.started_at.replace(point));
         let mut listing = Listing::default();
         for root in &self.all {
-            let unlisted = (&self.exclude, &self.logs);
-            let found = root.scan(unlisted, &times, &mut self.hashes, omitted, sink)?;
+            let found = root.scan(
+                &self.exclude,
+                &self.logs,
+                &times,
+                &mut self.hashes,
+                omitted,
+                sink,
+            )?;
             let changes = root.base.changes_in(found, &self.exclude);
             if !changes.is_empty() {
                 listing.0.insert(root.name.clone(), changes);
@@ -150,7 +156,8 @@ impl Roots {
     /// Makes the roots equal to their bases with the changes of `listing`.
     pub(super) fn apply(
         &mut self,
-        (listing, point): (&Listing, Option<RestartPoint>),
+        listing: &Listing,
+        point: Option<RestartPoint>,
         chunks: &Chunks,
         mut leftovers: Leftovers<'_>,
     ) -> Result<(), SnapshotError> {
@@ -187,7 +194,8 @@ impl Roots {
 impl Root {
     fn scan(
         &self,
-        (exclude, logs): (&Exclude, &Logs),
+        exclude: &Exclude,
+        logs: &Logs,
         times: &Times,
         hashes: &mut Hashes,
         omitted: &mut Omitted,
@@ -197,12 +205,12 @@ impl Root {
         let mut linked: HashMap<(u64, u64), Vec<Vec<u8>>> = HashMap::new();
         let top = files::inspect(&self.path)?;
         unlocked.unlock(b"", &top)?;
-        omitted.inspect((&self.name, b""), &self.path, &top);
+        omitted.inspect(&self.name, b"", &self.path, &top);
         walk(&self.path, |Child { path, place, about }| {
             if exclude.matches(path, about.is_dir()) || logs.has_file(path, about) {
                 return Ok(false);
             }
-            omitted.inspect((&self.name, path), place, about);
+            omitted.inspect(&self.name, path, place, about);
             let mut modified = files::modified(about);
             if !self.base.has_time(modified) {
                 modified = times.agreed(modified, files::changed(about));

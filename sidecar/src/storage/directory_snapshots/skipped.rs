@@ -59,7 +59,7 @@ impl SkippedPoints {
     }
 
     /// Adds the point that follows `previous`, durably or not at all.
-    pub(crate) fn add(&mut self, (previous, point): (u64, u64), grace: Duration) -> io::Result<()> {
+    pub(crate) fn add(&mut self, previous: u64, point: u64, grace: Duration) -> io::Result<()> {
         let mut runs = self.record.runs.clone();
         match runs.iter_mut().find(|run| *run.end() == previous) {
             Some(run) => *run = *run.start()..=point,
@@ -82,10 +82,10 @@ mod tests {
     fn a_point_counts_as_skipped_only_once_it_is_stored() {
         let (data, grace) = (tempfile::tempdir().unwrap(), Duration::from_secs(1));
         let mut skipped = SkippedPoints::load(data.path());
-        assert!(skipped.add((0, 10), grace).is_err() && !skipped.contains(10));
+        assert!(skipped.add(0, 10, grace).is_err() && !skipped.contains(10));
         fs::create_dir(data.path().join(STORE)).unwrap();
         for point in [50, 10, 20] {
-            skipped.add((point - 10, point), grace).unwrap();
+            skipped.add(point - 10, point, grace).unwrap();
         }
         let skipped = SkippedPoints::load(data.path());
         assert_eq!(skipped.runs(), [10..=20, 50..=50]);

@@ -89,7 +89,8 @@ impl Index {
     pub(super) fn write(
         &mut self,
         write: &WriteTransaction,
-        (last, now): (Sequence, UnixMillis),
+        last: Sequence,
+        now: UnixMillis,
         from: Digest,
     ) -> Result<Written> {
         let mut schedule = self.schedule.clone();

@@ -69,7 +69,7 @@ impl Ledger {
     /// Ends a transaction, with the tail in it.
     pub(super) fn commit(&self, write: WriteTransaction, tail: &mut Tail) -> Result<()> {
         let (now, (_, root)) = (self.time(), self.head());
-        let indexed = tail.index.write(&write, (self.sequence(), now), root)?;
+        let indexed = tail.index.write(&write, self.sequence(), now, root)?;
         write_log(&write, tail)?;
         write_bodies(&write, &tail.sequences)?;
         let first = self.first_bodies().0.to_be_bytes();

@@ -50,7 +50,7 @@ pub(super) fn receive(
         if same.is_some_and(link) {
             count(content.bytes);
         } else {
-            download(remote, (path, content), &place, &mut count)?;
+            download(remote, path, content, &place, &mut count)?;
         }
     }
     settle(root, &remote.inventory.tree)?;
@@ -60,7 +60,8 @@ pub(super) fn receive(
 
 fn download(
     remote: &Remote,
-    (path, content): (&[u8], &Content),
+    path: &[u8],
+    content: &Content,
     place: &Path,
     count: &mut impl FnMut(u64),
 ) -> Result<(), CopyError> {

@@ -46,9 +46,9 @@ impl Host {
     }
 
     fn write(&mut self) -> (WriteTransaction, Written) {
-        let (write, end) = (self.file.begin_write().unwrap(), (self.last(), self.now));
-        let from = Digest::of(&end.0.0.to_be_bytes());
-        let written = self.index.write(&write, end, from).unwrap();
+        let (write, last) = (self.file.begin_write().unwrap(), self.last());
+        let from = Digest::of(&last.0.to_be_bytes());
+        let written = self.index.write(&write, last, self.now, from).unwrap();
         (write, written)
     }
 
