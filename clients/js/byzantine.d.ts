@@ -21,6 +21,50 @@ export function verifySaved(
   conditions?: Conditions,
 ): Promise<(Certified & { legacy: false }) | CertifiedLegacy>
 
+/**
+ * Like `verify`, for a response with `Byzantine-Read-Proof`. `conditions.request` must be a GET
+ * or HEAD with `Byzantine-Read: 1` and a key that was never sent before.
+ */
+export function verifyRead(
+  policy: Policy,
+  response: Received,
+  conditions: Conditions,
+): Promise<Certified>
+
+/** A trusted policy, and the policies that verified reconfiguration proofs derive from it. */
+export class Epochs {
+  constructor(policy: Policy)
+  /** The policy of the latest known epoch. */
+  readonly current: Policy
+  /** The verified proofs, in the format of an epochs file. */
+  readonly text: string
+  /** Verifies the proofs of an epochs file. Rejects with `E_EPOCH`. */
+  load(file: string): Promise<void>
+  /** Enters the next epoch by the proof that ends the current one. Rejects with `E_EPOCH`. */
+  extend(proof: string): Promise<void>
+  /** Fetches and verifies the proofs up to the epoch of an origin. */
+  follow(origin: string, source: EpochSource): Promise<void>
+  /** The policy with this origin, if it is known. */
+  find(origin: string): Policy | undefined
+  /**
+   * The policy that a saved response must be verified with. Rejects with `E_ORIGIN` if proofs are
+   * missing and no `gateway` has them. `proof` is used instead of the `Byzantine-Proof` field.
+   */
+  policyOf(
+    response: Pick<Received, 'headers'>,
+    options?: EpochSource & { proof?: string | null },
+  ): Promise<Policy>
+}
+
+export interface EpochSource {
+  /** Any gateway; it need not be trusted. Without one, nothing is fetched. */
+  gateway?: string | URL
+  /** Ends the fetching. Default: a timeout of 30 seconds. */
+  signal?: AbortSignal
+  /** Replaces the global `fetch`. */
+  fetch?: (url: string, init: RequestInit) => Promise<Response>
+}
+
 export interface ClientOptions {
   /** The gateways' origins, such as `https://r0.example`; each gateway once. */
   servers: Iterable<string | URL>
@@ -227,3 +271,6 @@ export class ByzantineError extends Error {
   readonly checkpoints?: [string, string]
   readonly proven?: boolean
 }
+
+/** Only for the package's other modules. */
+export const internal: unknown

@@ -1,16 +1,14 @@
 // A `fetch` that accepts only responses that a quorum of a Byzantine service's replicas signed.
 //
-// Generated from src/ by `npm run build`; do not edit. It has no dependencies, and loads
-// byzantine-epochs.js from its own directory to follow a reconfigured service,
-// byzantine-identity.js to sign requests, and byzantine-reads.js for unordered reads.
+// Generated from src/ by `npm run build`; do not edit. It has no dependencies.
 // Sections (§) and steps refer to docs/proof-format.md.
 // Keys, hashes and field values are byte strings, as in `atob` and `Headers`: one character per byte.
 //
 // SPDX-License-Identifier: Apache-2.0
 // @ts-self-types="./byzantine.d.ts"
 
-// ---- src/error.js ----
-// The error class, which both modules share.
+// ---- src/errors.js ----
+// The error class, and helpers that throw and copy errors.
 
 /** @typedef {Declared['code']} Code */
 
@@ -36,9 +34,6 @@ class ByzantineError extends DetailedError {
     this.code = code
   }
 }
-
-// ---- src/errors.js ----
-// Helpers that throw and copy errors.
 
 /**
  * Throws a `ByzantineError` unless the condition holds.
@@ -165,6 +160,208 @@ async function readUpTo(stream, limit, raise) {
   return bytes
 }
 
+// ---- src/grammar.js ----
+// Building blocks for the line-based text formats (§2).
+
+const DECIMAL = '(?:0|[1-9]\\d{0,18})'
+const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
+const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
+const ORIGIN = '[!-*,-~]{1,400}'
+
+/**
+ * Builds the pattern of a text that consists of exactly these lines.
+ * @type {(...lines: string[]) => RegExp}
+ */
+const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
+
+/** @type {(lines: string[]) => string} */
+const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
+/** @type {(text: string) => string[]} */
+const linesOf = (text) => text.split('\n').slice(0, -1)
+/** @type {(number: string | bigint) => boolean} */
+const fits63Bits = (number) => BigInt(number) < 2n ** 63n
+/** @type {(items: string[] | number[]) => boolean} */
+const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
+/** @type {(text: string) => boolean} */
+const isPrintable = (text) => /^[ -~]*$/.test(text)
+
+/**
+ * Removes outer spaces and tabs. The usual `[ \t]+$` takes quadratic time on hostile input.
+ * @type {(value: string) => string}
+ */
+const trim = (value) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? ''
+
+// ---- src/headers.js ----
+// Lookup in a list of header fields.
+
+/**
+ * @param {Fields} fields
+ * @param {string} name
+ * @returns {string[]}
+ */
+function valuesOf(fields, name) {
+  return fields.filter(([other]) => other.toLowerCase() === name).map(([, value]) => trim(value))
+}
+
+/**
+ * Returns the members of a field that is a list of tokens.
+ * @param {Fields} fields
+ * @param {string} name
+ * @returns {string[]}
+ */
+function membersOf(fields, name) {
+  return valuesOf(fields, name).flatMap((value) => value.toLowerCase().split(',').map(trim))
+}
+
+// ---- src/proof.js ----
+// Parsing of proofs (§9, §10; steps 1 and 2).
+
+/** @typedef {{ text: string, origin: string, size: bigint, root: string }} Checkpoint */
+
+/** @typedef {{ name: string, id: string, bytes: string }} SignatureLine */
+
+/**
+ * @typedef {object} Proof
+ * @property {string} text
+ * @property {string} leaf
+ * @property {string} block
+ * @property {bigint} index
+ * @property {string[]} path
+ * @property {Checkpoint} checkpoint
+ * @property {SignatureLine[]} signatures
+ */
+
+const WELL_KNOWN = '/.well-known/byzantine'
+const PROOF_RELATION = 'rel="https://byzantine.dev/rel/proof"'
+
+const MAX_PROOF_BYTES = 160 * 1024
+const MAX_HEADER_BYTES = 192 * 1024
+const CHECKPOINT = grammar(`(${ORIGIN})`, `(${DECIMAL})`, `(${DIGEST})`)
+
+const PROOF = grammar(
+  'c2sp\\.org/tlog-proof@v1',
+  'extra (?<extra>.+)',
+  `index (?<index>${DECIMAL})`,
+  `(?<path>(?:${DIGEST}\n){0,63})`,
+  '(?<checkpoint>(?:.+\n){3})',
+  '(?<signatures>.+(?:\n.+){0,15})',
+)
+
+/**
+ * @param {unknown} condition
+ * @param {string} part
+ * @returns {asserts condition}
+ */
+function demandForm(condition, part) {
+  demand(condition, 'E_PROOF_FORMAT', `the proof's ${part} is malformed`)
+}
+
+/**
+ * Returns the text of the proof in the `Byzantine-Proof` field.
+ * @param {Fields} headers
+ * @returns {string}
+ */
+function proofIn(headers) {
+  const [value, ...more] = valuesOf(headers, 'byzantine-proof')
+  demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
+  demandForm(more.length === 0 && value.length <= MAX_HEADER_BYTES && isPrintable(value), 'header')
+  const text = tryTo(() => decodeURIComponent(value.slice(2, -1))) ?? ''
+  const escaped = fromBytes(toUtf8(text)).replace(/[^ !#$&-~]/g, (byte) => `%${hexByte(byte)}`)
+  demandForm(value === `%"${escaped}"`, 'header')
+  return text
+}
+
+/**
+ * @param {string} text
+ * @returns {Proof}
+ */
+function parseProof(text) {
+  const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
+  demandForm(parts && fits63Bits(parts.index), 'text')
+  return {
+    text,
+    ...parseExtra(parts.extra),
+    index: BigInt(parts.index),
+    path: linesOf(parts.path).map(fromBase64),
+    checkpoint: parseCheckpoint(parts.checkpoint),
+    signatures: parts.signatures.split('\n').map(parseSignature),
+  }
+}
+
+/**
+ * @param {string} encoded
+ * @returns {{ leaf: string, block: string }}
+ */
+function parseExtra(encoded) {
+  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(encoded))))
+  demandForm(extra, '`extra`')
+  return { leaf: extra[1], block: extra[2] }
+}
+
+/**
+ * @param {string} text
+ * @returns {Checkpoint}
+ */
+function parseCheckpoint(text) {
+  const [, origin, size, root] = CHECKPOINT.exec(text) ?? []
+  demandForm(origin && fits63Bits(size), 'checkpoint')
+  return { text, origin, size: BigInt(size), root: atob(root) }
+}
+
+/**
+ * @param {string} line
+ * @returns {SignatureLine}
+ */
+function parseSignature(line) {
+  const [, name, encoded] = /^\u2014 ([^\p{White_Space}+]+) (.+)$/u.exec(line) ?? []
+  const bytes = fromBase64(encoded ?? '')
+  demandForm(bytes.length > 4, 'signature line')
+  return { name, id: bytes.slice(0, 4), bytes: bytes.slice(4) }
+}
+
+// ---- src/exchange.js ----
+// One HTTP exchange with one gateway.
+
+const PROOF_LINK = new RegExp(
+  `(?:^|, )(<${WELL_KNOWN}/proof/[0-9a-f]{64}/[0-9a-f]{64}>; ${PROOF_RELATION})(?:, |$)`,
+)
+
+/**
+ * Reads a whole response of at most `limit` bytes. Unverified redirects are never followed.
+ * @param {Pick<ClientOptions, 'fetch'> & Pick<Received, 'partial'>} settings
+ * @param {string} url
+ * @param {RequestInit} init
+ * @param {number} limit
+ * @param {(headers: Fields) => Promise<number>} [raise] Gives a higher limit for a longer body.
+ * @returns {Promise<Received>}
+ */
+async function exchange(settings, url, init, limit, raise) {
+  const send = settings.fetch ?? fetch
+  try {
+    const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
+    const hidden = 'browsers hide the proof of a redirect. Request its target instead'
+    demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
+    const headers = [...response.headers].flatMap(withProofLinkApart)
+    const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
+    return { status: response.status, headers, body, partial: settings.partial }
+  } catch (cause) {
+    if (cause instanceof ByzantineError) throw cause
+    // Node reports the network error as the cause of a generic `TypeError`.
+    const error = /** @type {Error & { cause?: Error }} */ (cause)
+    throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
+  }
+}
+
+/**
+ * Separates the gateway's proof link from the app's links, which `Headers` has joined.
+ * @param {Fields[number]} field
+ * @returns {Fields}
+ */
+function withProofLinkApart([name, value]) {
+  const lines = name === 'link' && value ? value.split(PROOF_LINK).filter(Boolean) : [value]
+  return lines.map((line) => [name, line])
+}
+
 // ---- src/crypto.js ----
 // SHA-256 and strict Ed25519, on top of Web Crypto (§2).
 
@@ -258,36 +455,182 @@ async function isSigned(key, signature, message) {
   return strict && subtle().verify('Ed25519', key, toBytes(signature), toBytes(message))
 }
 
-// ---- src/grammar.js ----
-// Building blocks for the line-based text formats (§2).
+// ---- src/merkle.js ----
+// Inclusion and consistency in the Merkle tree (§8; steps 7 and 16).
 
-const DECIMAL = '(?:0|[1-9]\\d{0,18})'
-const DIGEST = '[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]='
-const TOKEN = "[a-z0-9!#$%&'*+.^_`|~-]+"
-const ORIGIN = '[!-*,-~]{1,400}'
+/** @typedef {'left' | 'right'} Side */
 
 /**
- * Builds the pattern of a text that consists of exactly these lines.
- * @type {(...lines: string[]) => RegExp}
+ * Two trees, the smaller one first.
+ * @typedef {[Checkpoint, Checkpoint]} Trees
  */
-const grammar = (...lines) => new RegExp(`^${textOf(lines)}$`)
 
-/** @type {(lines: string[]) => string} */
-const textOf = (lines) => lines.map((line) => `${line}\n`).join('')
-/** @type {(text: string) => string[]} */
-const linesOf = (text) => text.split('\n').slice(0, -1)
-/** @type {(number: string | bigint) => boolean} */
-const fits63Bits = (number) => BigInt(number) < 2n ** 63n
-/** @type {(items: string[] | number[]) => boolean} */
-const ascends = (items) => items.every((item, i) => i === 0 || items[i - 1] < item)
-/** @type {(text: string) => boolean} */
-const isPrintable = (text) => /^[ -~]*$/.test(text)
+/** @type {(left: string, right: string) => Promise<string>} */
+const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
 
 /**
- * Removes outer spaces and tabs. The usual `[ \t]+$` takes quadratic time on hostile input.
- * @type {(value: string) => string}
+ * Returns the side of each sibling on the path from a node to the root.
+ * @param {bigint} node
+ * @param {bigint} last
+ * @returns {Side[]}
  */
-const trim = (value) => /[^ \t](?:.*[^ \t])?/s.exec(value)?.[0] ?? ''
+function sidesAbove(node, last) {
+  /** @type {Side[]} */
+  const sides = []
+  for (; last > 0n; node /= 2n, last /= 2n) {
+    if (node % 2n) sides.push('left')
+    else if (node < last) sides.push('right')
+  }
+  return sides
+}
+
+/**
+ * @param {string} hash
+ * @param {string[]} siblings
+ * @param {Side[]} sides
+ * @returns {Promise<string>}
+ */
+async function climb(hash, siblings, sides) {
+  for (const [i, sibling] of siblings.entries()) {
+    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
+  }
+  return hash
+}
+
+/**
+ * @param {string} root
+ * @param {string} hash
+ * @param {string[]} siblings
+ * @param {Side[]} sides
+ * @returns {Promise<boolean>}
+ */
+async function leadsTo(root, hash, siblings, sides) {
+  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
+}
+
+/** @type {(one: Checkpoint, other: Checkpoint) => Trees} */
+const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
+
+/**
+ * Whether the path proves that the first tree is a prefix of the second. Their origins may differ,
+ * since the log continues across epochs.
+ * @param {Trees} trees
+ * @param {string[]} path
+ * @returns {Promise<boolean>}
+ */
+async function isConsistent([first, second], path) {
+  if (first.size === 0n) return false
+  if (first.size === second.size) return path.length === 0 && first.root === second.root
+  let [node, last] = [first.size - 1n, second.size - 1n]
+  while (node % 2n) [node, last] = [node / 2n, last / 2n]
+  const [start, ...siblings] = node === 0n ? [first.root, ...path] : path
+  const sides = sidesAbove(node, last)
+  if (!(await leadsTo(second.root, start, siblings, sides))) return false
+  const older = siblings.filter((_, i) => sides[i] === 'left')
+  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
+}
+
+/**
+ * @param {Proof} proof
+ * @returns {Promise<Certified['path']>}
+ */
+async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
+  const sides = sidesAbove(index, size - 1n)
+  const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
+  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the signed tree`)
+  return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
+}
+
+/**
+ * @param {Checkpoint} checkpoint
+ * @param {{ checkpoint: string, path: string[] }} seen
+ * @returns {Promise<void>}
+ */
+async function checkContinuity(checkpoint, seen) {
+  const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
+  const sameEpoch = trees[0].origin === trees[1].origin
+  if (!sameEpoch || !(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
+}
+
+/**
+ * @param {Trees} trees
+ * @param {Details} [details]
+ * @returns {ByzantineError}
+ */
+function rollback([first, second], details) {
+  const message =
+    `the checkpoints of size ${first.size} and ${second.size} were not proven consistent, so the log was ` +
+    'forked or rolled back. Keep both checkpoints, and tell the operator'
+  /** @type {[string, string]} */
+  const checkpoints = [first.text, second.text]
+  return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
+}
+
+// ---- src/signatures.js ----
+// The checkpoint's signatures (steps 3 to 5).
+
+/** @type {(line: SignatureLine, key: VerifierKey) => boolean} */
+const belongsTo = (line, key) => line.name === key.name && line.id === key.id
+
+/**
+ * Returns the replicas that signed.
+ * @param {ParsedPolicy} policy
+ * @param {Proof} proof
+ * @param {Conditions['onSignature']} [onSignature]
+ * @returns {Promise<number[]>}
+ */
+async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
+  checkOrigin(policy, checkpoint.origin)
+  const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
+  const cosigned = signers.map(async (replica, i) => {
+    // A line with an unknown key cannot be checked. The quorum check below rejects it.
+    if (replica < 0) return true
+    const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
+    onSignature?.({ replica, valid })
+    return valid
+  })
+  const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
+  const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
+  const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
+  demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
+  return checkQuorum(policy, signers)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} origin
+ */
+function checkOrigin(policy, origin) {
+  const foreign = `the proof is for ${origin}, but the policy is for ${policy.origin}`
+  demand(origin === policy.origin, 'E_ORIGIN', foreign)
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {number[]} signers -1 stands for an unknown one.
+ * @returns {number[]}
+ */
+function checkQuorum(policy, signers) {
+  const enough = signers.length === policy.quorum && ascends([-1, ...signers])
+  demand(
+    enough,
+    'E_QUORUM',
+    `expected signatures of exactly ${policy.quorum} known replicas, in order`,
+  )
+  return signers
+}
+
+/**
+ * @param {CryptoKey} key
+ * @param {string} bytes
+ * @param {Checkpoint} checkpoint
+ * @returns {Promise<boolean>}
+ */
+async function isCosigned(key, bytes, checkpoint) {
+  const time = bigEndian(bytes.slice(0, 8))
+  const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
+  return fits63Bits(time) && isSigned(key, bytes.slice(8), message)
+}
 
 // ---- src/policy-text.js ----
 // Decoding of a policy as editors, Git and Windows save it (§4).
@@ -450,274 +793,332 @@ function quorumOf({ threshold, group }, replicas) {
   return quorum
 }
 
-// ---- src/field-block.js ----
-// The block of certified header fields (§6; step 8).
+// ---- src/epochs/membership.js ----
+// The policy of a membership (§3, §4).
 
-/**
- * @typedef {object} FieldBlock
- * @property {string} digest The digest of the request fields that reached the app.
- * @property {string[]} listed Their names.
- * @property {string[]} dropped The request fields that the service is configured to drop.
- * @property {Fields} fields The certified response fields.
- */
-
-const MAX_BLOCK_BYTES = 96 * 1024
-
-const BLOCK = grammar(
-  'byzantine-fields/v1',
-  `request-fields (?<digest>${DIGEST})(?<listed>(?: ${TOKEN})*)`,
-  `request-dropped(?<dropped>(?: ${TOKEN})*)(?<fields>(?:\n.+)*)`,
+const MEMBERSHIP = grammar(
+  'byzantine-membership/v1',
+  'service (?<service>[a-z0-9.-]{1,253})',
+  `epoch (?<epoch>${DECIMAL})`,
+  `faults (?<faults>${DECIMAL})`,
+  `quorum (?<quorum>${DECIMAL})(?<members>(?:\nreplica ${DECIMAL}(?: ${DIGEST}){3}){1,32})`,
 )
 
-const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
-
-/**
- * @param {unknown} condition
- * @returns {asserts condition}
- */
-function demandOfBlock(condition) {
-  demand(condition, 'E_FIELDS', 'the field block is malformed')
-}
-
-/**
- * @template Block
- * @param {Leaf} leaf
- * @param {string} text
- * @param {Format<Block>} format
- * @returns {Promise<Block>}
- */
-async function checkBlock(leaf, text, format) {
-  const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
-  demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
-  return format.parseBlock(text)
-}
+/** @type {(condition: unknown, problem: string) => asserts condition} */
+const demandOfMembership = (condition, problem) =>
+  demand(condition, 'E_PROOF_FORMAT', `the membership ${problem}`)
 
 /**
  * @param {string} text
- * @returns {FieldBlock}
+ * @returns {Promise<ParsedPolicy>}
  */
-function parseBlock(text) {
-  const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
-  demandOfBlock(parts)
-  const [listed, dropped] = [parts.listed, parts.dropped].map((names) => names.split(' ').slice(1))
-  demandOfBlock(ascends(listed) && ascends(dropped))
-  return { digest: parts.digest, listed, dropped, fields: parseFields(parts.fields) }
+async function policyOfMembership(text) {
+  const parts = MEMBERSHIP.exec(text)?.groups
+  demandOfMembership(parts && fits63Bits(parts.epoch), 'is missing or malformed')
+  const members = linesOf(`${parts.members.slice(1)}\n`).map((line) => line.split(' '))
+  const [n, f, quorum] = [members.length, Number(parts.faults), Number(parts.quorum)]
+  const numbered = members.every(([, number], i) => number === `${i}`)
+  demandOfMembership(numbered, 'does not list its replicas in order')
+  demandOfMembership(quorum > 2 * f && quorum <= Math.min(15, n - f), 'has an invalid quorum')
+  const keys = members.flatMap((words) => words.slice(2).map(fromBase64))
+  const sound = keys.every((key) => isStrong(key) && isOnCurve(key))
+  demandOfMembership(sound && new Set(keys).size === 3 * n, 'has an invalid or repeated key')
+  const { service, epoch } = parts
+  const origin = `${service}/${epoch}-${hex(await sha256(text)).slice(0, 16)}`
+  const cosigners = members.map((_, i) => verifierKey(`${origin}/r${i}`, '\x04', keys[3 * i + 1]))
+  const replicas = await Promise.all(cosigners)
+  return { origin, service, log: await logKey(origin), replicas, quorum }
 }
 
-/**
- * Parses field lines, each of which follows a line feed.
- * @param {string} text
- * @returns {Fields}
- */
-function parseFields(text) {
-  const fields = text.split('\n').slice(1).map(parseField)
-  demandOfBlock(fields.every(([name], i) => i === 0 || fields[i - 1][0] <= name))
-  return fields
-}
+// ---- src/epochs/reconfiguration.js ----
+// The proof that ends an epoch (§15).
 
-/**
- * @param {string} line
- * @returns {Fields[number]}
- */
-function parseField(line) {
-  const [, name, binary, text] = FIELD.exec(line) ?? []
-  const value = binary ? fromBase64(text) : text
-  demandOfBlock(name && value === trim(value) && /^[\t -~\x80-\xff]*$/.test(value))
-  demandOfBlock(!binary || !isPrintable(value))
-  return [name, value]
-}
+const MAX_RECONFIGURATION_BYTES = 64 * 1024
 
-// ---- src/headers.js ----
-// Lookup in a list of header fields.
-
-/**
- * @param {Fields} fields
- * @param {string} name
- * @returns {string[]}
- */
-function valuesOf(fields, name) {
-  return fields.filter(([other]) => other.toLowerCase() === name).map(([, value]) => trim(value))
-}
-
-/**
- * Returns the members of a field that is a list of tokens.
- * @param {Fields} fields
- * @param {string} name
- * @returns {string[]}
- */
-function membersOf(fields, name) {
-  return valuesOf(fields, name).flatMap((value) => value.toLowerCase().split(',').map(trim))
-}
-
-// ---- src/proof.js ----
-// Parsing of proofs (§9, §10; steps 1 and 2).
-
-/** @typedef {{ text: string, origin: string, size: bigint, root: string }} Checkpoint */
-
-/** @typedef {{ name: string, id: string, bytes: string }} SignatureLine */
-
-/**
- * @typedef {object} Proof
- * @property {string} text
- * @property {string} leaf
- * @property {string} block
- * @property {bigint} index
- * @property {string[]} path
- * @property {Checkpoint} checkpoint
- * @property {SignatureLine[]} signatures
- */
-
-const WELL_KNOWN = '/.well-known/byzantine'
-const PROOF_RELATION = 'rel="https://byzantine.dev/rel/proof"'
-
-const MAX_PROOF_BYTES = 160 * 1024
-const MAX_HEADER_BYTES = 192 * 1024
-const CHECKPOINT = grammar(`(${ORIGIN})`, `(${DECIMAL})`, `(${DIGEST})`)
-
-const PROOF = grammar(
-  'c2sp\\.org/tlog-proof@v1',
-  'extra (?<extra>.+)',
-  `index (?<index>${DECIMAL})`,
-  `(?<path>(?:${DIGEST}\n){0,63})`,
-  '(?<checkpoint>(?:.+\n){3})',
-  '(?<signatures>.+(?:\n.+){0,15})',
+const BATCH_LEAF = grammar(
+  'byzantine-batch/v1',
+  'service [a-z0-9.-]{1,253}',
+  `seq (?<sequence>${DECIMAL})`,
+  `time ${DECIMAL}`,
+  `batch (?<batch>${DIGEST})`,
+  `count ${DECIMAL} ${DECIMAL}`,
+  `calls ${DECIMAL}`,
+  `resolved(?: -|(?: ${DECIMAL}){1,1024})`,
 )
 
 /**
- * @param {unknown} condition
- * @param {string} part
- * @returns {asserts condition}
+ * The epoch that an origin of `service` names.
+ * @param {string} service
+ * @param {string} origin
+ * @returns {bigint | undefined}
  */
-function demandForm(condition, part) {
-  demand(condition, 'E_PROOF_FORMAT', `the proof's ${part} is malformed`)
+function epochOf(service, origin) {
+  const [, name, epoch] = new RegExp(`^([^/]*)/(${DECIMAL})-`).exec(origin) ?? []
+  return name === service && fits63Bits(epoch) ? BigInt(epoch) : undefined
 }
 
 /**
- * Returns the text of the proof in the `Byzantine-Proof` field.
- * @param {Fields} headers
- * @returns {string}
- */
-function proofIn(headers) {
-  const [value, ...more] = valuesOf(headers, 'byzantine-proof')
-  demand(value !== undefined, 'E_NO_PROOF', 'the response has no proof')
-  demandForm(more.length === 0 && value.length <= MAX_HEADER_BYTES && isPrintable(value), 'header')
-  const text = tryTo(() => decodeURIComponent(value.slice(2, -1))) ?? ''
-  const escaped = fromBytes(toUtf8(text)).replace(/[^ !#$&-~]/g, (byte) => `%${hexByte(byte)}`)
-  demandForm(value === `%"${escaped}"`, 'header')
-  return text
-}
-
-/**
+ * Returns the policy of the next epoch, if the proof ends that of `policy`.
+ * @param {ParsedPolicy} policy
  * @param {string} text
- * @returns {Proof}
+ * @returns {Promise<ParsedPolicy>}
  */
-function parseProof(text) {
-  const parts = toUtf8(text).length <= MAX_PROOF_BYTES && PROOF.exec(text)?.groups
-  demandForm(parts && fits63Bits(parts.index), 'text')
-  return {
-    text,
-    ...parseExtra(parts.extra),
-    index: BigInt(parts.index),
-    path: linesOf(parts.path).map(fromBase64),
-    checkpoint: parseCheckpoint(parts.checkpoint),
-    signatures: parts.signatures.split('\n').map(parseSignature),
+async function nextPolicy(policy, text) {
+  demand(toUtf8(text).length <= MAX_RECONFIGURATION_BYTES, 'E_PROOF_FORMAT', 'it exceeds 64 KiB')
+  const proof = parseProof(text)
+  const leaf = BATCH_LEAF.exec(proof.leaf)?.groups
+  demand(leaf && fits63Bits(leaf.sequence), 'E_LEAF', 'its leaf is not a batch leaf')
+  // Unlike the proof of a response, it may have more than k cosignatures.
+  const quorum = Math.max(policy.quorum, proof.signatures.length - 1)
+  await checkSignatures({ ...policy, quorum }, proof)
+  await checkInclusion(proof)
+  demand(proof.index + 1n === proof.checkpoint.size, 'E_INCLUSION', 'its leaf is not the last one')
+  const ordered = leaf.batch === (await batchDigest(BigInt(leaf.sequence), proof.block))
+  demand(ordered, 'E_LEAF', 'its leaf does not order the configuration that it contains')
+  const membership = /\n(byzantine-membership\/v1\n.*)/s.exec(proof.block)?.[1] ?? ''
+  const next = await policyOfMembership(membership)
+  const [before, after] = [policy, next].map(({ origin }) => epochOf(policy.service, origin))
+  const follows = before !== undefined && after === before + 1n
+  demand(follows, 'E_ORIGIN', 'its membership is not the next epoch of the same service')
+  return next
+}
+
+/**
+ * @param {bigint} sequence
+ * @param {string} configuration
+ * @returns {Promise<string>}
+ */
+function batchDigest(sequence, configuration) {
+  const [tag, text] = ['byzantine-ordered/v2', fromBytes(toUtf8(configuration))]
+  const little = (/** @type {string} */ bytes) => [...bytes].reverse().join('')
+  const batch = `${little(encoded(sequence, 8))}\x03${little(encoded(text.length, 4))}${text}`
+  return sha256Base64(encoded(tag.length, 8) + tag + encoded(batch.length, 8) + batch)
+}
+
+/**
+ * @param {bigint | number} number
+ * @param {number} length
+ * @returns {string} That many bytes, big-endian.
+ */
+function encoded(number, length) {
+  const view = new DataView(new ArrayBuffer(8))
+  view.setBigUint64(0, BigInt(number))
+  return fromBytes(view.buffer).slice(-length)
+}
+
+// ---- src/epochs/epochs.js ----
+// A trusted policy and its successors, and the epochs file (§15).
+
+const MAX_EPOCHS = 10_000
+const MAX_FILE_BYTES = 64 * 2 ** 20
+const FETCH_TIMEOUT_MS = 30_000
+const TOO_LONG = `the reconfiguration proofs exceed 64 MiB or ${MAX_EPOCHS} epochs`
+
+class Epochs {
+  /** @type {ParsedPolicy[]} */
+  #policies
+  #text = ''
+  #bytes = 0
+
+  /** @param {Policy} policy */
+  constructor(policy) {
+    this.#policies = [/** @type {ParsedPolicy} */ (policy)]
+  }
+
+  /** @returns {ParsedPolicy} */
+  get current() {
+    return this.#policies[this.#policies.length - 1]
+  }
+
+  /** @returns {string} */
+  get text() {
+    return this.#text
+  }
+
+  /**
+   * @param {string} origin
+   * @returns {Policy | undefined}
+   */
+  find(origin) {
+    return this.#policies.findLast((policy) => policy.origin === origin)
+  }
+
+  /** @param {string} proof */
+  async extend(proof) {
+    await this.#extend(this.current, proof)
+  }
+
+  /** @param {string} file */
+  async load(file) {
+    demand(toUtf8(file).length <= MAX_FILE_BYTES, 'E_EPOCH', TOO_LONG)
+    const text = file.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
+    let started = false
+    for (const proof of text.split(/(?<=\n)(?=c2sp\.org\/tlog-proof@v1\n)/).filter(Boolean)) {
+      started ||= await checked(
+        this.current,
+        async () => parseProof(proof).checkpoint.origin === this.current.origin,
+      )
+      if (started) await this.extend(proof)
+    }
+  }
+
+  /**
+   * @param {Pick<Received, 'headers'>} response
+   * @param {EpochSource & { proof?: string | null }} [options]
+   * @returns {Promise<Policy>}
+   */
+  async policyOf(response, options = {}) {
+    const { origin } = parseProof(options.proof ?? proofIn(response.headers)).checkpoint
+    await this.follow(origin, options)
+    const missing = this.#missingBefore(origin)
+    const remedy = "Load the sender's epochs file, or name a `gateway` to fetch the proofs from"
+    const message = `the proof is for ${origin}, and nothing proves the end of epoch ${missing}`
+    demand(missing === undefined, 'E_ORIGIN', `${message}. ${remedy}`)
+    const [first] = this.#policies
+    const [own, claimed] = [first.origin, origin].map((it) => epochOf(first.service, it))
+    const older = `the proof is for epoch ${claimed}, which is older than the policy`
+    const reachable = own === undefined || claimed === undefined || claimed >= own
+    demand(reachable, 'E_ORIGIN', `${older}. Get that epoch's policy from the service's operator`)
+    return this.find(origin) ?? this.current
+  }
+
+  /**
+   * @param {string} origin
+   * @param {EpochSource} source
+   */
+  async follow(origin, { gateway, fetch, signal = AbortSignal.timeout(FETCH_TIMEOUT_MS) }) {
+    for (let epoch; gateway && (epoch = this.#missingBefore(origin)) !== undefined;) {
+      const [policy, url] = [this.current, new URL(`${WELL_KNOWN}/epoch/${epoch}`, gateway).href]
+      const limit = MAX_RECONFIGURATION_BYTES
+      const { status, body } = await exchange({ fetch }, url, { signal }, limit)
+      const unproven = `the proof is for ${origin}, but the gateway has no proof that epoch ${epoch} has ended`
+      demand(status !== 404, 'E_ORIGIN', unproven)
+      demand(status === 200, 'E_BUSY', `the proof of the end of epoch ${epoch} returned ${status}`)
+      await this.#extend(policy, fromUtf8(body))
+    }
+  }
+
+  /**
+   * The epoch whose end must be proven next, if `origin` is of a later one.
+   * @param {string} origin
+   * @returns {bigint | undefined}
+   */
+  #missingBefore(origin) {
+    const { service, origin: own } = this.current
+    const [known, claimed] = [epochOf(service, own), epochOf(service, origin)]
+    return known !== undefined && claimed !== undefined && claimed > known ? known : undefined
+  }
+
+  /**
+   * @param {ParsedPolicy} policy
+   * @param {string} proof
+   */
+  async #extend(policy, proof) {
+    const next = await checked(policy, () => nextPolicy(policy, proof))
+    // Another call may have been faster.
+    if (policy !== this.current) return
+    const bytes = this.#bytes + toUtf8(proof).length
+    demand(this.#policies.length <= MAX_EPOCHS && bytes <= MAX_FILE_BYTES, 'E_EPOCH', TOO_LONG)
+    this.#policies.push(next)
+    this.#text += proof
+    this.#bytes = bytes
   }
 }
 
 /**
- * @param {string} encoded
- * @returns {{ leaf: string, block: string }}
+ * Reports any failed check of the proof that ends an epoch as `E_EPOCH`.
+ * @template T
+ * @param {Policy} policy
+ * @param {() => Promise<T>} check
+ * @returns {Promise<T>}
  */
-function parseExtra(encoded) {
-  const extra = /^(.*?\n)\n(.*)$/s.exec(fromUtf8(toBytes(fromBase64(encoded))))
-  demandForm(extra, '`extra`')
-  return { leaf: extra[1], block: extra[2] }
+async function checked({ origin }, check) {
+  try {
+    return await check()
+  } catch (cause) {
+    if (!(cause instanceof ByzantineError)) throw cause
+    const message = `the proof of the end of ${origin} is invalid (${cause.message})`
+    throw new ByzantineError('E_EPOCH', message, { cause })
+  }
+}
+
+// ---- src/client/following.js ----
+// The part of a client that follows epochs (§15).
+
+/** The rest of a read proof is checked once its policy is known. */
+const READ_ORIGIN = /^byzantine-read\/v1\norigin ([!-~]{1,400})\n/
+
+/** @type {WeakMap<Context, Epochs>} */
+const followed = new WeakMap()
+
+/**
+ * @param {Context} client
+ * @returns {Epochs}
+ */
+function epochsOf(client) {
+  const epochs = followed.get(client) ?? new Epochs(client.policy)
+  followed.set(client, epochs)
+  return epochs
 }
 
 /**
- * @param {string} text
- * @returns {Checkpoint}
+ * Moves a new client to the latest epoch in its stored proofs.
+ * @param {Context} client
  */
-function parseCheckpoint(text) {
-  const [, origin, size, root] = CHECKPOINT.exec(text) ?? []
-  demandForm(origin && fits63Bits(size), 'checkpoint')
-  return { text, origin, size: BigInt(size), root: atob(root) }
+async function restore(client) {
+  const epochs = epochsOf(client)
+  await epochs.load(client.settings.epochs ?? '')
+  client.policy = epochs.current
 }
 
 /**
- * @param {string} line
- * @returns {SignatureLine}
+ * Returns the policy for a live response.
+ * @param {Context} client
+ * @param {string} gateway
+ * @param {string} proof Its text, or the value of its header field.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Policy>}
  */
-function parseSignature(line) {
-  const [, name, encoded] = /^\u2014 ([^\p{White_Space}+]+) (.+)$/u.exec(line) ?? []
-  const bytes = fromBase64(encoded ?? '')
-  demandForm(bytes.length > 4, 'signature line')
-  return { name, id: bytes.slice(0, 4), bytes: bytes.slice(4) }
-}
-
-// ---- src/leaf.js ----
-// The response leaf (§7; step 6).
-
-/**
- * The named groups of a leaf's pattern, and its whole `text`.
- * @typedef {Record<string, string>} Leaf
- */
-
-const LEAF = grammar(
-  'byzantine-response/v1',
-  'service (?<service>[a-z0-9.-]{1,253})',
-  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
-  `time (?<time>${DECIMAL})`,
-  'kind (?<kind>app|verdict|reused|late)',
-  `key (?<key>${DIGEST})`,
-  `id ${DIGEST}`,
-  `until (?<until>${DECIMAL})`,
-  `request (?<request>${DIGEST})`,
-  'status (?<status>[2-9]\\d\\d)',
-  `fields (?<fields>${DIGEST})`,
-  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
-  `state (?:${DIGEST}|-)`,
-)
-
-const LEGACY_LEAF = grammar(
-  'byzantine-response/v1',
-  `origin (?<origin>${ORIGIN})`,
-  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
-  `time (?<time>${DECIMAL})`,
-  'kind (?<kind>app|verdict|reused|limit)',
-  `key (?<key>${DIGEST})`,
-  `request (?<request>${DIGEST})`,
-  'status (?<status>[2-9]\\d\\d)',
-  `fields (?<fields>${DIGEST})`,
-  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
-  `state (?:${DIGEST}|-)`,
-)
-
-/**
- * @param {ParsedPolicy} policy
- * @param {string} text
- * @returns {Leaf}
- */
-function parseLeaf(policy, text) {
-  const leaf = LEAF.exec(text)?.groups
-  const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
-  demand(!LEGACY_LEAF.test(text), 'E_LEAF', 'the legacy format is accepted from saved files only')
-  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
-  demand(
-    leaf.service === policy.service,
-    'E_LEAF',
-    `the leaf is for another service, ${leaf.service}`,
-  )
-  return { ...leaf, text }
+async function policyFor(client, gateway, proof, signal) {
+  if (proof.includes(client.policy.origin)) return client.policy
+  return livePolicy(client, gateway, proof, signal)
 }
 
 /**
- * Returns the `Link` value that a gateway may send in place of the proof.
- * @param {Leaf} leaf
- * @returns {Promise<string>}
+ * The same for a proof that may be of another epoch. A gateway must prove a later one.
+ * @param {Context} client
+ * @param {string} gateway
+ * @param {string} proof Its text, or the value of its header field.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Policy>}
  */
-async function proofLink({ key, text }) {
-  return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
+async function livePolicy(client, gateway, proof, signal) {
+  const text = tryTo(() => proofIn([['byzantine-proof', proof]])) ?? proof
+  const origin =
+    tryTo(() => parseProof(text).checkpoint.origin) ?? READ_ORIGIN.exec(text)?.[1] ?? ''
+  return policyAt(client, gateway, origin, signal)
+}
+
+/**
+ * The same for the origin that a gateway claims.
+ * @param {Context} client
+ * @param {string} gateway
+ * @param {string} origin
+ * @param {AbortSignal} signal
+ * @returns {Promise<Policy>}
+ */
+async function policyAt(client, gateway, origin, signal) {
+  const [epochs, { fetch, onEpochs }] = [epochsOf(client), client.settings]
+  try {
+    await epochs.follow(origin, { gateway, fetch, signal })
+  } finally {
+    // In a microtask, so that a listener's exception is not blamed on a gateway.
+    if (onEpochs && client.policy !== epochs.current) queueMicrotask(() => onEpochs(epochs.text))
+    client.policy = epochs.current
+  }
+  const ended = origin !== client.policy.origin && epochs.find(origin)
+  demand(!ended, 'E_BUSY', `the response is from ${origin}, which has ended`)
+  return client.policy
 }
 
 // ---- src/request.js ----
@@ -878,167 +1279,370 @@ function forwardedNames(headers, dropped) {
   return names.filter((name) => !apart.includes(name) && !isDropped(hyphenated(name)))
 }
 
-// ---- src/legacy.js ----
-// The legacy proof format (§14).
-
-/** @typedef {Pick<CertifiedLegacy, 'kind' | 'legacy' | 'covered'>} LegacyFacts */
-
-const LEGACY_BLOCK = grammar(
-  `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
-  'byzantine-fields/v1(?<fields>(?:\n.+)*)',
-)
-
-/** @type {Format<{ covered: string[], fields: Fields }, LegacyFacts>} */
-const LEGACY = {
-  parseLeaf(policy, text) {
-    const leaf = LEGACY_LEAF.exec(text)?.groups
-    const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
-    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
-    demand(
-      leaf.origin === policy.origin,
-      'E_LEAF',
-      `the leaf is for another origin, ${leaf.origin}`,
-    )
-    return { ...leaf, text }
-  },
-  parseBlock(text) {
-    const parts = text.length <= 4096 && LEGACY_BLOCK.exec(text)?.groups
-    demandOfBlock(parts)
-    const covered = parts.covered?.split(' ').slice(1) ?? []
-    const repeated = covered.includes('content-digest') || covered.includes('idempotency-key')
-    demandOfBlock(ascends(covered) && !repeated)
-    return { covered, fields: parseFields(parts.fields) }
-  },
-  baseFields(headers, { covered }) {
-    const names = new Set([...covered, ...baseFields(headers).map(([name]) => name)])
-    return [...names].map((field) => {
-      const lines = valuesOf(headers, field)
-      const both = covered.includes(field) && lines.length > 0 && /^[\t -~]*$/.test(lines.join())
-      demand(both, 'E_REQUEST', `the proof is for a request with a different \`${field}\``, {
-        field,
-      })
-      return [field, lines.join(', ')]
-    })
-  },
-  checkRequestFields: ({ headers = [] }, _, { covered }) =>
-    forwardedNames(headers, []).filter((name) => !covered.includes(name)),
-  proofLink: ({ key }) => `<${WELL_KNOWN}/proof/${hex(atob(key))}>; ${PROOF_RELATION}`,
-  facts: ({ kind }, { covered }) => ({
-    kind: /** @type {LegacyFacts['kind']} */ (kind),
-    legacy: true,
-    covered,
-  }),
-}
-
-// ---- src/merkle.js ----
-// Inclusion and consistency in the Merkle tree (§8; steps 7 and 16).
-
-/** @typedef {'left' | 'right'} Side */
+// ---- src/client/timeout.js ----
+// Timeouts and cancellation.
 
 /**
- * Two trees, the smaller one first.
- * @typedef {[Checkpoint, Checkpoint]} Trees
+ * Runs `work` with a signal that aborts when `outer` does, after `ms`, or when the work ends.
+ * @template T
+ * @param {number} ms
+ * @param {AbortSignal | undefined} outer
+ * @param {(signal: AbortSignal) => Promise<T>} work
+ * @returns {Promise<T>}
  */
-
-/** @type {(left: string, right: string) => Promise<string>} */
-const nodeHash = (left, right) => sha256(`\x01${left}${right}`)
-
-/**
- * Returns the side of each sibling on the path from a node to the root.
- * @param {bigint} node
- * @param {bigint} last
- * @returns {Side[]}
- */
-function sidesAbove(node, last) {
-  /** @type {Side[]} */
-  const sides = []
-  for (; last > 0n; node /= 2n, last /= 2n) {
-    if (node % 2n) sides.push('left')
-    else if (node < last) sides.push('right')
+async function within(ms, outer, work) {
+  outer?.throwIfAborted()
+  const inner = new AbortController()
+  const follow = () => inner.abort(outer?.reason)
+  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no response within ${ms} ms`))
+  const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
+  outer?.addEventListener('abort', follow)
+  try {
+    return await Promise.race([aborted(inner.signal), work(inner.signal)])
+  } finally {
+    clearTimeout(timer)
+    outer?.removeEventListener('abort', follow)
+    inner.abort('over')
   }
-  return sides
 }
 
 /**
- * @param {string} hash
- * @param {string[]} siblings
- * @param {Side[]} sides
- * @returns {Promise<string>}
+ * @param {AbortSignal} signal
+ * @returns {Promise<never>}
  */
-async function climb(hash, siblings, sides) {
-  for (const [i, sibling] of siblings.entries()) {
-    hash = await (sides[i] === 'right' ? nodeHash(hash, sibling) : nodeHash(sibling, hash))
+function aborted(signal) {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+}
+
+/** @type {(ms: number, signal: AbortSignal) => Promise<void>} */
+const pause = (ms, signal) => within(ms, signal, aborted).catch(() => signal.throwIfAborted())
+
+// ---- src/client/agreed-time.js ----
+// The time from which the key of a signed request expires.
+//
+// The agreed time never goes back, so it stays ahead of clocks that were wrong, and a key that
+// expires by the client's clock has already ended. The time is read before signing: to sign again
+// after a refusal could run a request twice. It is taken from cosignatures, so that no gateway can
+// prolong a signature.
+
+/** Far more than a checkpoint with all its signatures takes. */
+const MAX_NOTE_BYTES = 64 * 1024
+
+/** How long the gateways get to send their checkpoints. After that, the local clock must do. */
+const ASK_TIMEOUT_MS = 2000
+
+/** How long their answer is used. */
+const FRESH_FOR_MS = 10_000
+
+/**
+ * The latest certified time, and the last round of questions with its start.
+ * @typedef {{ latest: number, asked: number, round?: Promise<void> }} Known
+ */
+
+/** @type {WeakMap<Context, Known>} */
+const times = new WeakMap()
+
+/**
+ * The local clock or the agreed time in milliseconds, whichever is later.
+ * @param {Context} client
+ * @param {AbortSignal} [signal] Ends the wait, but not the round, which other calls share.
+ * @returns {Promise<number>}
+ */
+async function serviceTime(client, signal) {
+  const known = times.get(client) ?? { latest: 0, asked: -Infinity }
+  times.set(client, known)
+  if (performance.now() - known.asked > FRESH_FOR_MS) {
+    known.asked = performance.now()
+    const limit = Math.min(ASK_TIMEOUT_MS, client.settings.timeoutMs)
+    known.round = within(limit, undefined, (it) => askAll(client, known, it)).catch(() => {})
   }
-  return hash
+  await within(Infinity, signal, async () => known.round)
+  return Math.max(Date.now(), known.latest)
 }
 
 /**
- * @param {string} root
- * @param {string} hash
- * @param {string[]} siblings
- * @param {Side[]} sides
- * @returns {Promise<boolean>}
- */
-async function leadsTo(root, hash, siblings, sides) {
-  return siblings.length === sides.length && (await climb(hash, siblings, sides)) === root
-}
-
-/** @type {(one: Checkpoint, other: Checkpoint) => Trees} */
-const bySize = (one, other) => (one.size <= other.size ? [one, other] : [other, one])
-
-/**
- * Whether the path proves that the first tree is a prefix of the second. Their origins may differ,
- * since the log continues across epochs.
- * @param {Trees} trees
- * @param {string[]} path
- * @returns {Promise<boolean>}
- */
-async function isConsistent([first, second], path) {
-  if (first.size === 0n) return false
-  if (first.size === second.size) return path.length === 0 && first.root === second.root
-  let [node, last] = [first.size - 1n, second.size - 1n]
-  while (node % 2n) [node, last] = [node / 2n, last / 2n]
-  const [start, ...siblings] = node === 0n ? [first.root, ...path] : path
-  const sides = sidesAbove(node, last)
-  if (!(await leadsTo(second.root, start, siblings, sides))) return false
-  const older = siblings.filter((_, i) => sides[i] === 'left')
-  return leadsTo(first.root, start, older, Array(older.length).fill('left'))
-}
-
-/**
- * @param {Proof} proof
- * @returns {Promise<Certified['path']>}
- */
-async function checkInclusion({ leaf, index, path, checkpoint: { size, root } }) {
-  const sides = sidesAbove(index, size - 1n)
-  const included = index < size && (await leadsTo(root, await sha256(`\0${leaf}`), path, sides))
-  demand(included, 'E_INCLUSION', `the leaf is not entry ${index} of the signed tree`)
-  return path.map((hash, i) => ({ hash: btoa(hash), side: sides[i] }))
-}
-
-/**
- * @param {Checkpoint} checkpoint
- * @param {{ checkpoint: string, path: string[] }} seen
+ * Hears more gateways than may be faulty, since one can send an old checkpoint.
+ * @param {Context} client
+ * @param {Known} known
+ * @param {AbortSignal} signal
  * @returns {Promise<void>}
  */
-async function checkContinuity(checkpoint, seen) {
-  const trees = bySize(parseCheckpoint(seen.checkpoint), checkpoint)
-  const sameEpoch = trees[0].origin === trees[1].origin
-  if (!sameEpoch || !(await isConsistent(trees, seen.path.map(fromBase64)))) throw rollback(trees)
+function askAll(client, known, signal) {
+  const { settings, policy } = client
+  let missing = Math.floor((policy.replicas.length - 1) / 3) + 1
+  return new Promise((resolve) => {
+    const asked = settings.servers.map(async (gateway) => {
+      const url = `${gateway}${WELL_KNOWN}/checkpoint`
+      const { status, body } = await exchange(settings, url, { signal }, MAX_NOTE_BYTES)
+      // Before the first request there is no checkpoint. Any other error says nothing.
+      if (status !== 404) {
+        const time = await certifiedTime(client, gateway, fromUtf8(body), signal)
+        known.latest = Math.max(known.latest, time)
+      }
+      if (--missing === 0) resolve()
+    })
+    Promise.allSettled(asked).then(() => resolve())
+  })
 }
 
 /**
- * @param {Trees} trees
- * @param {Details} [details]
- * @returns {ByzantineError}
+ * The latest time that a quorum has cosigned in this note; 0 if there is none.
+ * @param {Context} client
+ * @param {string} gateway
+ * @param {string} note
+ * @param {AbortSignal} signal
+ * @returns {Promise<number>}
  */
-function rollback([first, second], details) {
-  const message =
-    `the checkpoints of size ${first.size} and ${second.size} were not proven consistent, so the log was ` +
-    'forked or rolled back. Keep both checkpoints, and tell the operator'
-  /** @type {[string, string]} */
-  const checkpoints = [first.text, second.text]
-  return new ByzantineError('E_ROLLBACK', message, { checkpoints, ...details })
+async function certifiedTime(client, gateway, note, signal) {
+  const [text, signatures] = note.split('\n\n')
+  const checkpoint = parseCheckpoint(`${text}\n`)
+  const lines = signatures.trimEnd().split('\n').map(parseSignature)
+  if (checkpoint.origin !== client.policy.origin) {
+    await policyAt(client, gateway, checkpoint.origin, signal)
+  }
+  const { replicas, quorum } = /** @type {ParsedPolicy} */ (client.policy)
+  const cosigned = replicas.map(async (replica) => {
+    const line = lines.find((it) => belongsTo(it, replica))
+    const valid = line && (await isCosigned(replica.key, line.bytes, checkpoint))
+    return valid ? Number(bigEndian(line.bytes.slice(0, 8))) : 0
+  })
+  const seconds = (await Promise.all(cosigned)).sort((one, other) => other - one)
+  return 1000 * seconds[quorum - 1]
+}
+
+// ---- src/client/signing.js ----
+// Signs requests (§16).
+
+/** How far ahead a random key expires. */
+const LIFETIME_MS = 5 * 60 * 1000
+
+const EXPIRY = /^until-\d{13}-/
+
+/** Fields that the signature replaces, or that have a fixed place in it. */
+const REPLACED = ['content-digest', 'signature', 'signature-input']
+
+/**
+ * The public key and the origin of each client. The origin is that of the trusted policy, so that a
+ * retry in a later epoch has the same bytes.
+ * @type {WeakMap<Settings, { client: string, origin: string }>}
+ */
+const signers = new WeakMap()
+
+/**
+ * Returns the request with a key that expires, signed with every field that a gateway forwards.
+ * @param {Settings} settings
+ * @param {Outgoing} request
+ * @param {Context} [context] Without it, the key expires by the local clock.
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Outgoing & { client: string }>}
+ */
+async function sign(settings, request, context, signal) {
+  const { privateKey } = /** @type {CryptoKeyPair} */ (settings.identity)
+  const { client, origin } = signers.get(settings) ?? (await signerOf(settings))
+  const [given] = valuesOf(request.headers, 'content-digest')
+  const digest = given ?? `sha-256=:${await sha256Base64(request.body)}:`
+  const headers = request.headers.filter(([name]) => !REPLACED.includes(name))
+  const now = context && !request.key ? await serviceTime(context, signal) : Date.now()
+  const key = expiringKey(request, now)
+  const covered = components({ ...request, headers }, key, digest)
+  const names = covered.map(([name]) => `"${name}"`).join(' ')
+  const parameters = `(${names});keyid="${client}";tag="${origin}"`
+  const lines = [...covered, ['@signature-params', parameters]]
+  const base = lines.map(([name, value]) => `"${name}": ${value}`).join('\n')
+  const signature = btoa(fromBytes(await crypto.subtle.sign('Ed25519', privateKey, toBytes(base))))
+  headers.push(
+    ['content-digest', digest],
+    ['signature-input', `byzantine=${parameters}`],
+    ['signature', `byzantine=:${signature}:`],
+  )
+  return { ...request, headers, key, client }
+}
+
+/**
+ * @param {Settings} settings
+ * @returns {Promise<{ client: string, origin: string }>}
+ */
+async function signerOf(settings) {
+  const { privateKey, publicKey } = settings.identity ?? {}
+  if (privateKey?.algorithm?.name !== 'Ed25519' || !publicKey?.extractable) {
+    throw new TypeError(
+      "`identity` must be an Ed25519 key pair, as from generateKey('Ed25519', false, ['sign'])",
+    )
+  }
+  const client = btoa(fromBytes(await crypto.subtle.exportKey('raw', publicKey)))
+  const signer = { client, origin: (await parsePolicy(settings.policy)).origin }
+  signers.set(settings, signer)
+  return signer
+}
+
+/**
+ * A caller's key must bring its own expiry: one that differs between the caller's retries would make
+ * each of them run. It is noted on the request, because the keys of its redirects need it too.
+ * @param {Outgoing} request
+ * @param {number} now
+ * @returns {string}
+ */
+function expiringKey(request, now) {
+  const { key, expiry } = request
+  if (!key) {
+    const random = hex(fromBytes(crypto.getRandomValues(new Uint8Array(16))))
+    return `until-${now + LIFETIME_MS}-${random}`
+  }
+  if (expiry) return expiry + key
+  request.expiry = EXPIRY.exec(key)?.[0]
+  if (request.expiry) return key
+  throw new TypeError(
+    'the Idempotency-Key of a signed request must have the form until-<Unix time in ms>-<text>',
+  )
+}
+
+/**
+ * @param {Outgoing} request
+ * @param {string} key
+ * @param {string} digest
+ * @returns {Fields}
+ */
+function components({ method, url, headers }, key, digest) {
+  const [path] = url.split('?', 1)
+  /** @type {Fields} */
+  const others = forwardedNames(headers, []).map((name) => [name, valuesOf(headers, name)[0]])
+  return [
+    ['@method', method],
+    ['@path', path],
+    ['@query', url.slice(path.length) || '?'],
+    ['idempotency-key', quoteKey(key)],
+    ['content-digest', digest],
+    ...[...baseFields(headers), ...others].sort(([one], [other]) => (one < other ? -1 : 1)),
+  ]
+}
+
+// ---- src/field-block.js ----
+// The block of certified header fields (§6; step 8).
+
+/**
+ * @typedef {object} FieldBlock
+ * @property {string} digest The digest of the request fields that reached the app.
+ * @property {string[]} listed Their names.
+ * @property {string[]} dropped The request fields that the service is configured to drop.
+ * @property {Fields} fields The certified response fields.
+ */
+
+const MAX_BLOCK_BYTES = 96 * 1024
+
+const BLOCK = grammar(
+  'byzantine-fields/v1',
+  `request-fields (?<digest>${DIGEST})(?<listed>(?: ${TOKEN})*)`,
+  `request-dropped(?<dropped>(?: ${TOKEN})*)(?<fields>(?:\n.+)*)`,
+)
+
+const FIELD = new RegExp(`^(${TOKEN})(;bs)?: ([ -~]*)$`)
+
+/**
+ * @param {unknown} condition
+ * @returns {asserts condition}
+ */
+function demandOfBlock(condition) {
+  demand(condition, 'E_FIELDS', 'the field block is malformed')
+}
+
+/**
+ * @template Block
+ * @param {Leaf} leaf
+ * @param {string} text
+ * @param {Format<Block>} format
+ * @returns {Promise<Block>}
+ */
+async function checkBlock(leaf, text, format) {
+  const certified = (await sha256Base64(toUtf8(text))) === leaf.fields
+  demand(certified, 'E_FIELDS', 'the field block was altered after the replicas certified it')
+  return format.parseBlock(text)
+}
+
+/**
+ * @param {string} text
+ * @returns {FieldBlock}
+ */
+function parseBlock(text) {
+  const parts = text.length <= MAX_BLOCK_BYTES && BLOCK.exec(text)?.groups
+  demandOfBlock(parts)
+  const [listed, dropped] = [parts.listed, parts.dropped].map((names) => names.split(' ').slice(1))
+  demandOfBlock(ascends(listed) && ascends(dropped))
+  return { digest: parts.digest, listed, dropped, fields: parseFields(parts.fields) }
+}
+
+/**
+ * Parses field lines, each of which follows a line feed.
+ * @param {string} text
+ * @returns {Fields}
+ */
+function parseFields(text) {
+  const fields = text.split('\n').slice(1).map(parseField)
+  demandOfBlock(fields.every(([name], i) => i === 0 || fields[i - 1][0] <= name))
+  return fields
+}
+
+/**
+ * @param {string} line
+ * @returns {Fields[number]}
+ */
+function parseField(line) {
+  const [, name, binary, text] = FIELD.exec(line) ?? []
+  const value = binary ? fromBase64(text) : text
+  demandOfBlock(name && value === trim(value) && /^[\t -~\x80-\xff]*$/.test(value))
+  demandOfBlock(!binary || !isPrintable(value))
+  return [name, value]
+}
+
+// ---- src/leaf.js ----
+// The response leaf (§7; step 6).
+
+/**
+ * The named groups of a leaf's pattern, and its whole `text`.
+ * @typedef {Record<string, string>} Leaf
+ */
+
+const LEAF = grammar(
+  'byzantine-response/v1',
+  'service (?<service>[a-z0-9.-]{1,253})',
+  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
+  `time (?<time>${DECIMAL})`,
+  'kind (?<kind>app|verdict|reused|late)',
+  `key (?<key>${DIGEST})`,
+  `id ${DIGEST}`,
+  `until (?<until>${DECIMAL})`,
+  `request (?<request>${DIGEST})`,
+  'status (?<status>[2-9]\\d\\d)',
+  `fields (?<fields>${DIGEST})`,
+  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
+  `state (?:${DIGEST}|-)`,
+)
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {string} text
+ * @returns {Leaf}
+ */
+function parseLeaf(policy, text) {
+  const leaf = LEAF.exec(text)?.groups
+  const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
+  const legacy = text.startsWith('byzantine-response/v1\norigin ')
+  demand(!legacy, 'E_LEAF', 'the legacy format is accepted from saved files only')
+  demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
+  demand(
+    leaf.service === policy.service,
+    'E_LEAF',
+    `the leaf is for another service, ${leaf.service}`,
+  )
+  return { ...leaf, text }
+}
+
+/**
+ * Returns the `Link` value that a gateway may send in place of the proof.
+ * @param {Leaf} leaf
+ * @returns {Promise<string>}
+ */
+async function proofLink({ key, text }) {
+  return `<${WELL_KNOWN}/proof/${hex(atob(key))}/${hex(await sha256(text))}>; ${PROOF_RELATION}`
 }
 
 // ---- src/response.js ----
@@ -1149,72 +1753,6 @@ function checkAge(leaf, { nowMs, maxAgeMs }) {
   )
 }
 
-// ---- src/signatures.js ----
-// The checkpoint's signatures (steps 3 to 5).
-
-/** @type {(line: SignatureLine, key: VerifierKey) => boolean} */
-const belongsTo = (line, key) => line.name === key.name && line.id === key.id
-
-/**
- * Returns the replicas that signed.
- * @param {ParsedPolicy} policy
- * @param {Proof} proof
- * @param {Conditions['onSignature']} [onSignature]
- * @returns {Promise<number[]>}
- */
-async function checkSignatures(policy, { checkpoint, signatures: [log, ...lines] }, onSignature) {
-  checkOrigin(policy, checkpoint.origin)
-  const signers = lines.map((line) => policy.replicas.findIndex((key) => belongsTo(line, key)))
-  const cosigned = signers.map(async (replica, i) => {
-    // A line with an unknown key cannot be checked. The quorum check below rejects it.
-    if (replica < 0) return true
-    const valid = await isCosigned(policy.replicas[replica].key, lines[i].bytes, checkpoint)
-    onSignature?.({ replica, valid })
-    return valid
-  })
-  const logged = belongsTo(log, policy.log) && isSigned(policy.log.key, log.bytes, checkpoint.text)
-  const invalid = (await Promise.all([logged, ...cosigned])).indexOf(false)
-  const whose = invalid === 0 ? 'the log' : `replica ${signers[invalid - 1]}`
-  demand(invalid < 0, 'E_SIGNATURE', `the signature of ${whose} is invalid`)
-  return checkQuorum(policy, signers)
-}
-
-/**
- * @param {ParsedPolicy} policy
- * @param {string} origin
- */
-function checkOrigin(policy, origin) {
-  const foreign = `the proof is for ${origin}, but the policy is for ${policy.origin}`
-  demand(origin === policy.origin, 'E_ORIGIN', foreign)
-}
-
-/**
- * @param {ParsedPolicy} policy
- * @param {number[]} signers -1 stands for an unknown one.
- * @returns {number[]}
- */
-function checkQuorum(policy, signers) {
-  const enough = signers.length === policy.quorum && ascends([-1, ...signers])
-  demand(
-    enough,
-    'E_QUORUM',
-    `expected signatures of exactly ${policy.quorum} known replicas, in order`,
-  )
-  return signers
-}
-
-/**
- * @param {CryptoKey} key
- * @param {string} bytes
- * @param {Checkpoint} checkpoint
- * @returns {Promise<boolean>}
- */
-async function isCosigned(key, bytes, checkpoint) {
-  const time = bigEndian(bytes.slice(0, 8))
-  const message = `cosignature/v1\ntime ${time}\n${checkpoint.text}`
-  return fits63Bits(time) && isSigned(key, bytes.slice(8), message)
-}
-
 // ---- src/verify.js ----
 // Verification: all steps in their order (§11).
 
@@ -1241,24 +1779,6 @@ const CURRENT = {
  */
 async function verify(policy, response, conditions = {}) {
   return verifyIn(() => CURRENT, /** @type {ParsedPolicy} */ (policy), response, conditions)
-}
-
-/**
- * @param {Policy} policy
- * @param {Received} response
- * @param {Conditions} [conditions]
- * @returns {Promise<(Certified & { legacy: false }) | CertifiedLegacy>}
- */
-async function verifySaved(policy, response, conditions = {}) {
-  /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
-  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
-  const certified = await verifyIn(
-    formatOf,
-    /** @type {ParsedPolicy} */ (policy),
-    response,
-    conditions,
-  )
-  return 'legacy' in certified ? certified : { legacy: false, ...certified }
 }
 
 /**
@@ -1328,42 +1848,126 @@ function factsOf(proof, leaf) {
   }
 }
 
-// ---- src/client/epochs.js ----
-// Loads the second module, which only a reconfigured service needs (§15).
+// ---- src/reads/proof.js ----
+// The proof of an unordered read (§17).
 
-const loadEpochs = () => import('./byzantine-epochs.js')
+/** @typedef {{ origin: string, leaf: string, block: string, lines: string[][] }} ReadProof */
+
+const READ_PROOF = grammar(
+  'byzantine-read/v1',
+  `origin (${ORIGIN})`,
+  'extra (.+)((?:\nsignature [1-9]?\\d [A-Za-z0-9+/]{85}[AQgw]==){1,15})',
+)
 
 /**
- * Returns the policy for a live response.
- * @param {Context} client
- * @param {string} gateway
- * @param {string} proof Its text, or the value of `Byzantine-Proof`.
- * @param {AbortSignal} signal
- * @returns {Promise<Policy>}
+ * @param {string} text
+ * @returns {ReadProof}
  */
-async function policyFor(client, gateway, proof, signal) {
-  if (proof.includes(client.policy.origin)) return client.policy
-  const epochs = await loadEpochs().catch(() => {})
-  demand(epochs, 'E_ORIGIN', 'the proof is for another origin, and byzantine-epochs.js is missing')
-  return epochs.livePolicy(client, gateway, proof, signal)
+function parseReadProof(text) {
+  const parts = text.length <= MAX_PROOF_BYTES && READ_PROOF.exec(text)
+  demandForm(parts, 'text')
+  const lines = linesOf(`${parts[3].slice(1)}\n`).map((line) => line.split(' '))
+  return { origin: parts[1], ...parseExtra(parts[2]), lines }
 }
 
-// ---- src/client/exchange.js ----
-// One HTTP exchange with one gateway.
+/**
+ * Returns the replicas that signed.
+ * @param {ParsedPolicy} policy
+ * @param {ReadProof} proof
+ * @param {Conditions['onSignature']} [onSignature]
+ * @returns {Promise<number[]>}
+ */
+async function checkReadSignatures(policy, { origin, leaf, lines }, onSignature) {
+  checkOrigin(policy, origin)
+  const hash = await sha256Base64(toUtf8(`\0${leaf}`))
+  const checks = lines.map(async ([, number, signature]) => {
+    const replica = Number(number)
+    // A line of an unknown replica cannot be checked. The quorum check below rejects it.
+    if (!policy.replicas[replica]) return -1
+    const statement = `byzantine-read/v1\n${origin}\n${hash}\n`
+    const valid = await isSigned(policy.replicas[replica].key, fromBase64(signature), statement)
+    onSignature?.({ replica, valid })
+    demand(valid, 'E_SIGNATURE', `the signature of replica ${replica} is invalid`)
+    return replica
+  })
+  return checkQuorum(policy, await Promise.all(checks))
+}
+
+// ---- src/reads/verify.js ----
+// Verification of an unordered read (§17).
+
+const ASKING = 'byzantine-read'
+const SAFE = ['GET', 'HEAD']
+
+/** @type {(response: Received) => string[]} */
+const readProofs = ({ headers }) => valuesOf(headers, 'byzantine-read-proof')
 
 /**
- * A request that can be sent to any gateway.
- * @typedef {object} Outgoing
- * @property {string} method
- * @property {string} url Path and query.
- * @property {Fields} headers
- * @property {Uint8Array<ArrayBuffer>} body
- * @property {RequestCredentials} credentials
- * @property {string} [key] The caller's idempotency key.
- * @property {string} [expiry] The start of that key in a signed call, kept across redirects.
- * @property {(response: Received) => string | undefined} [proofIn] Finds the proof of a read (§17).
- * @property {typeof import('../verify.js').verify} [verify] Also accepts that proof.
+ * @param {Policy} policy
+ * @param {Received} response
+ * @param {Conditions} conditions
+ * @returns {Promise<Certified>}
  */
+async function verifyRead(policy, response, conditions) {
+  const { request, redirected, onSignature } = conditions
+  const asked = request?.key && valuesOf(request.headers ?? [], ASKING).join() === '1'
+  demand(asked && SAFE.includes(request.method), 'E_NO_PROOF', 'no unordered read was asked for')
+  /** @type {Fields} */
+  const renamed = readProofs(response).map((value) => ['byzantine-proof', value])
+  const text = conditions.proof ?? proofIn(renamed)
+  const [trusted, proof] = [/** @type {ParsedPolicy} */ (policy), parseReadProof(text)]
+  const signers = await checkReadSignatures(trusted, proof, onSignature)
+  const leaf = parseLeaf(trusted, proof.leaf)
+  const block = await checkBlock(leaf, proof.block, CURRENT)
+  demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
+  const unchecked = await checkRequest(request, response, leaf, block, CURRENT)
+  checkStatus(leaf, response)
+  await checkFields(leaf, block, response, CURRENT)
+  const body = await checkBody(leaf, response)
+  checkAge(leaf, conditions)
+  return {
+    unordered: true,
+    proof: text,
+    checkpoint: '',
+    position: -1,
+    path: [],
+    leaf: leaf.text,
+    status: Number(leaf.status),
+    sequence: Number(leaf.sequence),
+    index: Number(leaf.index),
+    timeMs: Number(leaf.time),
+    untilMs: Number(leaf.until),
+    kind: /** @type {Certified['kind']} */ (leaf.kind),
+    fields: block.fields,
+    body,
+    signers,
+    freshness: 'own-key',
+    unchecked,
+  }
+}
+
+// ---- src/client/unordered.js ----
+// Asks for unordered reads (§17).
+
+/**
+ * Makes a request ask for an unordered read, if it can be one. A caller's key may have been sent
+ * before, and asks for that response.
+ * @param {Outgoing} request
+ * @returns {Outgoing}
+ */
+function asUnorderedRead(request) {
+  if (request.key || !SAFE.includes(request.method)) return request
+  return {
+    ...request,
+    headers: [...request.headers, [ASKING, '1']],
+    proofIn: (response) => readProofs(response)[0],
+    verify: (policy, response, conditions = {}) =>
+      (readProofs(response).length > 0 ? verifyRead : verify)(policy, response, conditions),
+  }
+}
+
+// ---- src/client/delivery.js ----
+// Gets a response, its proof and its policy from one gateway.
 
 /** @typedef {{ response: Received, proof?: string, policy: Policy }} Delivery */
 
@@ -1374,46 +1978,6 @@ const LONG_UPLOAD_BYTES = 16 * 1024
 const UNPROVEN_BYTES = 8 * 2 ** 20
 
 const MAX_SERVICE_BYTES = 64 * 1024
-
-const PROOF_LINK = new RegExp(
-  `(?:^|, )(<${WELL_KNOWN}/proof/[0-9a-f]{64}/[0-9a-f]{64}>; ${PROOF_RELATION})(?:, |$)`,
-)
-
-/**
- * Reads a whole response of at most `limit` bytes. Unverified redirects are never followed.
- * @param {Partial<Pick<Settings, 'fetch' | 'partial'>>} settings
- * @param {string} url
- * @param {RequestInit} init
- * @param {number} limit
- * @param {(headers: Fields) => Promise<number>} [raise] Gives a higher limit for a longer body.
- * @returns {Promise<Received>}
- */
-async function exchange(settings, url, init, limit, raise) {
-  const send = settings.fetch ?? fetch
-  try {
-    const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
-    const hidden = 'browsers hide the proof of a redirect. Request its target instead'
-    demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
-    const headers = [...response.headers].flatMap(withProofLinkApart)
-    const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
-    return { status: response.status, headers, body, partial: settings.partial }
-  } catch (cause) {
-    if (cause instanceof ByzantineError) throw cause
-    // Node reports the network error as the cause of a generic `TypeError`.
-    const error = /** @type {Error & { cause?: Error }} */ (cause)
-    throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
-  }
-}
-
-/**
- * Separates the gateway's proof link from the app's links, which `Headers` has joined.
- * @param {Fields[number]} field
- * @returns {Fields}
- */
-function withProofLinkApart([name, value]) {
-  const lines = name === 'link' && value ? value.split(PROOF_LINK).filter(Boolean) : [value]
-  return lines.map((line) => [name, line])
-}
 
 /**
  * Sends a request. Also fetches the proof if the response only links to it.
@@ -1507,51 +2071,8 @@ function withoutProof({ status, headers, body }) {
   })
 }
 
-// ---- src/client/timeout.js ----
-// Timeouts and cancellation.
-
-/**
- * Runs `work` with a signal that aborts when `outer` does, after `ms`, or when the work ends.
- * @template T
- * @param {number} ms
- * @param {AbortSignal | undefined} outer
- * @param {(signal: AbortSignal) => Promise<T>} work
- * @returns {Promise<T>}
- */
-async function within(ms, outer, work) {
-  outer?.throwIfAborted()
-  const inner = new AbortController()
-  const follow = () => inner.abort(outer?.reason)
-  const expire = () => inner.abort(new ByzantineError('E_TIMEOUT', `no response within ${ms} ms`))
-  const timer = setTimeout(expire, Math.min(ms, 2 ** 31 - 1))
-  outer?.addEventListener('abort', follow)
-  try {
-    return await Promise.race([aborted(inner.signal), work(inner.signal)])
-  } finally {
-    clearTimeout(timer)
-    outer?.removeEventListener('abort', follow)
-    inner.abort('over')
-  }
-}
-
-/**
- * @param {AbortSignal} signal
- * @returns {Promise<never>}
- */
-function aborted(signal) {
-  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
-}
-
-/** @type {(ms: number, signal: AbortSignal) => Promise<void>} */
-const pause = (ms, signal) => within(ms, signal, aborted).catch(() => signal.throwIfAborted())
-
 // ---- src/client/call.js ----
 // Failover: one request under one idempotency key, sent until a response verifies.
-
-/**
- * What all calls of one client share. `policy` is that of the latest known epoch.
- * @typedef {{ settings: Settings, gateways: Gateways, log: Log, policy: Policy }} Context
- */
 
 /** @typedef {Omit<Answer, 'digests'>} Result */
 
@@ -1765,14 +2286,14 @@ class Call {
 }
 
 /**
- * Loads the module that signs, or the one for unordered reads, only if the client needs it.
+ * Signs the request, or asks for an unordered read, if the client's settings say so.
  * @type {(client: Context, request: Outgoing, signal: AbortSignal) => Promise<Outgoing>}
  */
 const prepared = async (client, request, signal) =>
   client.settings.identity
-    ? (await import('./byzantine-identity.js')).sign(client.settings, request, client, signal)
+    ? sign(client.settings, request, client, signal)
     : client.settings.unorderedReads
-      ? (await import('./byzantine-reads.js')).ask(request)
+      ? asUnorderedRead(request)
       : request
 
 /**
@@ -2179,7 +2700,7 @@ function createClient(options) {
   const log = new Log(settings, gateways)
   const start = async () => {
     const client = { settings, gateways, log, policy: await parsePolicy(settings.policy) }
-    if (settings.epochs) await (await loadEpochs()).restore(client)
+    if (settings.epochs) await restore(client)
     return client
   }
   /** @type {Promise<Context> | undefined} */
@@ -2197,7 +2718,106 @@ function createClient(options) {
   }
 }
 
+// ---- src/legacy.js ----
+// The legacy proof format (§14), which only saved responses of release ab6b100 have.
+
+/** @typedef {Pick<CertifiedLegacy, 'kind' | 'legacy' | 'covered'>} LegacyFacts */
+
+const LEGACY_LEAF = grammar(
+  'byzantine-response/v1',
+  `origin (?<origin>${ORIGIN})`,
+  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
+  `time (?<time>${DECIMAL})`,
+  'kind (?<kind>app|verdict|reused|limit)',
+  `key (?<key>${DIGEST})`,
+  `request (?<request>${DIGEST})`,
+  'status (?<status>[2-9]\\d\\d)',
+  `fields (?<fields>${DIGEST})`,
+  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
+  `state (?:${DIGEST}|-)`,
+)
+
+const LEGACY_BLOCK = grammar(
+  `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,
+  'byzantine-fields/v1(?<fields>(?:\n.+)*)',
+)
+
+/** @type {Format<{ covered: string[], fields: Fields }, LegacyFacts>} */
+const LEGACY = {
+  parseLeaf(policy, text) {
+    const leaf = LEGACY_LEAF.exec(text)?.groups
+    const fits = leaf && [leaf.sequence, leaf.time, leaf.length].every(fits63Bits)
+    demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
+    demand(
+      leaf.origin === policy.origin,
+      'E_LEAF',
+      `the leaf is for another origin, ${leaf.origin}`,
+    )
+    return { ...leaf, text }
+  },
+  parseBlock(text) {
+    const parts = text.length <= 4096 && LEGACY_BLOCK.exec(text)?.groups
+    demandOfBlock(parts)
+    const covered = parts.covered?.split(' ').slice(1) ?? []
+    const repeated = covered.includes('content-digest') || covered.includes('idempotency-key')
+    demandOfBlock(ascends(covered) && !repeated)
+    return { covered, fields: parseFields(parts.fields) }
+  },
+  baseFields(headers, { covered }) {
+    const names = new Set([...covered, ...baseFields(headers).map(([name]) => name)])
+    return [...names].map((field) => {
+      const lines = valuesOf(headers, field)
+      const both = covered.includes(field) && lines.length > 0 && /^[\t -~]*$/.test(lines.join())
+      demand(both, 'E_REQUEST', `the proof is for a request with a different \`${field}\``, {
+        field,
+      })
+      return [field, lines.join(', ')]
+    })
+  },
+  checkRequestFields: ({ headers = [] }, _, { covered }) =>
+    forwardedNames(headers, []).filter((name) => !covered.includes(name)),
+  proofLink: ({ key }) => `<${WELL_KNOWN}/proof/${hex(atob(key))}>; ${PROOF_RELATION}`,
+  facts: ({ kind }, { covered }) => ({
+    kind: /** @type {LegacyFacts['kind']} */ (kind),
+    legacy: true,
+    covered,
+  }),
+}
+
+// ---- src/saved.js ----
+// Verification of a saved response, which may have the legacy format (§14).
+
+/**
+ * @param {Policy} policy
+ * @param {Received} response
+ * @param {Conditions} [conditions]
+ * @returns {Promise<(Certified & { legacy: false }) | CertifiedLegacy>}
+ */
+async function verifySaved(policy, response, conditions = {}) {
+  /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
+  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
+  const certified = await verifyIn(
+    formatOf,
+    /** @type {ParsedPolicy} */ (policy),
+    response,
+    conditions,
+  )
+  return 'legacy' in certified ? certified : { legacy: false, ...certified }
+}
+
 // ---- src/index.js ----
 // The public API. `npm run build` bundles it into ../byzantine.js.
 
-export { ByzantineError, createClient, parsePolicy, verify, verifySaved }
+/** What byzantine-epochs.js, -identity.js and -reads.js export without declaring it. */
+const internal = { ask: asUnorderedRead, livePolicy, policyAt, restore, sign }
+
+export {
+  ByzantineError,
+  Epochs,
+  createClient,
+  internal,
+  parsePolicy,
+  verify,
+  verifyRead,
+  verifySaved,
+}

@@ -1,10 +1,31 @@
-// Helpers that throw and copy errors.
+// The error class, and helpers that throw and copy errors.
 
-import { ByzantineError } from './error.js'
+/** @import { ByzantineError as Declared } from '../byzantine.js' */
 
-/** @import { Code, Details } from './error.js' */
+/** @typedef {Declared['code']} Code */
 
-export { ByzantineError }
+/**
+ * The optional properties of an error.
+ * @typedef {Omit<Declared, 'code' | keyof Error> & { cause?: unknown, retryAfterMs?: number }} Details
+ */
+
+/** Declares the details without class fields, which would put all of them on every error. */
+const DetailedError = /** @type {new (message: string) => Error & Details} */ (Error)
+
+export class ByzantineError extends DetailedError {
+  name = 'ByzantineError'
+
+  /**
+   * @param {Code} code
+   * @param {string} message
+   * @param {Details} [details]
+   */
+  constructor(code, message, details) {
+    super(`${code}: ${message}`)
+    Object.assign(this, details)
+    this.code = code
+  }
+}
 
 /**
  * Throws a `ByzantineError` unless the condition holds.

@@ -3,7 +3,7 @@
 import { hex } from './bytes.js'
 import { sha256 } from './crypto.js'
 import { demand } from './errors.js'
-import { DECIMAL, DIGEST, fits63Bits, grammar, ORIGIN } from './grammar.js'
+import { DECIMAL, DIGEST, fits63Bits, grammar } from './grammar.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 
 /** @import { ParsedPolicy } from './policy.js' */
@@ -29,20 +29,6 @@ const LEAF = grammar(
   `state (?:${DIGEST}|-)`,
 )
 
-export const LEGACY_LEAF = grammar(
-  'byzantine-response/v1',
-  `origin (?<origin>${ORIGIN})`,
-  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
-  `time (?<time>${DECIMAL})`,
-  'kind (?<kind>app|verdict|reused|limit)',
-  `key (?<key>${DIGEST})`,
-  `request (?<request>${DIGEST})`,
-  'status (?<status>[2-9]\\d\\d)',
-  `fields (?<fields>${DIGEST})`,
-  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
-  `state (?:${DIGEST}|-)`,
-)
-
 /**
  * @param {ParsedPolicy} policy
  * @param {string} text
@@ -51,7 +37,8 @@ export const LEGACY_LEAF = grammar(
 export function parseLeaf(policy, text) {
   const leaf = LEAF.exec(text)?.groups
   const fits = leaf && [leaf.sequence, leaf.time, leaf.until, leaf.length].every(fits63Bits)
-  demand(!LEGACY_LEAF.test(text), 'E_LEAF', 'the legacy format is accepted from saved files only')
+  const legacy = text.startsWith('byzantine-response/v1\norigin ')
+  demand(!legacy, 'E_LEAF', 'the legacy format is accepted from saved files only')
   demand(fits && Number(leaf.index) < 2 ** 32, 'E_LEAF', 'the leaf is not a response leaf')
   demand(
     leaf.service === policy.service,

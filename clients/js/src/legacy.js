@@ -1,11 +1,10 @@
-// The legacy proof format (§14).
+// The legacy proof format (§14), which only saved responses of release ab6b100 have.
 
 import { hex } from './bytes.js'
 import { demand } from './errors.js'
 import { demandOfBlock, parseFields } from './field-block.js'
-import { ascends, fits63Bits, grammar, TOKEN } from './grammar.js'
+import { ascends, DECIMAL, DIGEST, fits63Bits, grammar, ORIGIN, TOKEN } from './grammar.js'
 import { valuesOf } from './headers.js'
-import { LEGACY_LEAF } from './leaf.js'
 import { PROOF_RELATION, WELL_KNOWN } from './proof.js'
 import { baseFields, forwardedNames } from './request.js'
 
@@ -13,6 +12,20 @@ import { baseFields, forwardedNames } from './request.js'
 /** @import { Format } from './format.js' */
 
 /** @typedef {Pick<CertifiedLegacy, 'kind' | 'legacy' | 'covered'>} LegacyFacts */
+
+export const LEGACY_LEAF = grammar(
+  'byzantine-response/v1',
+  `origin (?<origin>${ORIGIN})`,
+  `seq (?<sequence>${DECIMAL}) (?<index>${DECIMAL})`,
+  `time (?<time>${DECIMAL})`,
+  'kind (?<kind>app|verdict|reused|limit)',
+  `key (?<key>${DIGEST})`,
+  `request (?<request>${DIGEST})`,
+  'status (?<status>[2-9]\\d\\d)',
+  `fields (?<fields>${DIGEST})`,
+  `content (?<length>${DECIMAL}) (?<content>${DIGEST})`,
+  `state (?:${DIGEST}|-)`,
+)
 
 const LEGACY_BLOCK = grammar(
   `request-fields(?: -|(?<covered>(?: ${TOKEN}){1,32}))`,

@@ -6,7 +6,7 @@ import { ByzantineError, demand } from './errors.js'
 import { parseCheckpoint } from './proof.js'
 
 /** @import { Certified } from '../byzantine.js' */
-/** @import { Details } from './error.js' */
+/** @import { Details } from './errors.js' */
 /** @import { Checkpoint, Proof } from './proof.js' */
 
 /** @typedef {'left' | 'right'} Side */

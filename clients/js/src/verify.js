@@ -2,26 +2,24 @@
 
 import { demand } from './errors.js'
 import { checkBlock, parseBlock } from './field-block.js'
-import { LEGACY_LEAF, parseLeaf, proofLink } from './leaf.js'
-import { LEGACY } from './legacy.js'
+import { parseLeaf, proofLink } from './leaf.js'
 import { checkContinuity, checkInclusion } from './merkle.js'
 import { parseProof, proofIn } from './proof.js'
 import { baseFields, checkRequest, checkRequestFields } from './request.js'
 import { checkAge, checkBody, checkFields, checkStatus } from './response.js'
 import { checkSignatures } from './signatures.js'
 
-/** @import { Certified, CertifiedLegacy, Conditions, Policy, Received } from '../byzantine.js' */
+/** @import { Certified, Conditions, Policy, Received } from '../byzantine.js' */
 /** @import { FieldBlock } from './field-block.js' */
 /** @import { Format } from './format.js' */
 /** @import { Leaf } from './leaf.js' */
-/** @import { LegacyFacts } from './legacy.js' */
 /** @import { ParsedPolicy } from './policy.js' */
 /** @import { Proof } from './proof.js' */
 
 /** @typedef {Pick<Certified, 'kind' | 'untilMs'>} CurrentFacts */
 
 /** @type {Format<FieldBlock, CurrentFacts>} */
-const CURRENT = {
+export const CURRENT = {
   parseLeaf,
   parseBlock,
   baseFields,
@@ -41,24 +39,6 @@ const CURRENT = {
  */
 export async function verify(policy, response, conditions = {}) {
   return verifyIn(() => CURRENT, /** @type {ParsedPolicy} */ (policy), response, conditions)
-}
-
-/**
- * @param {Policy} policy
- * @param {Received} response
- * @param {Conditions} [conditions]
- * @returns {Promise<(Certified & { legacy: false }) | CertifiedLegacy>}
- */
-export async function verifySaved(policy, response, conditions = {}) {
-  /** @type {(leaf: string) => Format<any, CurrentFacts | LegacyFacts>} */
-  const formatOf = (leaf) => (LEGACY_LEAF.test(leaf) ? LEGACY : CURRENT)
-  const certified = await verifyIn(
-    formatOf,
-    /** @type {ParsedPolicy} */ (policy),
-    response,
-    conditions,
-  )
-  return 'legacy' in certified ? certified : { legacy: false, ...certified }
 }
 
 /**
@@ -83,7 +63,7 @@ export async function certifiedLength(policy, text) {
  * @param {Conditions} conditions
  * @returns {Promise<Omit<Certified, keyof CurrentFacts> & Facts>}
  */
-async function verifyIn(formatOf, policy, response, conditions) {
+export async function verifyIn(formatOf, policy, response, conditions) {
   const { request, redirected, seen, onSignature } = conditions
   const proof = parseProof(conditions.proof ?? proofIn(response.headers))
   const signers = await checkSignatures(policy, proof, onSignature)

@@ -2,7 +2,7 @@
 
 import type * as declared from '../byzantine.js'
 import type * as declaredEpochs from '../byzantine-epochs.js'
-import * as epochs from '../src/epochs/index.js'
+import type * as declaredReads from '../byzantine-reads.js'
 import * as source from '../src/index.js'
 
 // The declared constructor is private, so the error class is compared by its instances.
@@ -12,4 +12,5 @@ source.ByzantineError.prototype satisfies declared.ByzantineError
 declare const exported: keyof typeof source
 exported satisfies keyof typeof declared
 
-epochs satisfies typeof declaredEpochs
+source satisfies typeof declaredEpochs
+source satisfies typeof declaredReads

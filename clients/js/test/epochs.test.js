@@ -160,11 +160,12 @@ scene('a pause is waited for, at the pace that the gateways ask for', async (ser
   assert.equal(service.ran.length, 1)
 })
 
-scene('a copy of byzantine.js alone works, and names the missing module', async (service, t) => {
+scene('a copy of byzantine.js alone follows a reconfiguration', async (service, t) => {
   const path = `${directory(t)}/byzantine.mjs`
   copyFileSync(`${PACKAGE}/byzantine.js`, path)
   const client = (await import(path)).createClient(service)
   await client.fetch('/')
   service.reconfigure()
-  await assert.rejects(client.fetch('/'), { code: 'E_ORIGIN', message: /byzantine-epochs\.js/ })
+  const { certified } = await client.fetch('/')
+  assert.notEqual(certified.checkpoint.split('\n')[0], (await parsePolicy(service.policy)).origin)
 })

@@ -19,24 +19,33 @@ const TSC = [
   ...'--noEmit --strict --skipDefaultLibCheck --module nodenext --lib es2023'.split(' '),
 ]
 
-for (const [name, limit] of Object.entries({
-  'byzantine.js': 12_000,
-  'byzantine-epochs.js': 6000,
-  'byzantine-identity.js': 4000,
-  'byzantine-reads.js': 6000,
-})) {
-  test(`${name} is at most ${limit} bytes, minified and gzipped`, async (t) => {
-    const { length } = gzipSync((await minify(read(name), { module: true })).code)
-    t.diagnostic(`${length} bytes`)
-    assert.ok(length <= limit)
-  })
-}
+test('byzantine.js is under 16 kB, minified and gzipped', async (t) => {
+  const { length } = gzipSync((await minify(read('byzantine.js'), { module: true })).code)
+  t.diagnostic(`${length} bytes`)
+  assert.ok(length < 16_000)
+})
+
+test('the other modules keep their exports, and take them from byzantine.js', async () => {
+  const bundle = await import('../byzantine.js')
+  for (const [name, exports] of Object.entries({
+    epochs: ['Epochs', 'livePolicy', 'policyAt', 'restore'],
+    identity: ['sign'],
+    reads: ['ask', 'verifyRead'],
+  })) {
+    const module = await import(`../byzantine-${name}.js`)
+    assert.deepEqual(Object.keys(module), exports)
+    for (const it of exports) {
+      assert.equal(typeof module[it], 'function', it)
+      assert.equal(module[it], bundle[it] ?? bundle.internal[it], it)
+    }
+  }
+})
 
 test('exports and error codes are the declared ones', async () => {
-  const declared = read('byzantine.d.ts').match(/(?<=^export (function|class) )\w+/gm)
+  const declared = read('byzantine.d.ts').match(/(?<=^export (function|class|const) )\w+/gm)
   assert.deepEqual(Object.keys(await import('../byzantine.js')), declared.sort())
-  const codes = (...files) => new Set(files.flatMap((file) => read(file).match(/'E_\w+'/g)))
-  assert.deepEqual(codes('byzantine.js', 'byzantine-epochs.js'), codes('byzantine.d.ts'))
+  const codes = (file) => new Set(read(file).match(/'E_\w+'/g))
+  assert.deepEqual(codes('byzantine.js'), codes('byzantine.d.ts'))
 })
 
 test('the tarball has the license text and every file that its README links to', () => {

@@ -1,7 +1,7 @@
 // The verifying client, with the bank's gateways and the policy that this browser has pinned.
 
 import { Epochs } from '/.well-known/byzantine/byzantine-epochs.js'
-// The client would load this module on demand, when the serving gateway may be down.
+// An earlier release's client would load this on demand, when the serving gateway may be down.
 import '/.well-known/byzantine/byzantine-identity.js'
 import { createClient, parsePolicy } from '/.well-known/byzantine/byzantine.js'
 

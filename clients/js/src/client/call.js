@@ -6,20 +6,15 @@ import { amended, ByzantineError, demand } from '../errors.js'
 import { parseCheckpoint } from '../proof.js'
 import { quoteKey } from '../request.js'
 import { verify } from '../verify.js'
-import { ask } from './exchange.js'
+import { ask } from './delivery.js'
+import { sign } from './signing.js'
 import { pause, within } from './timeout.js'
+import { asUnorderedRead } from './unordered.js'
 
 /** @import { Answer, CallEvent, Conditions, Fields, Policy } from '../../byzantine.js' */
 /** @import { SentRequest } from '../request.js' */
-/** @import { Delivery, Outgoing } from './exchange.js' */
-/** @import { Gateways } from './gateways.js' */
-/** @import { Log } from './log.js' */
-/** @import { Settings } from './settings.js' */
-
-/**
- * What all calls of one client share. `policy` is that of the latest known epoch.
- * @typedef {{ settings: Settings, gateways: Gateways, log: Log, policy: Policy }} Context
- */
+/** @import { Context, Outgoing } from './context.js' */
+/** @import { Delivery } from './delivery.js' */
 
 /** @typedef {Omit<Answer, 'digests'>} Result */
 
@@ -233,14 +228,14 @@ class Call {
 }
 
 /**
- * Loads the module that signs, or the one for unordered reads, only if the client needs it.
+ * Signs the request, or asks for an unordered read, if the client's settings say so.
  * @type {(client: Context, request: Outgoing, signal: AbortSignal) => Promise<Outgoing>}
  */
 const prepared = async (client, request, signal) =>
   client.settings.identity
-    ? (await import('../identity/index.js')).sign(client.settings, request, client, signal)
+    ? sign(client.settings, request, client, signal)
     : client.settings.unorderedReads
-      ? (await import('../reads/index.js')).ask(request)
+      ? asUnorderedRead(request)
       : request
 
 /**

@@ -1,14 +1,14 @@
 // The public client.
 
 import { parsePolicy } from '../policy.js'
-import { loadEpochs } from './epochs.js'
 import { verifiedFetch } from './fetch.js'
+import { restore } from './following.js'
 import { Gateways } from './gateways.js'
 import { Log } from './log.js'
 import { settingsOf } from './settings.js'
 
 /** @import { Client, ClientOptions } from '../../byzantine.js' */
-/** @import { Context } from './call.js' */
+/** @import { Context } from './context.js' */
 
 /**
  * @param {ClientOptions} options
@@ -20,7 +20,7 @@ export function createClient(options) {
   const log = new Log(settings, gateways)
   const start = async () => {
     const client = { settings, gateways, log, policy: await parsePolicy(settings.policy) }
-    if (settings.epochs) await (await loadEpochs()).restore(client)
+    if (settings.epochs) await restore(client)
     return client
   }
   /** @type {Promise<Context> | undefined} */

@@ -9,8 +9,8 @@ import { callWithOwnKey } from './call.js'
 import { within } from './timeout.js'
 
 /** @import { Answer, VerifiedResponse } from '../../byzantine.js' */
-/** @import { Context, Result } from './call.js' */
-/** @import { Outgoing } from './exchange.js' */
+/** @import { Result } from './call.js' */
+/** @import { Context, Outgoing } from './context.js' */
 /** @import { Settings } from './settings.js' */
 
 const MAX_REDIRECTS = 20

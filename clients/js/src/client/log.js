@@ -2,10 +2,10 @@
 
 import { fromBase64, fromUtf8 } from '../bytes.js'
 import { demand } from '../errors.js'
+import { exchange } from '../exchange.js'
 import { linesOf } from '../grammar.js'
 import { bySize, isConsistent, rollback } from '../merkle.js'
 import { parseCheckpoint, WELL_KNOWN } from '../proof.js'
-import { exchange } from './exchange.js'
 import { within } from './timeout.js'
 
 /** @import { Trees } from '../merkle.js' */

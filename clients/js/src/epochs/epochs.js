@@ -1,13 +1,12 @@
 // A trusted policy and its successors, and the epochs file (§15).
 
 import { fromUtf8, toUtf8 } from '../bytes.js'
-import { exchange } from '../client/exchange.js'
 import { ByzantineError, demand } from '../errors.js'
+import { exchange } from '../exchange.js'
 import { parseProof, proofIn, WELL_KNOWN } from '../proof.js'
 import { epochOf, MAX_RECONFIGURATION_BYTES, nextPolicy } from './reconfiguration.js'
 
-/** @import { Policy, Received } from '../../byzantine.js' */
-/** @import { EpochSource } from '../../byzantine-epochs.js' */
+/** @import { EpochSource, Policy, Received } from '../../byzantine.js' */
 /** @import { ParsedPolicy } from '../policy.js' */
 
 const MAX_EPOCHS = 10_000

@@ -1,12 +1,12 @@
-// The part of a client that follows epochs.
+// The part of a client that follows epochs (§15).
 
 import { tryTo } from '../bytes.js'
+import { Epochs } from '../epochs/epochs.js'
 import { demand } from '../errors.js'
 import { parseProof, proofIn } from '../proof.js'
-import { Epochs } from './epochs.js'
 
 /** @import { Policy } from '../../byzantine.js' */
-/** @import { Context } from '../client/call.js' */
+/** @import { Context } from './context.js' */
 
 /** The rest of a read proof is checked once its policy is known. */
 const READ_ORIGIN = /^byzantine-read\/v1\norigin ([!-~]{1,400})\n/
@@ -35,7 +35,20 @@ export async function restore(client) {
 }
 
 /**
- * Returns the policy for a live response. A gateway that claims a later epoch must prove it.
+ * Returns the policy for a live response.
+ * @param {Context} client
+ * @param {string} gateway
+ * @param {string} proof Its text, or the value of its header field.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Policy>}
+ */
+export async function policyFor(client, gateway, proof, signal) {
+  if (proof.includes(client.policy.origin)) return client.policy
+  return livePolicy(client, gateway, proof, signal)
+}
+
+/**
+ * The same for a proof that may be of another epoch. A gateway must prove a later one.
  * @param {Context} client
  * @param {string} gateway
  * @param {string} proof Its text, or the value of its header field.

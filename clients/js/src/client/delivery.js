@@ -1,29 +1,16 @@
-// One HTTP exchange with one gateway.
+// Gets a response, its proof and its policy from one gateway.
 
-import { fromUtf8, readUpTo, tryTo } from '../bytes.js'
+import { fromUtf8, tryTo } from '../bytes.js'
 import { ByzantineError, demand } from '../errors.js'
+import { exchange, PROOF_LINK } from '../exchange.js'
 import { valuesOf } from '../headers.js'
-import { MAX_PROOF_BYTES, PROOF_RELATION, proofIn, WELL_KNOWN } from '../proof.js'
+import { MAX_PROOF_BYTES, proofIn, WELL_KNOWN } from '../proof.js'
 import { certifiedLength } from '../verify.js'
-import { policyFor } from './epochs.js'
+import { policyFor } from './following.js'
 
 /** @import { Fields, Policy, Received } from '../../byzantine.js' */
-/** @import { Context } from './call.js' */
+/** @import { Context, Outgoing } from './context.js' */
 /** @import { Settings } from './settings.js' */
-
-/**
- * A request that can be sent to any gateway.
- * @typedef {object} Outgoing
- * @property {string} method
- * @property {string} url Path and query.
- * @property {Fields} headers
- * @property {Uint8Array<ArrayBuffer>} body
- * @property {RequestCredentials} credentials
- * @property {string} [key] The caller's idempotency key.
- * @property {string} [expiry] The start of that key in a signed call, kept across redirects.
- * @property {(response: Received) => string | undefined} [proofIn] Finds the proof of a read (§17).
- * @property {typeof import('../verify.js').verify} [verify] Also accepts that proof.
- */
 
 /** @typedef {{ response: Received, proof?: string, policy: Policy }} Delivery */
 
@@ -34,46 +21,6 @@ const LONG_UPLOAD_BYTES = 16 * 1024
 const UNPROVEN_BYTES = 8 * 2 ** 20
 
 const MAX_SERVICE_BYTES = 64 * 1024
-
-const PROOF_LINK = new RegExp(
-  `(?:^|, )(<${WELL_KNOWN}/proof/[0-9a-f]{64}/[0-9a-f]{64}>; ${PROOF_RELATION})(?:, |$)`,
-)
-
-/**
- * Reads a whole response of at most `limit` bytes. Unverified redirects are never followed.
- * @param {Partial<Pick<Settings, 'fetch' | 'partial'>>} settings
- * @param {string} url
- * @param {RequestInit} init
- * @param {number} limit
- * @param {(headers: Fields) => Promise<number>} [raise] Gives a higher limit for a longer body.
- * @returns {Promise<Received>}
- */
-export async function exchange(settings, url, init, limit, raise) {
-  const send = settings.fetch ?? fetch
-  try {
-    const response = await send(url, { ...init, redirect: 'manual', cache: 'no-store' })
-    const hidden = 'browsers hide the proof of a redirect. Request its target instead'
-    demand(response.type !== 'opaqueredirect' && !response.redirected, 'E_REDIRECTED', hidden)
-    const headers = [...response.headers].flatMap(withProofLinkApart)
-    const body = await readUpTo(response.body, limit, raise && (() => raise(headers)))
-    return { status: response.status, headers, body, partial: settings.partial }
-  } catch (cause) {
-    if (cause instanceof ByzantineError) throw cause
-    // Node reports the network error as the cause of a generic `TypeError`.
-    const error = /** @type {Error & { cause?: Error }} */ (cause)
-    throw new ByzantineError('E_UNREACHABLE', (error?.cause ?? error)?.message, { cause })
-  }
-}
-
-/**
- * Separates the gateway's proof link from the app's links, which `Headers` has joined.
- * @param {Fields[number]} field
- * @returns {Fields}
- */
-function withProofLinkApart([name, value]) {
-  const lines = name === 'link' && value ? value.split(PROOF_LINK).filter(Boolean) : [value]
-  return lines.map((line) => [name, line])
-}
 
 /**
  * Sends a request. Also fetches the proof if the response only links to it.

@@ -6,14 +6,14 @@
 // prolong a signature.
 
 import { bigEndian, fromUtf8 } from '../bytes.js'
-import { loadEpochs } from '../client/epochs.js'
-import { exchange } from '../client/exchange.js'
-import { within } from '../client/timeout.js'
+import { exchange } from '../exchange.js'
 import { parseCheckpoint, parseSignature, WELL_KNOWN } from '../proof.js'
 import { belongsTo, isCosigned } from '../signatures.js'
+import { policyAt } from './following.js'
+import { within } from './timeout.js'
 
-/** @import { Context } from '../client/call.js' */
 /** @import { ParsedPolicy } from '../policy.js' */
+/** @import { Context } from './context.js' */
 
 /** Far more than a checkpoint with all its signatures takes. */
 const MAX_NOTE_BYTES = 64 * 1024
@@ -88,7 +88,7 @@ async function certifiedTime(client, gateway, note, signal) {
   const checkpoint = parseCheckpoint(`${text}\n`)
   const lines = signatures.trimEnd().split('\n').map(parseSignature)
   if (checkpoint.origin !== client.policy.origin) {
-    await (await loadEpochs()).policyAt(client, gateway, checkpoint.origin, signal)
+    await policyAt(client, gateway, checkpoint.origin, signal)
   }
   const { replicas, quorum } = /** @type {ParsedPolicy} */ (client.policy)
   const cosigned = replicas.map(async (replica) => {

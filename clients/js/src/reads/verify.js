@@ -1,49 +1,23 @@
-// Unordered reads (§17). `npm run build` bundles it into ../../byzantine-reads.js.
+// Verification of an unordered read (§17).
 
 import { demand } from '../errors.js'
-import { checkBlock, parseBlock } from '../field-block.js'
+import { checkBlock } from '../field-block.js'
 import { valuesOf } from '../headers.js'
-import { parseLeaf, proofLink } from '../leaf.js'
+import { parseLeaf } from '../leaf.js'
 import { proofIn } from '../proof.js'
-import { baseFields, checkRequest, checkRequestFields } from '../request.js'
+import { checkRequest } from '../request.js'
 import { checkAge, checkBody, checkFields, checkStatus } from '../response.js'
-import { verify } from '../verify.js'
+import { CURRENT } from '../verify.js'
 import { checkReadSignatures, parseReadProof } from './proof.js'
 
 /** @import { Certified, Conditions, Fields, Policy, Received } from '../../byzantine.js' */
-/** @import { Outgoing } from '../client/exchange.js' */
 /** @import { ParsedPolicy } from '../policy.js' */
 
-const ASKING = 'byzantine-read'
-const SAFE = ['GET', 'HEAD']
-const FORMAT = {
-  parseLeaf,
-  parseBlock,
-  baseFields,
-  checkRequestFields,
-  proofLink,
-  facts: () => ({}),
-}
+export const ASKING = 'byzantine-read'
+export const SAFE = ['GET', 'HEAD']
 
 /** @type {(response: Received) => string[]} */
-const readProofs = ({ headers }) => valuesOf(headers, 'byzantine-read-proof')
-
-/**
- * Makes a request ask for an unordered read, if it can be one. A caller's key may have been sent
- * before, and asks for that response.
- * @param {Outgoing} request
- * @returns {Outgoing}
- */
-export function ask(request) {
-  if (request.key || !SAFE.includes(request.method)) return request
-  return {
-    ...request,
-    headers: [...request.headers, [ASKING, '1']],
-    proofIn: (response) => readProofs(response)[0],
-    verify: (policy, response, conditions = {}) =>
-      (readProofs(response).length > 0 ? verifyRead : verify)(policy, response, conditions),
-  }
-}
+export const readProofs = ({ headers }) => valuesOf(headers, 'byzantine-read-proof')
 
 /**
  * @param {Policy} policy
@@ -61,11 +35,11 @@ export async function verifyRead(policy, response, conditions) {
   const [trusted, proof] = [/** @type {ParsedPolicy} */ (policy), parseReadProof(text)]
   const signers = await checkReadSignatures(trusted, proof, onSignature)
   const leaf = parseLeaf(trusted, proof.leaf)
-  const block = await checkBlock(leaf, proof.block, FORMAT)
+  const block = await checkBlock(leaf, proof.block, CURRENT)
   demand(!redirected, 'E_REDIRECTED', 'the response is from a URL other than the requested one')
-  const unchecked = await checkRequest(request, response, leaf, block, FORMAT)
+  const unchecked = await checkRequest(request, response, leaf, block, CURRENT)
   checkStatus(leaf, response)
-  await checkFields(leaf, block, response, FORMAT)
+  await checkFields(leaf, block, response, CURRENT)
   const body = await checkBody(leaf, response)
   checkAge(leaf, conditions)
   return {

@@ -1,4 +1,4 @@
-// Signs requests (§16). `npm run build` bundles it into ../../byzantine-identity.js.
+// Signs requests (§16).
 
 import { fromBytes, hex, toBytes } from '../bytes.js'
 import { sha256Base64 } from '../crypto.js'
@@ -8,9 +8,8 @@ import { baseFields, forwardedNames, quoteKey } from '../request.js'
 import { serviceTime } from './agreed-time.js'
 
 /** @import { Fields } from '../../byzantine.js' */
-/** @import { Context } from '../client/call.js' */
-/** @import { Outgoing } from '../client/exchange.js' */
-/** @import { Settings } from '../client/settings.js' */
+/** @import { Context, Outgoing } from './context.js' */
+/** @import { Settings } from './settings.js' */
 
 /** How far ahead a random key expires. */
 const LIFETIME_MS = 5 * 60 * 1000
@@ -31,7 +30,7 @@ const signers = new WeakMap()
  * Returns the request with a key that expires, signed with every field that a gateway forwards.
  * @param {Settings} settings
  * @param {Outgoing} request
- * @param {Context} [context] Missing if a gateway of an earlier release served byzantine.js.
+ * @param {Context} [context] Without it, the key expires by the local clock.
  * @param {AbortSignal} [signal]
  * @returns {Promise<Outgoing & { client: string }>}
  */
