@@ -16,7 +16,7 @@ pub const RELEASE: &str = "byzantine-operator";
 const MARKER: &str = "BYZANTINE_CHART_MARKER";
 
 pub fn path() -> String {
-    let root = byzantine_acceptance::programs::repository();
+    let root = byzantine_harness::programs::repository();
     let chart = root.join("helm/byzantine-operator");
     chart.to_string_lossy().into_owned()
 }

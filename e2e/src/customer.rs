@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::client::{Acknowledged, Refusal};
-use byzantine_acceptance::{Call, Client};
+use byzantine_harness::client::{Acknowledged, Refusal};
+use byzantine_harness::{Call, Client};
 use byzantine_proof::Policy;
 use serde_json::json;
 use tokio::sync::watch;

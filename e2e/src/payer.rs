@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::client::Refusal;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::{Call, Client};
+use byzantine_harness::client::Refusal;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::{Call, Client};
 use byzantine_proof::{Policy, Reconfiguration, Verified};
 use serde_json::{Value, json};
 use tokio::sync::watch;

@@ -5,8 +5,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use byzantine_acceptance::exchange::{Http, Received};
-use byzantine_acceptance::programs::program;
+use byzantine_harness::exchange::{Http, Received};
+use byzantine_harness::programs::program;
 use http::Request;
 use http_body_util::Full;
 

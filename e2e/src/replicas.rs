@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::eventually::within;
-use byzantine_acceptance::exchange::Http;
+use byzantine_harness::eventually::within;
+use byzantine_harness::exchange::Http;
 use serde_json::Value;
 
 use crate::Service;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_acceptance::exchange::Http;
+use byzantine_harness::exchange::Http;
 use byzantine_proof::{Membership, Policy};
 use serde_json::{Value, json};
 

@@ -78,8 +78,8 @@ class Runner(unittest.TestCase):
         (self.directory / STEPS).parent.mkdir(parents=True)
         table = 'step("a", 1, "cargo test \\\n --locked"),\n step("b", 1, "cargo xtask e2e"),'
         (self.directory / STEPS).write_text(table)
-        (self.directory / NIGHTLY_STEPS).write_text('step("c", 1, "cargo xtask soak"),')
-        [nightly] = read_blocks("page", console("$ cargo xtask soak"))
+        (self.directory / NIGHTLY_STEPS).write_text('step("c", 1, "cargo xtask bench soak"),')
+        [nightly] = read_blocks("page", console("$ cargo xtask bench soak"))
         check_steps(nightly, self.directory)
         [same] = read_blocks("page", console("$ cargo test --locked  # a comment"))
         [shorter] = read_blocks("page", console("$ cargo test"))

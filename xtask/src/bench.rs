@@ -1,4 +1,4 @@
-//! The benchmarks: builds the programs that they measure, and runs the program `benchmark`.
+//! `cargo xtask bench`: builds the programs to measure, and runs the program `benchmark`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -6,10 +6,9 @@ use std::process::Command;
 use crate::command::{command, run as run_command, target};
 use crate::{Done, options, releases};
 
-/// Each benchmark, and the Cargo profile that it measures.
-const PROFILES: [(&str, &str); 13] = [
+/// Each case, and the Cargo profile that it measures.
+const CASES: [(&str, &str); 14] = [
     ("audit", "release"),
-    ("bench", "dist"),
     ("compare", "release"),
     ("determinism", "release"),
     ("endurance", "dist"),
@@ -20,28 +19,28 @@ const PROFILES: [(&str, &str); 13] = [
     ("reads", "release"),
     ("restarts", "release"),
     ("signatures", "release"),
+    ("soak", "release"),
     ("tentative", "release"),
+    DEFAULT,
 ];
+
+const DEFAULT: (&str, &str) = ("throughput", "dist");
 
 /// The programs that are measured.
 const MEASURED: [&str; 2] = ["byz", "wallet"];
 
 /// Builds the benchmarks and their apps.
 const BUILD: &str = "cargo build --locked --package byz --package wallet \
-     --package byzantine-acceptance --bin benchmark --bin target --example counter --profile";
+     --package byzantine-acceptance --package byzantine-benchmarks \
+     --bin benchmark --bin target --example counter --profile";
 
 /// With it, a missed speed goal fails only if the last release does better.
 const AGAINST_RELEASE: &str = "--against-release";
 
-/// The profile of a benchmark, if there is one of this name.
-pub(crate) fn profile(name: &str) -> Option<&'static str> {
-    let found = PROFILES.iter().find(|(one, _)| *one == name);
-    found.map(|(_, profile)| *profile)
-}
-
-/// Runs the benchmark `name`. It builds what `--programs DIR` does not provide.
-pub(crate) fn run(name: &str, profile: &str, arguments: &[String]) -> Done {
-    let (given, mut arguments) = options::take(arguments, "--programs")?;
+/// Runs the case that `arguments` name. It builds what `--programs DIR` does not provide.
+pub(crate) fn run(arguments: &[String]) -> Done {
+    let (given, arguments) = options::take(arguments, "--programs")?;
+    let (profile, mut arguments) = with_case_first(arguments);
     let given = given.as_deref().map(checked).transpose()?;
     let built = target().join(profile);
     let provided = given.as_ref().map(|directory| directory.join("benchmark"));
@@ -58,7 +57,25 @@ pub(crate) fn run(name: &str, profile: &str, arguments: &[String]) -> Done {
         let release = releases::programs(releases::LAST, profile)?;
         benchmark.arg("--baseline").arg(release);
     }
-    run_command(benchmark.arg(name).args(arguments))
+    run_command(benchmark.args(arguments))
+}
+
+/// The profile to build, and the arguments for the program.
+fn with_case_first(mut arguments: Vec<String>) -> (&'static str, Vec<String>) {
+    if matches!(arguments.as_slice(), [only] if only == "--help" || only == "-h") {
+        return (DEFAULT.1, arguments);
+    }
+    let named = (0..arguments.len()).find_map(|at| {
+        let is_directory = at > 0 && arguments[at - 1] == "--output";
+        let case = CASES.iter().find(|(name, _)| *name == arguments[at])?;
+        (!is_directory).then_some((at, *case))
+    });
+    if let Some((at, _)) = named {
+        arguments.remove(at);
+    }
+    let (name, profile) = named.map_or(DEFAULT, |(_, case)| case);
+    arguments.insert(0, name.to_owned());
+    (profile, arguments)
 }
 
 /// A missing program would silently be replaced by one of another build.
@@ -69,5 +86,36 @@ fn checked(directory: &str) -> Result<PathBuf, String> {
             "{directory} has no program `{name}`: build it there, or omit --programs"
         )),
         None => Ok(path),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_case_is_found_anywhere_and_the_default_is_throughput() {
+        for (given, expected) in [
+            ("", "dist: throughput"),
+            (
+                "clients-1 body --rounds 9",
+                "dist: throughput clients-1 body --rounds 9",
+            ),
+            ("--rounds 9 reads", "release: reads --rounds 9"),
+            ("--output audit", "dist: throughput --output audit"),
+            ("compare reads", "release: compare reads"),
+            ("--help", "dist: --help"),
+        ] {
+            let words = given.split_whitespace().map(String::from);
+            let (profile, arguments) = with_case_first(words.collect());
+            assert_eq!(format!("{profile}: {}", arguments.join(" ")), expected);
+        }
+    }
+
+    #[test]
+    fn every_former_task_is_a_case() {
+        for task in crate::legacy::BENCHMARK_TASKS {
+            assert!(CASES.iter().any(|(name, _)| *name == task), "{task}");
+        }
     }
 }

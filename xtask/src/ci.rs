@@ -34,7 +34,7 @@ const STEPS: &[Step] = &[
     step("lints-scripts", 15, "bash .ci/lint/check"),
     step("workflows", 5, "actionlint"),
     step("manual-runner", 5, "python3 -B -m unittest discover testing/manual"),
-    step("fan-out", 5, "CGO_ENABLED=0 go -C testing/acceptance/apps/bench test ./fanout"),
+    step("fan-out", 5, "CGO_ENABLED=0 go -C benchmarks/apps test ./fanout"),
     step("python-client", 20, "bash clients/python/check").needs(&["programs"]),
     step("installation", 35, "cargo install --locked --path cli"),
     // With `byz` selected, the build reuses what the installation has compiled.
@@ -69,7 +69,7 @@ const STEPS: &[Step] = &[
     step("third-party-servers", 10, "cargo xtask programs fastapi-sql").needs(BUILT),
     step("bench-smoke", 10, "cargo xtask bench --programs {target}/debug --smoke \
         --output target/tmp/bench").needs(BUILT),
-    step("endurance-smoke", 10, "cargo xtask endurance --programs {target}/debug --smoke")
+    step("endurance-smoke", 10, "cargo xtask bench endurance --programs {target}/debug --smoke")
         .needs(BUILT),
     step("demo", 5, "cargo xtask demo").needs(BUILT),
     step("demo-banks", 5, "cargo xtask demo banks").needs(BUILT),

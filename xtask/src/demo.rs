@@ -1,4 +1,4 @@
-//! The programs and tests of `testing/acceptance/`, after what they start is built.
+//! The demos, and the programs and tests of `testing/acceptance/`, after what they start is built.
 
 mod kind;
 mod monitoring;
@@ -9,23 +9,20 @@ use std::process::Command;
 use crate::command::{BUILD_ALL, built, command, run as run_command};
 use crate::{Done, options, suite};
 
-/// The programs that the soak test runs.
+/// The programs that the settlement test runs.
 const BUILD: &str =
     "cargo build --locked --package byz --package wallet --package byzantine-acceptance";
 
-/// Demos with a program of their own, `demo-NAME`.
-const NAMED: [&str; 2] = ["banks", "index"];
-
 /// Runs the demo that the first argument names, or else the wallet's.
 pub(crate) fn run(arguments: &[String]) -> Done {
-    let (program, arguments) = match arguments {
-        [name, rest @ ..] if name == "kind" => return kind::run(rest),
-        [name, rest @ ..] if NAMED.contains(&name.as_str()) => (format!("demo-{name}"), rest),
-        _ => ("demo".to_owned(), arguments),
-    };
+    if let [name, rest @ ..] = arguments
+        && name == "kind"
+    {
+        return kind::run(rest);
+    }
     println!("Building the programs (the first build takes a few minutes)");
     run_command(&mut command(BUILD_ALL))?;
-    run_command(Command::new(built(&program)).args(arguments))
+    run_command(Command::new(built("demo")).args(arguments))
 }
 
 /// Runs programs that nobody changed, or those named, on four replicas.
@@ -41,13 +38,6 @@ pub(crate) fn programs(arguments: &[String]) -> Done {
 pub(crate) fn chaos(arguments: &[String]) -> Done {
     run_command(&mut command(BUILD_ALL))?;
     run_command(Command::new(built("chaos")).args(arguments))
-}
-
-/// Runs the soak with programs as they are shipped.
-pub(crate) fn soak(arguments: &[String]) -> Done {
-    run_command(command(BUILD).arg("--release"))?;
-    let program = built("").join("../release/soak");
-    run_command(Command::new(program).args(arguments))
 }
 
 /// Runs the banks' settlement test with programs as they are shipped.

@@ -24,13 +24,16 @@ const MAY_LINK: &str = "
     byzantine-adversary: sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-migration: sidecar config consensus determinism evidence files journal proof recovery status version
     byz: adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status switch version
-    byzantine-acceptance: adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-harness: adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-acceptance: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-benchmarks: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-demos: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-chart:
     byzantine-imports:
     byzantine-models:
     byzantine-operator: config consensus determinism evidence resource proof status switch version
     byzantine-simulator: consensus evidence journal proof recovery
-    byzantine-e2e: acceptance adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-e2e: harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
     byzantine-e2e-tool:
     byzantine-fuzzing: index migration resource sidecar simulator config consensus determinism evidence files journal proof recovery status version
     bank: proof

@@ -1,5 +1,22 @@
 //! Translates the command lines of earlier releases.
 
+/// `cargo xtask NAME` is an alias of `cargo xtask bench NAME` for these.
+pub(crate) const BENCHMARK_TASKS: [&str; 13] = [
+    "audit",
+    "compare",
+    "determinism",
+    "endurance",
+    "failover",
+    "fairness",
+    "ingress",
+    "large-bodies",
+    "reads",
+    "restarts",
+    "signatures",
+    "soak",
+    "tentative",
+];
+
 /// Each module of the e2e tests, and its former name.
 const E2E_MODULES: &[(&str, &str)] = &[
     ("installation", "s1_from_nothing"),

@@ -47,21 +47,22 @@ Usage: cargo xtask TASK
   fixtures [WORD]                the stored data and proofs of every release
   releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one
                                  (--release COMMIT; --programs DIR: use its byz and wallet from there)
-  bench [OPTIONS] [CASE...]      benchmark: Byzantine beside the bare app, a fan-out proxy and etcd
-  endurance [OPTIONS]            benchmark: throughput, memory and restarts over 1,000,000 requests
-  ingress [OPTIONS]              benchmark: thousands of connections from one address
-  large-bodies [OPTIONS]         benchmark: 50 MB and 500 MB up and down, beside small requests
-  audit [OPTIONS]                benchmark: time and memory of an audit by replay as the log grows
-  restarts [OPTIONS]             benchmark: restart time of Directory apps as their history grows
-  reads [OPTIONS]                benchmark: latency of unordered and of ordered reads
-  signatures [OPTIONS]           benchmark: throughput of signed and of unsigned writes
-  tentative [OPTIONS]            benchmark: latency with and without tentative execution
-  determinism [OPTIONS]          benchmark: latency with the agreed clock and with the app's own
-  failover [OPTIONS]             benchmark: how long clients wait when the primary is killed
-  fairness [OPTIONS]             benchmark: one client's latency while others overload the service
-  compare [OPTIONS] [OLD_BYZ]    benchmark: latency and throughput of two builds
-                                 (all take --programs DIR: use the programs from there, and
+  bench [OPTIONS] [CASE]         a benchmark (--programs DIR: use the programs from there;
                                  --against-release: fail on speed only if the last release is faster)
+    throughput [PART...]         the default: Byzantine beside the bare app, a fan-out proxy and etcd
+    endurance                    throughput, memory and restarts over 1,000,000 requests
+    soak                         memory and disk in a long run of the wallet under load and kills
+    ingress                      thousands of connections from one address
+    large-bodies                 50 MB and 500 MB up and down, beside small requests
+    audit                        time and memory of an audit by replay as the log grows
+    restarts                     restart time of Directory apps as their history grows
+    reads                        latency of unordered and of ordered reads
+    signatures                   throughput of signed and of unsigned writes
+    tentative                    latency with and without tentative execution
+    determinism                  latency with the agreed clock and with the app's own
+    failover                     how long clients wait when the primary is killed
+    fairness                     one client's latency while others overload the service
+    compare [OLD_BYZ]            latency and throughput of two builds
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
   e2e --ignored [WORD]           the long ones
   e2e --nodes [WORD]             those that need kind with four nodes
@@ -82,8 +83,7 @@ Usage: cargo xtask TASK
   nightly [--list] [STEP...]     everything that searches for faults
   fuzz [MINUTES [DECODER...]]    libFuzzer on the decoders
   settlement [OPTIONS]           5,000 random orders among three banks, under faults and kills
-  chaos [OPTIONS]                real replicas under seeded faults of apps, disks and clocks
-  soak [OPTIONS]                 a long run of the wallet under load and kills";
+  chaos [OPTIONS]                real replicas under seeded faults of apps, disks and clocks";
 
 const IMPORTS: &str = "cargo run --locked --quiet --package byzantine-imports";
 
@@ -98,7 +98,10 @@ fn main() -> ExitCode {
         Some(name @ ("acceptance" | "abuse" | "fixtures")) => demo::tests(name, &rest),
         Some("programs") => demo::programs(&rest),
         Some("releases") => releases::run(&rest),
-        Some(name) if let Some(profile) = bench::profile(name) => bench::run(name, profile, &rest),
+        Some("bench") => bench::run(&rest),
+        Some(name) if legacy::BENCHMARK_TASKS.contains(&name) => {
+            bench::run(&[vec![name.to_owned()], rest].concat())
+        }
         Some("api") => api::run(&rest),
         Some("e2e") => e2e::run(&rest),
         Some("images") => images::run(&rest).map(drop),
@@ -114,7 +117,6 @@ fn main() -> ExitCode {
         Some("fuzz") => fuzz::run(&rest),
         Some("settlement") => demo::settlement(&rest),
         Some("chaos") => demo::chaos(&rest),
-        Some("soak") => demo::soak(&rest),
         other => {
             println!("{USAGE}");
             return ExitCode::from(if other.is_none() { 0 } else { 2 });

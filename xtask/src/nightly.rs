@@ -29,26 +29,26 @@ const STEPS: &[Step] = &[
     step("packages", 60, "cargo package --locked --allow-dirty --workspace {shipped}"),
     step("crowd", 40, "BYZANTINE_SECONDS=180 cargo xtask abuse --programs {target}/release \
         crowd").needs(&["release-build"]),
-    step("regression", 90, "cargo xtask compare --against-release"),
+    step("regression", 90, "cargo xtask bench compare --against-release"),
     step("bench", 120, "cargo xtask bench --output target/bench --against-release"),
-    step("endurance", 180, "cargo xtask endurance --against-release"),
-    step("ingress", 60, "cargo xtask ingress --against-release"),
-    step("large-bodies", 60, "cargo xtask large-bodies --against-release"),
-    step("signatures", 60, "cargo xtask signatures --against-release"),
-    step("tentative", 60, "cargo xtask tentative --against-release"),
-    step("reads", 60, "cargo xtask reads --against-release"),
-    step("determinism", 60, "cargo xtask determinism --against-release"),
+    step("endurance", 180, "cargo xtask bench endurance --against-release"),
+    step("ingress", 60, "cargo xtask bench ingress --against-release"),
+    step("large-bodies", 60, "cargo xtask bench large-bodies --against-release"),
+    step("signatures", 60, "cargo xtask bench signatures --against-release"),
+    step("tentative", 60, "cargo xtask bench tentative --against-release"),
+    step("reads", 60, "cargo xtask bench reads --against-release"),
+    step("determinism", 60, "cargo xtask bench determinism --against-release"),
     step("clock", 30, "cargo test --locked --workspace --test programs -- --ignored \
         --nocapture a_look_at_the_clock"),
-    step("failover", 90, "cargo xtask failover --against-release"),
-    step("fairness", 60, "cargo xtask fairness --against-release"),
+    step("failover", 90, "cargo xtask bench failover --against-release"),
+    step("fairness", 60, "cargo xtask bench fairness --against-release"),
     step("directory-kills", 90, "BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills"),
     step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),
     step("switches", 40, "cargo xtask acceptance run_switch:: --ignored"),
-    step("audit", 60, "cargo xtask audit --against-release"),
+    step("audit", 60, "cargo xtask bench audit --against-release"),
     step("regret", 30, "python3 -B examples/index/python/regret.py"),
     step("index-keys", 40, "cargo xtask demo index --keys 1000"),
-    step("restarts", 240, "cargo xtask restarts --against-release"),
+    step("restarts", 240, "cargo xtask bench restarts --against-release"),
     step("faulty-replica", 40, "BYZANTINE_SECONDS=300 cargo xtask abuse --programs \
         {target}/release faulty").needs(&["release-build"]),
     step("programs", 120, "cargo xtask programs"),
@@ -90,7 +90,7 @@ const STEPS: &[Step] = &[
     step("settlement", 60, "cargo xtask settlement --seed {seed}"),
     step("chaos", 180, "cargo xtask chaos --seeds 200 --from {seed} --jobs 2 \
         --keep {target}/logs/nightly/chaos"),
-    step("soak", 90, "cargo xtask soak"),
+    step("soak", 90, "cargo xtask bench soak"),
 ];
 
 pub(crate) fn run(arguments: &[String]) -> Done {

@@ -3,13 +3,13 @@
 use std::time::Instant;
 
 use bytes::Bytes;
-use byzantine_acceptance::exchange::{Http, Received};
-use byzantine_acceptance::programs;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::forward::Forward;
 use byzantine_e2e::proxy::Proxy;
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, Service, argo, command};
+use byzantine_harness::exchange::{Http, Received};
+use byzantine_harness::programs;
 use http::Request;
 use http_body_util::Full;
 use serde_json::{Value, json};

@@ -4,13 +4,13 @@ mod counter;
 
 use std::time::Duration;
 
-use byzantine_acceptance::Call;
-use byzantine_acceptance::eventually::within;
-use byzantine_acceptance::programs::program;
 use byzantine_e2e::node::Node;
 use byzantine_e2e::replicas::{Admin, number};
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, command};
+use byzantine_harness::Call;
+use byzantine_harness::eventually::within;
+use byzantine_harness::programs::program;
 use serde_json::{Value, json};
 
 use counter::{Counter, REPLICAS, all, set_fault};

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use byzantine_acceptance::programs;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{chart, command};
+use byzantine_harness::programs;
 
 /// Manifests that break one rule each; the first line says what the message must contain.
 const INVALID: &str = "operator/tests/invalid";

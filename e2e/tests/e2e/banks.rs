@@ -3,12 +3,12 @@
 use std::fs;
 use std::time::Duration;
 
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::{byz, repository};
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::endpoint::Endpoint;
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, Service};
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::{byz, repository};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 use std::fs;
 
-use byzantine_acceptance::programs;
 use byzantine_e2e::{chart, command};
+use byzantine_harness::programs;
 
 const RIGHTS: &str = "e2e/tests/golden/rights.yaml";
 

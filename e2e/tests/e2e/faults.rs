@@ -1,10 +1,10 @@
 //! What breaks while the service runs: it answers throughout, and comes back to full strength.
 
-use byzantine_acceptance::{Call, Client};
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::node::Node;
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Customer, Namespace, Service, chart};
+use byzantine_harness::{Call, Client};
 use byzantine_proof::Policy;
 
 /// Requests that must be answered while something is broken.

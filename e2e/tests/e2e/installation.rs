@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use byzantine_acceptance::programs;
 use byzantine_e2e::cluster::Cluster;
 use byzantine_e2e::{Service, chart};
+use byzantine_harness::programs;
 use serde_json::Value;
 
 /// Two slow cores, and everything cold but the images.

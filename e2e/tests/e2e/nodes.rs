@@ -5,10 +5,10 @@ mod nginx;
 mod spreading;
 mod teller;
 
-use byzantine_acceptance::programs::program;
 use byzantine_e2e::command::{self, Ran};
 use byzantine_e2e::service::wallet;
 use byzantine_e2e::{Service, kind};
+use byzantine_harness::programs::program;
 use serde_json::{Value, json};
 
 /// The wallet with the chart's sidecar and with snapshots.

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::programs;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::dns::DnsCache;
 use byzantine_e2e::service::{LIMIT, TEST_SIDECAR, wallet};
 use byzantine_e2e::{Cluster, Customer, Namespace, Service, chart, command};
+use byzantine_harness::programs;
 use serde_json::{Value, json};
 
 const DNS_SECONDS: u32 = 30;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_acceptance::{Call, Client};
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::customer::persist;
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Cluster, Namespace, Service};
+use byzantine_harness::{Call, Client};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

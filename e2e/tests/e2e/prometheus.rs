@@ -8,11 +8,11 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Customer, Namespace, Service};
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs;
 use serde_json::{Value, json};
 
 /// Set it where Prometheus is unavailable: the test then reports that it checked nothing.

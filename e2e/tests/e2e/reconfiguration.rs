@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-use byzantine_acceptance::Call;
-use byzantine_acceptance::client::Refusal;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::payer::{Follower, Payer};
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Namespace, Service, chart};
+use byzantine_harness::Call;
+use byzantine_harness::client::Refusal;
 use serde_json::{Value, json};
 
 /// A wallet under load.

@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::process::Command;
 
-use byzantine_acceptance::programs;
 use byzantine_e2e::service::wallet;
 use byzantine_e2e::{Namespace, Service, chart, command};
+use byzantine_harness::programs;
 use serde_json::{Value, json};
 
 #[test]

@@ -1,10 +1,10 @@
 //! Two operators in separate namespaces run two members each of one service.
 
-use byzantine_acceptance::Call;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::payer::{Follower, Payer};
 use byzantine_e2e::service::{LIMIT, wallet};
 use byzantine_e2e::{Cluster, Namespace, Service, chart, command};
+use byzantine_harness::Call;
 use serde_json::{Value, json};
 
 const SECRET: &str = "bank-randomness";

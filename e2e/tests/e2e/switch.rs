@@ -1,7 +1,7 @@
 //! New versions of the wallet, working and broken, under continuous payments.
 
-use byzantine_acceptance::Call;
 use byzantine_e2e::payer::Follower;
+use byzantine_harness::Call;
 use serde_json::{Value, json};
 
 use crate::reconfiguration::Bank;

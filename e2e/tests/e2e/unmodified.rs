@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use byzantine_acceptance::Call;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::customer::persist;
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Cluster, Namespace, Service};
+use byzantine_harness::Call;
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

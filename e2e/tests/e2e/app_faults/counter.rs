@@ -1,12 +1,12 @@
 //! A service of `counter.js`, and a client that checks every count.
 
-use byzantine_acceptance::Call;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::node::Node;
 use byzantine_e2e::payer::Follower;
 use byzantine_e2e::replicas::{self, Admin};
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, Service};
+use byzantine_harness::Call;
 use serde_json::{Value, json};
 
 pub(super) const REPLICAS: [u64; 4] = [0, 1, 2, 3];

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_acceptance::exchange::Received;
 use byzantine_e2e::proxy::Proxy;
+use byzantine_harness::exchange::Received;
 use serde_json::{Value, json};
 
 use super::directory::App;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use byzantine_acceptance::Call;
 use byzantine_e2e::customer::persist;
 use byzantine_e2e::node::Node;
 use byzantine_e2e::{Namespace, Service, replicas};
+use byzantine_harness::Call;
 use serde_json::{Value, json};
 
 pub(super) fn manifest(namespace: &Namespace) -> Value {

@@ -1,7 +1,7 @@
 //! pypiserver, from the example manifest. Its state is one file for each package.
 
-use byzantine_acceptance::programs;
 use byzantine_e2e::proxy::Proxy;
+use byzantine_harness::programs;
 use serde_json::Value;
 
 use super::directory::App;

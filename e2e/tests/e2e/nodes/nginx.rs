@@ -3,11 +3,11 @@
 use std::fs;
 use std::time::Instant;
 
-use byzantine_acceptance::programs::repository;
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::kind::{self, AppContainer};
 use byzantine_e2e::service::LIMIT;
 use byzantine_e2e::{Namespace, Service};
+use byzantine_harness::programs::repository;
 use serde_json::{Value, json};
 
 use super::kubectl_byz;

@@ -2,10 +2,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use byzantine_acceptance::Call;
 use byzantine_e2e::payer::Follower;
 use byzantine_e2e::service::wallet;
 use byzantine_e2e::{Namespace, Service};
+use byzantine_harness::Call;
 use serde_json::{Value, json};
 
 /// Counts writes, in a file if it is given one. Its state begins with the time and a random number.

@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Instant;
 
-use byzantine_acceptance::programs::{byz, program, repository};
 use byzantine_e2e::command::{self, Ran};
 use byzantine_e2e::{Namespace, Service};
+use byzantine_harness::programs::{byz, program, repository};
 use serde_json::{Value, json};
 
 use super::apps::{self, App};
@@ -69,7 +69,7 @@ impl Desk {
     }
 
     /// A call of a client that has the backup's policy, and remembers its checkpoints.
-    fn call(&self, service: &Service) -> byzantine_acceptance::programs::Ran {
+    fn call(&self, service: &Service) -> byzantine_harness::programs::Ran {
         let policy = self.path("client-policy");
         let saved = self.path(&format!("{}-backup/policy", service.name()));
         fs::copy(saved, &policy).expect("the backup has the policy");

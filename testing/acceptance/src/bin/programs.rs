@@ -4,10 +4,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
-use byzantine_acceptance::go_servers;
-use byzantine_acceptance::installed::run;
-use byzantine_acceptance::servers::{Outcome, ROUNDS, SERVERS, STAGES, Server};
-use byzantine_acceptance::unmodified::{ALL, Unmodified};
+use byzantine_harness::go_servers;
+use byzantine_harness::installed::run;
+use byzantine_harness::servers::{Outcome, ROUNDS, SERVERS, STAGES, Server};
+use byzantine_harness::unmodified::{ALL, Unmodified};
 use clap::Parser;
 use clap::builder::PossibleValuesParser;
 use serde_json::{Value, json};

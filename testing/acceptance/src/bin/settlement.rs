@@ -2,8 +2,8 @@
 
 use std::num::NonZeroUsize;
 
-use byzantine_acceptance::banks::settlement::{FAULTS, Options, run};
 use byzantine_adversary::Fault;
+use byzantine_harness::banks::settlement::{FAULTS, Options, run};
 use clap::Parser;
 
 /// Sends random orders among three banks, each with a faulty replica, while couriers drop, repeat

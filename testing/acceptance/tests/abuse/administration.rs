@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::exchange::Http;
+use byzantine_harness::exchange::Http;
 
 use crate::common::target;
 use crate::stranger::crowd;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::programs::program;
-use byzantine_acceptance::service::{Part, Service};
+use byzantine_harness::Launch;
+use byzantine_harness::programs::program;
+use byzantine_harness::service::{Part, Service};
 
 /// What one sidecar may use; `docs/reference/limits.md` adds it up.
 pub(crate) const SIDECAR_BYTES: u64 = 150_000_000;

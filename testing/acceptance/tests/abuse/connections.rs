@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::Service;
-use byzantine_acceptance::eventually::within;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::service::Part;
+use byzantine_harness::Service;
+use byzantine_harness::eventually::within;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::service::Part;
 
 use crate::common::{SIDECAR_BYTES, most_memory, target};
 use crate::stranger::crowd;

@@ -1,12 +1,12 @@
 //! One client does at once whatever costs a gateway something, and another one is served as ever.
-//! `cargo xtask fairness` measures its latency.
+//! `cargo xtask bench fairness` measures its latency.
 //!
 //! The full measure needs an optimised `byz`, and 50 GB of disk:
 //! `BYZANTINE_SECONDS=180 cargo xtask abuse --programs target/release crowd`.
 
 use std::time::Duration;
 
-use byzantine_acceptance::overload::crowd;
+use byzantine_harness::overload::crowd;
 
 use crate::common::{SIDECAR_BYTES, most_memory, present_memory, seconds, target};
 

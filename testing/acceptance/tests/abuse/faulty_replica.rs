@@ -8,10 +8,10 @@ mod longest;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::Call;
-use byzantine_acceptance::liar::Liar;
-use byzantine_acceptance::service::Service;
 use byzantine_consensus::{Frame, ResultVote, Sequence};
+use byzantine_harness::Call;
+use byzantine_harness::liar::Liar;
+use byzantine_harness::service::Service;
 use byzantine_proof::Digest;
 use tokio::task::JoinSet;
 

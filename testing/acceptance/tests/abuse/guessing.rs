@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::byz;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::byz;
 use byzantine_proof::{Client, IdempotencyKey, key_hash};
 use http::Request;
 use http_body_util::Full;

@@ -5,9 +5,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use byzantine_acceptance::comeback::caught_up;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Client, Load, size};
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Client, Load, size};
 use byzantine_sidecar::telemetry::status::ObservationKind;
 
 use crate::common::{SIDECAR_BYTES, most_memory, target};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::Service;
-use byzantine_acceptance::exchange::Http;
+use byzantine_harness::Service;
+use byzantine_harness::exchange::Http;
 use http::Request;
 use http_body_util::Full;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::repository;
-use byzantine_acceptance::{Acknowledged, Call, Client, Launch};
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::repository;
+use byzantine_harness::{Acknowledged, Call, Client, Launch};
 use tokio::task::JoinSet;
 
 use crate::common::target;

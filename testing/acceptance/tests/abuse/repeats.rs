@@ -1,7 +1,7 @@
-//! Repeated requests, which cost little to send and much to answer. `cargo xtask fairness` measures
+//! Repeated requests, which cost little to send and much to answer. `cargo xtask bench fairness` measures
 //! how much they delay others.
 
-use byzantine_acceptance::overload::repeats;
+use byzantine_harness::overload::repeats;
 
 use crate::common::target;
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::eventually;
-use byzantine_acceptance::programs::program;
-use byzantine_acceptance::service::{Part, Service};
-use byzantine_acceptance::{Call, Launch};
+use byzantine_harness::eventually::eventually;
+use byzantine_harness::programs::program;
+use byzantine_harness::service::{Part, Service};
+use byzantine_harness::{Call, Launch};
 use serde_json::json;
 
 /// How long the others go on while one is slow, and after it.

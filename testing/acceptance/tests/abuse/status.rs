@@ -4,9 +4,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::eventually;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::byz;
+use byzantine_harness::eventually::eventually;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::byz;
 
 use crate::common::target;
 

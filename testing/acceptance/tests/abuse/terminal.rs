@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
-use byzantine_acceptance::programs::{byz, repository};
+use byzantine_harness::programs::{byz, repository};
 use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 

@@ -7,9 +7,9 @@ mod undecided;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use byzantine_acceptance::programs::{Ran, program, repository};
-use byzantine_acceptance::reconfigure::{all_in, apply};
-use byzantine_acceptance::{Call, Launch, Load, Service};
+use byzantine_harness::programs::{Ran, program, repository};
+use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::{Call, Launch, Load, Service};
 use serde_json::{Value, json};
 
 const APP: [&str; 3] = ["python3", "-S", "app.py"];
@@ -91,7 +91,7 @@ async fn thousand_calls(variables: &[&str]) -> Service {
     Load::start(&service.client(), calls, 64).finish().await;
     for replica in service.replicas() {
         let ordinal = async || service.status(replica).await.map(|it| it.ordinal);
-        byzantine_acceptance::eventually::until("the last call", ordinal, |it| *it == Some(1000))
+        byzantine_harness::eventually::until("the last call", ordinal, |it| *it == Some(1000))
             .await;
     }
     service
@@ -112,7 +112,7 @@ async fn four_replicas_that_lie_alike_from_call_412_are_found_out() {
     }
     service.stop().await;
     let data = text(&service.data());
-    let compared = byzantine_acceptance::programs::byz(["audit", "--data", &data]);
+    let compared = byzantine_harness::programs::byz(["audit", "--data", &data]);
     assert_eq!(compared.code, Some(0), "the ledgers agree with each other");
     let found = report(&stopped(&service), &[], 1);
     assert_eq!(found["calls"], 1000);
@@ -158,8 +158,7 @@ async fn the_auditors_files_are_checked_and_its_copy_is_private_and_removed() {
             .filter(|it| it.join("replica/secret").exists())
             .collect::<Vec<_>>()
     };
-    let found =
-        byzantine_acceptance::eventually::until("the copy", copies, |it| it.len() == 1).await;
+    let found = byzantine_harness::eventually::until("the copy", copies, |it| it.len() == 1).await;
     assert_eq!(
         found[0].metadata().unwrap().permissions().mode() & 0o777,
         0o700

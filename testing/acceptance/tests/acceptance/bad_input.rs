@@ -1,9 +1,9 @@
 //! Malformed and hostile HTTP, as raw bytes: each gets its problem and nothing more, and the
 //! service goes on.
 
-use byzantine_acceptance::hostile::{Hostile, all};
-use byzantine_acceptance::raw::exchange_raw;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::hostile::{Hostile, all};
+use byzantine_harness::raw::exchange_raw;
+use byzantine_harness::{Call, Launch, Service};
 use byzantine_proof::SavedResponse;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,11 +2,11 @@
 //!
 //! The long form is `cargo xtask settlement`.
 
-use byzantine_acceptance::banks::ledgers::Ledgers;
-use byzantine_acceptance::banks::order::{Owner, Receipt, Request, State};
-use byzantine_acceptance::banks::payment::{LONG_MS, Payment, Plan};
-use byzantine_acceptance::banks::settlement::{self, FAULTS, Options};
-use byzantine_acceptance::banks::{A, B, Banks, SUPPLY, Setup, V};
+use byzantine_harness::banks::ledgers::Ledgers;
+use byzantine_harness::banks::order::{Owner, Receipt, Request, State};
+use byzantine_harness::banks::payment::{LONG_MS, Payment, Plan};
+use byzantine_harness::banks::settlement::{self, FAULTS, Options};
+use byzantine_harness::banks::{A, B, Banks, SUPPLY, Setup, V};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_orders_conserve_money() {

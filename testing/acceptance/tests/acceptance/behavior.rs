@@ -1,8 +1,8 @@
 //! Under behavior version 3, a retry with another deadline or attempt number is the same request.
 
-use byzantine_acceptance::programs::{byz, repository};
-use byzantine_acceptance::reconfigure::{all_in, apply};
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::{Launch, Service};
 
 const FIRST: [&str; 2] = ["grpc-timeout: 9S", "amz-sdk-request: attempt=1"];
 const RETRY: [&str; 3] = [

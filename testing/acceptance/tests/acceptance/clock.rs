@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use byzantine_acceptance::unmodified::Unmodified;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::unmodified::Unmodified;
+use byzantine_harness::{Call, Launch, Service};
 
 /// Responds with the time of the request, the time after it, and the times of two files.
 const APP: &str = "const fs = require('node:fs')

@@ -1,10 +1,10 @@
 //! What `byz` promises its user: one answer a key, no lie on the screen, nothing left behind.
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::byz;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Launch, Service};
 use byzantine_adversary::Fault;
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::byz;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Launch, Service};
 
 /// `byz call` at these gateways, and the JSON that it prints.
 fn call(service: &Service, gateways: &[u8]) -> (Option<i32>, serde_json::Value, String) {

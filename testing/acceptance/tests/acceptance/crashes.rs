@@ -1,10 +1,10 @@
 //! Processes are killed while payments go on, and started again: nothing acknowledged is lost, and
 //! nothing runs twice.
 
-use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal, votes_again};
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::wallet::Wallet;
-use byzantine_acceptance::{Call, Launch, size};
+use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
+use byzantine_harness::service::Part;
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Call, Launch, size};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_primarys_sidecar_is_killed_under_load() {

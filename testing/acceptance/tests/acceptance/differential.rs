@@ -8,12 +8,12 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
-use byzantine_acceptance::eventually::eventually;
-use byzantine_acceptance::group::Group;
-use byzantine_acceptance::message::Message;
-use byzantine_acceptance::ports::free_block;
-use byzantine_acceptance::programs::repository;
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::eventually::eventually;
+use byzantine_harness::group::Group;
+use byzantine_harness::message::Message;
+use byzantine_harness::ports::free_block;
+use byzantine_harness::programs::repository;
+use byzantine_harness::{Launch, Service};
 
 use documented::Documented;
 use generate::Exchange;

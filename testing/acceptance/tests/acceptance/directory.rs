@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use byzantine_acceptance::comeback::caught_up;
-use byzantine_acceptance::eventually::{eventually, until};
-use byzantine_acceptance::programs::{byz, repository};
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::size::given;
-use byzantine_acceptance::{Acknowledged, Call, Launch, Load, Service};
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::size::given;
+use byzantine_harness::{Acknowledged, Call, Launch, Load, Service};
 use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 

@@ -5,10 +5,10 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::{byz, repository};
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
 use byzantine_sidecar::telemetry::status::DirectoryStatus;
 use serde_json::json;
 

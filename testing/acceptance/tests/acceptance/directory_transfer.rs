@@ -6,12 +6,12 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal, votes_again};
-use byzantine_acceptance::eventually::{eventually, until};
-use byzantine_acceptance::programs::{byz, repository};
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_adversary::Fault;
+use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
 use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::json;
 

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use byzantine_acceptance::programs::{program, repository};
+use byzantine_harness::programs::{program, repository};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -6,13 +6,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::{Ran, byz};
-use byzantine_acceptance::reconfigure::{all_in, apply};
-use byzantine_acceptance::wallet::Wallet;
-use byzantine_acceptance::{Launch, Service};
 use byzantine_adversary::Fault;
+use byzantine_harness::eventually::until;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::{Ran, byz};
+use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Launch, Service};
 use serde_json::{Value, json};
 
 const FILE: &str = "evidence/replica-0-epoch-0.evidence";

@@ -9,9 +9,9 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::failover::{kill_primaries, vanish};
-use byzantine_acceptance::network::Network;
-use byzantine_acceptance::size;
+use byzantine_harness::failover::{kill_primaries, vanish};
+use byzantine_harness::network::Network;
+use byzantine_harness::size;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_primary_is_replaced_at_once() {
@@ -21,7 +21,7 @@ async fn a_killed_primary_is_replaced_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_primary_that_vanishes_is_replaced_before_the_timeout() {
-    Network::tell(async |network| {
+    Network::run_test(async |network| {
         let mut waits = Vec::new();
         for _ in 0..full_measure().map_or(1, |kills| kills.div_ceil(10)) {
             waits.push(vanish(&network).await);

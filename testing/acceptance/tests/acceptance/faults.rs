@@ -7,12 +7,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::metrics::Metrics;
-use byzantine_acceptance::programs::byz;
-use byzantine_acceptance::wallet::Wallet;
-use byzantine_acceptance::{Client, Launch, Service, size};
 use byzantine_adversary::Fault;
+use byzantine_harness::eventually::until;
+use byzantine_harness::metrics::Metrics;
+use byzantine_harness::programs::byz;
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Client, Launch, Service, size};
 use byzantine_sidecar::telemetry::status::ObservationKind;
 
 const PRIMARY: u8 = 0;

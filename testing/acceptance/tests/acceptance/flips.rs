@@ -6,9 +6,9 @@
 
 use std::ops::Range;
 
-use byzantine_acceptance::programs::byz;
-use byzantine_acceptance::raw::exchange_raw;
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::programs::byz;
+use byzantine_harness::raw::exchange_raw;
+use byzantine_harness::{Launch, Service};
 use byzantine_proof::{
     Conditions, MAX_INLINE_BYTES, PROOF_HEADER, Policy, SavedResponse, Verified, verify,
 };

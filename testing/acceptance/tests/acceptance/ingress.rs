@@ -1,10 +1,10 @@
-//! Many connections from one address get no errors. `cargo xtask ingress` measures speed and memory.
+//! Many connections from one address get no errors. `cargo xtask bench ingress` measures speed and memory.
 
 use std::collections::BTreeMap;
 
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::programs::program;
-use byzantine_acceptance::traffic::{Idle, Kind, Traffic, Until, allow_connections};
+use byzantine_harness::Launch;
+use byzantine_harness::programs::program;
+use byzantine_harness::traffic::{Idle, Kind, Traffic, Until, allow_connections};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_connections_from_one_address_get_no_errors() {

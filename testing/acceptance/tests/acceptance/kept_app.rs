@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::within;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch};
+use byzantine_harness::eventually::within;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch};
 use serde_json::json;
 
 /// Responds without reading the body, with the `Connection` header that it got and its call count.

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use byzantine_acceptance::programs::{Ran, byz};
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::programs::{Ran, byz};
+use byzantine_harness::{Launch, Service};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_does_not_run_after_the_end_of_its_key() {

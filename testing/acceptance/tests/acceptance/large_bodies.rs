@@ -1,13 +1,13 @@
-//! Bodies that are streamed through the disk. `cargo xtask large-bodies` has the full sizes and the
+//! Bodies that are streamed through the disk. `cargo xtask bench large-bodies` has the full sizes and the
 //! timeouts.
 
 use std::io::Write as _;
 
 use bytes::Bytes;
-use byzantine_acceptance::comeback::caught_up;
-use byzantine_acceptance::large_bodies::{begin_upload, file_store, first_status, sidecar_peaks};
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Client, Service};
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::large_bodies::{begin_upload, file_store, first_status, sidecar_peaks};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Client, Service};
 use http::Request;
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::{TokioExecutor, TokioIo};

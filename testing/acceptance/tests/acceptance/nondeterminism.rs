@@ -1,9 +1,9 @@
 //! An app whose answers differ between replicas: the client gets a certified 502 that names what
 //! differed, the service goes on, and its operator is told which request it was.
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::{byz, repository};
-use byzantine_acceptance::{Call, Launch};
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::{Call, Launch};
 
 fn dice() -> String {
     repository()

@@ -7,9 +7,9 @@ mod rude;
 
 use std::collections::BTreeMap;
 
-use byzantine_acceptance::comeback::ledgers_are_equal;
-use byzantine_acceptance::raw::exchange_raw;
-use byzantine_acceptance::{Call, Service, hostile};
+use byzantine_harness::comeback::ledgers_are_equal;
+use byzantine_harness::raw::exchange_raw;
+use byzantine_harness::{Call, Service, hostile};
 use byzantine_proof::SavedResponse;
 
 use backend::Backend;

@@ -6,11 +6,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_acceptance::comeback::caught_up;
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::{byz, repository};
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
 use serde_json::json;
 use tempfile::TempDir;
 

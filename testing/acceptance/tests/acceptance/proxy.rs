@@ -6,8 +6,8 @@ mod refusals;
 
 use std::fs;
 
-use byzantine_acceptance::programs::{byz, program};
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::programs::{byz, program};
+use byzantine_harness::{Launch, Service};
 use byzantine_proof::{Digest, SignedNote};
 use fastrand::Rng;
 use http::request::Parts;

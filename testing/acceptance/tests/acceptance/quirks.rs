@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::message::Message;
-use byzantine_acceptance::programs::repository;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::message::Message;
+use byzantine_harness::programs::repository;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Launch, Service};
 use serde_json::Value;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,10 +8,10 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_acceptance::unmodified::Unmodified;
-use byzantine_acceptance::{Call, Launch, Service};
 use byzantine_consensus::Batch;
 use byzantine_determinism::{Page, Secret, Start};
+use byzantine_harness::unmodified::Unmodified;
+use byzantine_harness::{Call, Launch, Service};
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_sidecar::storage::ledger::{Ledger, Sequence};
 use tempfile::TempDir;

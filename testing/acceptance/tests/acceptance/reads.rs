@@ -3,12 +3,12 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::eventually;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::{Ran, byz, program, repository};
-use byzantine_acceptance::reconfigure::{all_in, apply};
-use byzantine_acceptance::{Launch, Service};
 use byzantine_adversary::Fault;
+use byzantine_harness::eventually::eventually;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::{Ran, byz, program, repository};
+use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::{Launch, Service};
 use byzantine_proof::{PROOF_HEADER, READ_HEADER};
 use http_body_util::Full;
 use serde_json::{Value, json};

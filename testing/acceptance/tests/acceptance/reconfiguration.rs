@@ -5,15 +5,15 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_acceptance::comeback::caught_up;
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::byz;
-use byzantine_acceptance::reconfigure::{
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::byz;
+use byzantine_harness::reconfigure::{
     all_in, apply, configuration, for_all, for_one, keygen, save,
 };
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::wallet::Wallet;
-use byzantine_acceptance::{Call, Client, Launch, Load, Service};
+use byzantine_harness::service::Part;
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Call, Client, Launch, Load, Service};
 use serde_json::json;
 use tokio::sync::watch;
 

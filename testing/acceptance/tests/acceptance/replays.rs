@@ -7,9 +7,9 @@ mod voiding;
 use std::fs;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::{Ran, byz, repository};
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{Ran, byz, repository};
+use byzantine_harness::{Call, Launch, Service};
 use byzantine_sidecar::telemetry::status::Status;
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -4,10 +4,10 @@
 use std::fs;
 use std::path::Path;
 
-use byzantine_acceptance::installed::{copy, installed_app};
-use byzantine_acceptance::programs::repository;
-use byzantine_acceptance::reconfigure::{all_in, apply, configuration};
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::installed::{copy, installed_app};
+use byzantine_harness::programs::repository;
+use byzantine_harness::reconfigure::{all_in, apply, configuration};
+use byzantine_harness::{Call, Launch, Service};
 use serde_json::{Value, json};
 
 use crate::reconfiguration::Payments;
@@ -202,8 +202,7 @@ async fn refused(service: &mut Service, fault: &str) -> String {
     let before = service.console().len();
     restart(service, &["--schema", "2", "--fault", fault]).await;
     let console = async || service.console()[before..].to_owned();
-    let console =
-        byzantine_acceptance::eventually::until(END, console, |it| it.contains(END)).await;
+    let console = byzantine_harness::eventually::until(END, console, |it| it.contains(END)).await;
     assert_eq!(statement(service, fault).await, 404);
     let (_, why) = console.split_once("was refused: ").unwrap();
     println!("{fault}: {why}");

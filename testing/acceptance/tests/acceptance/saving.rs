@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::programs::byz;
+use byzantine_harness::Launch;
+use byzantine_harness::programs::byz;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_response_saved_by_call_verifies() {

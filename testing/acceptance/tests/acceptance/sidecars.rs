@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::{byz, program};
+use byzantine_harness::Launch;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::{byz, program};
 use http_body_util::Full;
 
 /// For a page of the administration.

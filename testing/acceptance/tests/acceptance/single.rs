@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use byzantine_acceptance::programs::{byz, program};
-use byzantine_acceptance::reconfigure::all_in;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch, Load, Service};
+use byzantine_harness::programs::{byz, program};
+use byzantine_harness::reconfigure::all_in;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Load, Service};
 use serde_json::json;
 
 fn counter(options: &[&str]) -> Launch {

@@ -6,10 +6,10 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::{eventually, until, within};
-use byzantine_acceptance::programs::repository;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::eventually::{eventually, until, within};
+use byzantine_harness::programs::repository;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
 use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 use tempfile::TempDir;

@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::programs::{byz, repository};
+use byzantine_harness::Launch;
+use byzantine_harness::programs::{byz, repository};
 use serde_json::Value;
 
 /// With a single provider, no other app can finish first, so the bounds hold at any speed.

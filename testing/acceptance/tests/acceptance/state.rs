@@ -7,12 +7,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::comeback::{caught_up, ledgers_are_equal, votes_again};
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::wallet::Wallet;
-use byzantine_acceptance::{Acknowledged, Call, Launch, Load, Service};
 use byzantine_adversary::Fault;
+use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
+use byzantine_harness::eventually::until;
+use byzantine_harness::service::Part;
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Acknowledged, Call, Launch, Load, Service};
 use byzantine_sidecar::telemetry::status::{ObservationKind, PastStatus};
 
 const VICTIM: u8 = 2;

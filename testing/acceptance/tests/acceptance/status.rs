@@ -4,9 +4,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::{Ran, byz, program, repository};
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{Ran, byz, program, repository};
+use byzantine_harness::{Launch, Service};
 
 fn status(service: &Service) -> Ran {
     byz(["status", "--data", &service.data().display().to_string()])

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::eventually::{eventually, within};
-use byzantine_acceptance::programs::program;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Call, Launch, Service};
+use byzantine_harness::eventually::{eventually, within};
+use byzantine_harness::programs::program;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
 use nix::sys::signal::{Signal, kill};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

@@ -11,10 +11,10 @@ use std::process::Command;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use byzantine_acceptance::Call;
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::{program, repository};
-use byzantine_acceptance::wallet::Wallet;
+use byzantine_harness::Call;
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{program, repository};
+use byzantine_harness::wallet::Wallet;
 use byzantine_proof::{Handover, Switch};
 use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 use nix::sys::signal::Signal;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::{eventually, until};
-use byzantine_acceptance::relayed::Relayed;
-use byzantine_acceptance::{Call, Client};
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::relayed::Relayed;
+use byzantine_harness::{Call, Client};
 use serde_json::Value;
 use tokio::task::JoinHandle;
 

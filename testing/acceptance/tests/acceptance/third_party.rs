@@ -6,10 +6,10 @@
 use std::path::Path;
 use std::process::Command;
 
-use byzantine_acceptance::installed::{installed, python_packages, run};
-use byzantine_acceptance::programs::byz;
-use byzantine_acceptance::raw::exchange_raw;
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::installed::{installed, python_packages, run};
+use byzantine_harness::programs::byz;
+use byzantine_harness::raw::exchange_raw;
+use byzantine_harness::{Launch, Service};
 use byzantine_proof::SavedResponse;
 
 /// From `PyPI`; served by waitress, a WSGI server in pure Python.

@@ -1,7 +1,7 @@
 //! Programs that nobody changed, with identifiers, tokens and times of their own: every answer is
 //! certified, also after an app was killed and fed its history. `cargo xtask programs` has more.
 
-use byzantine_acceptance::unmodified::Unmodified;
+use byzantine_harness::unmodified::Unmodified;
 
 /// A request of each kind, many times.
 const REQUESTS: usize = 60;

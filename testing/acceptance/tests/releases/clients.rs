@@ -7,12 +7,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use byzantine_acceptance::eventually::eventually;
-use byzantine_acceptance::group::Group;
-use byzantine_acceptance::installed::{installed, python_packages};
-use byzantine_acceptance::ports::free_block;
-use byzantine_acceptance::programs::{program, repository};
-use byzantine_acceptance::{Launch, Service};
+use byzantine_harness::eventually::eventually;
+use byzantine_harness::group::Group;
+use byzantine_harness::installed::{installed, python_packages};
+use byzantine_harness::ports::free_block;
+use byzantine_harness::programs::{program, repository};
+use byzantine_harness::{Launch, Service};
 use serde_json::json;
 
 use crate::request::Request;

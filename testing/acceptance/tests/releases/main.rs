@@ -12,7 +12,7 @@ mod voiding;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use byzantine_acceptance::programs::repository;
+use byzantine_harness::programs::repository;
 
 /// Whether the release is `c1146d4`, which has neither behavior versions nor reconfiguration.
 fn is_c1146d4() -> bool {

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::SystemTime;
 
-use byzantine_acceptance::Service;
-use byzantine_acceptance::eventually::eventually;
+use byzantine_harness::Service;
+use byzantine_harness::eventually::eventually;
 use serde_json::{Value, json};
 
 use crate::released_byz;

@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use byzantine_acceptance::Service;
-use byzantine_acceptance::reconfigure::{configuration, for_all, for_one, save};
+use byzantine_harness::Service;
+use byzantine_harness::reconfigure::{configuration, for_all, for_one, save};
 
 use crate::released_byz;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::exchange::{Http, Received};
+use byzantine_harness::exchange::{Http, Received};
 use http_body_util::Full;
 use serde::Serialize;
 

@@ -3,12 +3,12 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::exchange::Received;
-use byzantine_acceptance::programs::program;
-use byzantine_acceptance::reconfigure::{all_in, keygen};
-use byzantine_acceptance::wallet::Wallet;
-use byzantine_acceptance::{Call, Launch, Load, Service};
+use byzantine_harness::eventually::until;
+use byzantine_harness::exchange::Received;
+use byzantine_harness::programs::program;
+use byzantine_harness::reconfigure::{all_in, keygen};
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Call, Launch, Load, Service};
 use byzantine_proof::{Conditions, ReceivedResponse, ResponseLeaf, verify};
 use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::{Value, json};

@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use byzantine_acceptance::eventually::until;
-use byzantine_acceptance::programs::repository;
-use byzantine_acceptance::{Call, Launch};
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::repository;
+use byzantine_harness::{Call, Launch};
 use serde_json::json;
 
 use crate::rolling::Upgrade;

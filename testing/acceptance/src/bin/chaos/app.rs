@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use byzantine_acceptance::message::Message;
+use byzantine_harness::message::Message;
 use byzantine_proof::Digest;
 use nix::sys::signal::{SigSet, Signal};
 use serde::{Deserialize, Serialize};

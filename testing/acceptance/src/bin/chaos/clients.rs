@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::client::Refusal;
-use byzantine_acceptance::programs::{byz, program};
-use byzantine_acceptance::{Call, Client, Service};
+use byzantine_harness::client::Refusal;
+use byzantine_harness::programs::{byz, program};
+use byzantine_harness::{Call, Client, Service};
 use futures_util::future::join_all;
 use serde_json::Value;
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-use byzantine_acceptance::programs::PROGRAMS_VARIABLE;
+use byzantine_harness::programs::PROGRAMS_VARIABLE;
 
 use crate::schedule::Schedule;
 use crate::{Checked, Options, machine, volumes};

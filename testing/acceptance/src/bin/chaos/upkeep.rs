@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::programs::program;
-use byzantine_acceptance::reconfigure::for_all;
+use byzantine_harness::programs::program;
+use byzantine_harness::reconfigure::for_all;
 use serde_json::Value;
 
 use crate::Checked;

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::service::Part;
-use byzantine_acceptance::{Launch, Service, group};
+use byzantine_harness::exchange::Http;
+use byzantine_harness::service::Part;
+use byzantine_harness::{Launch, Service, group};
 use futures_util::future::join_all;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -1,7 +1,6 @@
 //! One frame of each kind, as long as it may be, about the view and the window of the moment.
 
 use bytes::Bytes;
-use byzantine_acceptance::liar::Liar;
 use byzantine_consensus::limits::{
     BATCH_REQUESTS, NAMES, NEW_VIEW_FRAME, PROMISE_BYTES, SEQUENCES, VIEW_CHANGE_FRAME, frame_bytes,
 };
@@ -11,6 +10,7 @@ use byzantine_consensus::{
     RequestId, Resolution, ResultVote, Results, Sequence, Signed, Status, Submitted, Suspicion,
     Suspicions, UnixMillis, View, ViewChange, Vote,
 };
+use byzantine_harness::liar::Liar;
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId, Signature, tree};
 use byzantine_sidecar::telemetry::status;
 

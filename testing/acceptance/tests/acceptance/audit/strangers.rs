@@ -5,12 +5,12 @@ use std::net::TcpListener;
 use std::process::Command;
 use std::time::Duration;
 
-use byzantine_acceptance::Service;
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::programs::{byz, program};
 use byzantine_consensus::{
     Batch, Certified, Content, ReplicaId, Request, Sequence, Settled, SettledAnswer,
 };
+use byzantine_harness::Service;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::{byz, program};
 use byzantine_proof::tree::leaf_hash;
 use byzantine_proof::{BatchLeaf, Checkpoint, Cosignature, Digest, ResponseLeaf};
 use byzantine_sidecar::message::migrated::MigratedCall;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use byzantine_acceptance::{Call, Service};
 use byzantine_consensus::{ReplicaId, Sequence, UnixMillis};
+use byzantine_harness::{Call, Service};
 use byzantine_sidecar::storage::ledger::{Dispensable, Ledger};
 use serde_json::Value;
 

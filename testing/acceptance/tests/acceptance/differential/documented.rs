@@ -1,6 +1,6 @@
 //! The tables of `docs/reference/http-api.md`.
 
-use byzantine_acceptance::programs::repository;
+use byzantine_harness::programs::repository;
 
 pub(super) struct Documented(String);
 

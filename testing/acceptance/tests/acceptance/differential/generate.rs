@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use byzantine_acceptance::message::Message;
+use byzantine_harness::message::Message;
 use fastrand::Rng;
 
 const METHODS: &str =

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::installed::{installed, python_packages};
-use byzantine_acceptance::programs::repository;
+use byzantine_harness::Launch;
+use byzantine_harness::installed::{installed, python_packages};
+use byzantine_harness::programs::repository;
 
 /// From `PyPI`, with its own parser.
 const GUNICORN: [&str; 1] = ["gunicorn==23.0.0"];

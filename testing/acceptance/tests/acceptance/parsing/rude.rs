@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::Service;
+use byzantine_harness::Service;
 use http::Request;
 use http_body_util::Empty;
 use hyper::client::conn::http2;

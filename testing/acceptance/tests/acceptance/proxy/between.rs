@@ -6,9 +6,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::Service;
-use byzantine_acceptance::exchange::{Http, Received};
-use byzantine_acceptance::programs::program;
+use byzantine_harness::Service;
+use byzantine_harness::exchange::{Http, Received};
+use byzantine_harness::programs::program;
 use http::request::Parts;
 use http::{Request, Response};
 use http_body_util::Full;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_acceptance::Launch;
-use byzantine_acceptance::exchange::Received;
+use byzantine_harness::Launch;
+use byzantine_harness::exchange::Received;
 use http::Request;
 use http::request::Builder;
 use serde_json::Value;

@@ -3,9 +3,9 @@
 use std::fs;
 
 use bytes::Bytes;
-use byzantine_acceptance::Service;
-use byzantine_acceptance::exchange::Received;
-use byzantine_acceptance::programs::{byz, repository};
+use byzantine_harness::Service;
+use byzantine_harness::exchange::Received;
+use byzantine_harness::programs::{byz, repository};
 use http::Request;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -3,10 +3,10 @@
 use std::fs;
 use std::time::Duration;
 
-use byzantine_acceptance::Call;
-use byzantine_acceptance::eventually::{eventually, until};
-use byzantine_acceptance::programs::{Ran, byz, repository};
-use byzantine_acceptance::reconfigure::{all_in, apply};
+use byzantine_harness::Call;
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::programs::{Ran, byz, repository};
+use byzantine_harness::reconfigure::{all_in, apply};
 use serde_json::Value;
 
 use super::Counter;

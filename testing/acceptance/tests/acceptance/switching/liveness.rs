@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::group::in_file;
+use byzantine_harness::exchange::Http;
+use byzantine_harness::group::in_file;
 use nix::sys::signal::{Signal, kill};
 use tokio::task::JoinHandle;
 

@@ -6,13 +6,13 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_acceptance::Client;
-use byzantine_acceptance::eventually::{eventually, until};
-use byzantine_acceptance::exchange::Http;
-use byzantine_acceptance::group::{Group, in_file, wait_for_end};
-use byzantine_acceptance::locks::share_machine;
-use byzantine_acceptance::ports::free_block;
-use byzantine_acceptance::programs::program;
+use byzantine_harness::Client;
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::exchange::Http;
+use byzantine_harness::group::{Group, in_file, wait_for_end};
+use byzantine_harness::locks::share_machine;
+use byzantine_harness::ports::free_block;
+use byzantine_harness::programs::program;
 use byzantine_proof::{
     Change, Configuration, Handover, Membership, Policy, ReplicaId, ServiceName, Switch,
 };

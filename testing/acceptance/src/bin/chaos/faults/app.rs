@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_acceptance::service::Part;
+use byzantine_harness::service::Part;
 use byzantine_sidecar::executor::LATE_TIMEOUT;
 use futures_util::future::join_all;
 use nix::unistd::Pid;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use byzantine_acceptance::service::Part;
+use byzantine_harness::service::Part;
 use byzantine_proof::Digest;
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;

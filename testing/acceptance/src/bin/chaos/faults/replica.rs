@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_acceptance::service::Part;
+use byzantine_harness::service::Part;
 use nix::sys::signal::Signal;
 
 use super::Fault;

@@ -1,0 +1,43 @@
+//! Benchmark: the latency of one client while others overload the service.
+
+use std::time::Duration;
+
+use byzantine_harness::Launch;
+use byzantine_harness::overload::{crowd, repeats};
+use byzantine_harness::programs::program;
+use clap::Parser;
+
+use crate::measuring::Target;
+
+const MAX_MEDIAN_SECONDS: f64 = 0.5;
+const MAX_P99_SECONDS: f64 = 1.0;
+
+/// Measures one client beside 32 that repeat answered requests, and then beside one that uploads,
+/// downloads and holds connections open. With the defaults it needs 50 GB of disk.
+#[derive(Parser)]
+pub(crate) struct Arguments {
+    /// The length of each of the three rounds of the second attack
+    #[arg(long, default_value_t = 180, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    seconds: u64,
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+    let launch = Launch::command(&[&program("target").display().to_string()]);
+    let launch = launch.with_options(&["--no-project"]);
+    let took = repeats::round(&launch.clone().start().await).await;
+    let median = took[took.len() / 2].as_secs_f64();
+
+    let (service, time) = (launch.start().await, Duration::from_secs(arguments.seconds));
+    let mut worst = 0.0_f64;
+    for round in 0..3 {
+        let took = crowd::round(&service, round, time).await;
+        let p99 = took[took.len() * 99 / 100];
+        println!("round {round}: {} responses, p99 {p99:.2?}", took.len());
+        worst = worst.max(p99.as_secs_f64());
+        tokio::time::sleep(time / 3).await;
+    }
+    Ok(vec![
+        Target::at_most("p50 beside repeats, in seconds", median, MAX_MEDIAN_SECONDS),
+        Target::at_most("p99 beside a flood, in seconds", worst, MAX_P99_SECONDS),
+    ])
+}

@@ -1,0 +1,82 @@
+//! What the benchmarks share: a load generator, the Go programs, and statistics.
+
+pub(crate) mod clients;
+pub(crate) mod machine;
+pub(crate) mod tally;
+mod target;
+pub(crate) mod workload;
+
+use std::path::Path;
+use std::process::{Command, ExitCode};
+
+use byzantine_harness::Launch;
+use byzantine_harness::installed::run;
+use byzantine_harness::programs::repository;
+pub(crate) use target::{NOISE, Target};
+
+/// The exit code of a shell's child that Ctrl-C ended.
+const INTERRUPTED: u8 = 130;
+
+/// Builds `counter` and `fanout` into a directory.
+pub(crate) fn build_go_programs(directory: &Path) -> Result<(), String> {
+    let mut go = Command::new("go");
+    go.args(["build", "-buildvcs=false", "-o"]).arg(directory);
+    go.current_dir(repository().join("benchmarks/apps"));
+    run(go.arg("./...").env("CGO_ENABLED", "0")).map_err(|error| {
+        format!("cannot build the Go programs: {error}\nInstall Go 1.22 or later.")
+    })
+}
+
+/// The Go counter in `directory` with default settings. It has no files to copy.
+pub(crate) fn launch_counter(directory: &Path) -> Launch {
+    let counter = directory.join("counter").display().to_string();
+    Launch::command(&[&counter]).with_options(&["--no-project"])
+}
+
+/// The wallet with default settings. It has no files to copy either.
+pub(crate) fn launch_wallet() -> Launch {
+    Launch::wallet().with_options(&["--no-project"])
+}
+
+/// Runs a benchmark. Ctrl-C drops it, which ends its processes and removes its files.
+pub(crate) async fn until_interrupted(
+    benchmark: impl Future<Output = Result<(), String>>,
+) -> ExitCode {
+    tokio::select! {
+        result = benchmark => match result {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => {
+                eprintln!("error: {error}");
+                ExitCode::FAILURE
+            }
+        },
+        Ok(()) = tokio::signal::ctrl_c() => ExitCode::from(INTERRUPTED),
+    }
+}
+
+/// The middle value, or the mean of the two in the middle. Not a number if there are none.
+pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
+    let mut values: Vec<f64> = values.into_iter().collect();
+    values.sort_by(f64::total_cmp);
+    match values.len() {
+        0 => f64::NAN,
+        count => values[(count - 1) / 2].midpoint(values[count / 2]),
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
+pub(crate) const fn float(count: usize) -> f64 {
+    count as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn medians_of_odd_even_and_no_values() {
+        let medians = [&[9.0, 1.0, 2.0][..], &[4.0, 1.0, 2.0, 9.0], &[]];
+        let medians = medians.map(|values| median(values.iter().copied()).to_string());
+        assert_eq!(medians, ["2", "3", "NaN"]);
+    }
+}

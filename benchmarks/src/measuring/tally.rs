@@ -1,0 +1,59 @@
+//! What the clients of one measurement saw.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::float;
+
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    /// Of the successful requests.
+    pub(crate) latencies: Vec<Duration>,
+    /// How often each error occurred.
+    pub(crate) errors: BTreeMap<String, usize>,
+    /// From the first request to the last response.
+    pub(crate) elapsed: Duration,
+}
+
+impl Tally {
+    pub(crate) fn add(&mut self, other: Self) {
+        self.latencies.extend(other.latencies);
+        self.elapsed += other.elapsed;
+        for (error, count) in other.errors {
+            *self.errors.entry(error).or_default() += count;
+        }
+    }
+
+    pub(crate) fn failed(&self) -> usize {
+        self.errors.values().sum()
+    }
+
+    /// Successful requests per second.
+    pub(crate) fn rate(&self) -> f64 {
+        float(self.latencies.len()) / self.elapsed.as_secs_f64()
+    }
+
+    /// In milliseconds. A failed request counts as one that never ends.
+    pub(crate) fn percentile(&mut self, percent: usize) -> f64 {
+        self.latencies.sort_unstable();
+        let rank = ((self.latencies.len() + self.failed()) * percent).div_ceil(100);
+        let latency = self.latencies.get(rank.saturating_sub(1));
+        latency.map_or(f64::INFINITY, |it| it.as_secs_f64() * 1000.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failures_lower_the_rate_and_raise_the_percentiles() {
+        let mut tally = Tally {
+            latencies: (1..=80).rev().map(Duration::from_secs).collect(),
+            errors: [("503".to_owned(), 20)].into(),
+            elapsed: Duration::from_secs(2),
+        };
+        let figures = [tally.rate(), tally.percentile(50), tally.percentile(99)];
+        assert_eq!(figures.map(|it| it.to_string()), ["40", "50000", "inf"]);
+    }
+}

@@ -1,0 +1,181 @@
+//! The requests of the benchmarks, and which responses count as successes.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use http::{HeaderMap, Request, StatusCode, header};
+use http_body_util::Full;
+use serde_json::json;
+
+use byzantine_harness::eventually::DEADLINE;
+use byzantine_harness::exchange::Http;
+
+/// Enough for any number of payments of 1.
+const OPENING: u32 = u32::MAX;
+
+const PAYMENT: &[u8] = br#"{"from":"payer","to":"receiver","amount":1}"#;
+
+/// Keys that writes to etcd are spread over.
+const ETCD_KEYS: u16 = 1000;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Workload {
+    operation: Operation,
+    body: Bytes,
+    /// Whether a response without a proof is a failure.
+    proved: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Add,
+    Pay,
+    Put,
+}
+
+impl Workload {
+    /// `POST /add` to the counter.
+    pub(crate) fn add(bytes: usize) -> Self {
+        Self::new(Operation::Add, random_text(bytes))
+    }
+
+    /// `POST /payments` to the wallet.
+    pub(crate) fn pay() -> Self {
+        Self::new(Operation::Pay, Bytes::from_static(PAYMENT))
+    }
+
+    /// A write to etcd over gRPC, its fastest interface.
+    pub(crate) fn put(bytes: usize) -> Self {
+        Self::new(Operation::Put, random_text(bytes))
+    }
+
+    const fn new(operation: Operation, body: Bytes) -> Self {
+        Self {
+            operation,
+            body,
+            proved: false,
+        }
+    }
+
+    #[must_use]
+    pub(crate) fn proved(mut self) -> Self {
+        self.proved = true;
+        self
+    }
+
+    pub(super) fn is_grpc(&self) -> bool {
+        self.operation == Operation::Put
+    }
+
+    /// Opens the accounts that payments need.
+    pub(crate) async fn prepare(&self, address: SocketAddr) -> Result<(), String> {
+        if self.operation != Operation::Pay {
+            return Ok(());
+        }
+        for owner in ["payer", "receiver"] {
+            let body = json!({"owner": owner, "opening": OPENING}).to_string();
+            let request = Request::post(format!("http://{address}/accounts"));
+            let request = request.body(body.into()).expect("the request is valid");
+            let response = Http::default().send(request, DEADLINE).await?;
+            if response.status != 201 {
+                return Err(format!("cannot open an account: {}", response.text()));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn request(&self, host: &str) -> Request<Full<Bytes>> {
+        let post = |path| Request::post(path).header(header::HOST, host);
+        let (builder, body) = match self.operation {
+            Operation::Add => (post("/add"), self.unique_body().into()),
+            Operation::Pay => (post("/payments"), self.body.clone()),
+            Operation::Put => {
+                let builder = Request::post(format!("http://{host}/etcdserverpb.KV/Put"));
+                let builder = builder.header(header::CONTENT_TYPE, "application/grpc");
+                let key = fastrand::u16(..ETCD_KEYS).to_string();
+                let body = put_request(key.as_bytes(), &self.unique_body());
+                (builder.header(header::TE, "trailers"), body.into())
+            }
+        };
+        builder.body(Full::new(body)).expect("the request is valid")
+    }
+
+    /// The sidecar would store equal large bodies only once.
+    fn unique_body(&self) -> Vec<u8> {
+        let mut body = self.body.to_vec();
+        for byte in body.iter_mut().take(16) {
+            *byte = fastrand::u8(b'a'..=b'z');
+        }
+        body
+    }
+
+    /// `fields` are the response's trailers if it has any, and otherwise its headers.
+    pub(super) fn judge(&self, status: StatusCode, fields: &HeaderMap) -> Result<(), String> {
+        let has_proof = || fields.contains_key("byzantine-proof") || fields.contains_key("link");
+        if !status.is_success() {
+            return Err(status.to_string());
+        }
+        if self.proved && !has_proof() {
+            return Err("a response without a proof".to_owned());
+        }
+        if self.is_grpc() && fields.get("grpc-status").is_none_or(|it| it != "0") {
+            return Err(format!("gRPC error {:?}", fields.get("grpc-message")));
+        }
+        Ok(())
+    }
+}
+
+fn random_text(bytes: usize) -> Bytes {
+    (0..bytes).map(|_| fastrand::u8(b'a'..=b'z')).collect()
+}
+
+/// etcd's `PutRequest` as an uncompressed gRPC message: protobuf fields 1 and 2, both bytes.
+fn put_request(key: &[u8], value: &[u8]) -> Vec<u8> {
+    let mut message = vec![0; 5];
+    for (tag, field) in [(0x0a, key), (0x12, value)] {
+        message.push(tag);
+        let mut length = field.len();
+        while length >= 0x80 {
+            message.push(length.to_le_bytes()[0] | 0x80);
+            length >>= 7;
+        }
+        message.push(length.to_le_bytes()[0]);
+        message.extend_from_slice(field);
+    }
+    let length = u32::try_from(message.len() - 5).expect("bodies are below 4 GiB");
+    message[1..5].copy_from_slice(&length.to_be_bytes());
+    message
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_put_has_the_lengths_of_grpc_and_protobuf() {
+        let message = put_request(b"k", &[7; 300]);
+        let head = [0, 0, 0, 1, 50, 0x0a, 1, b'k', 0x12, 0xac, 0x02];
+        assert_eq!(message, [&head[..], &[7; 300]].concat());
+    }
+
+    #[test]
+    fn errors_and_missing_proofs_are_failures() {
+        let accepts = |workload: &Workload, status, name, value: &str| {
+            let fields = [(
+                header::HeaderName::from_static(name),
+                value.parse().unwrap(),
+            )];
+            let status = StatusCode::from_u16(status).unwrap();
+            workload
+                .judge(status, &fields.into_iter().collect())
+                .is_ok()
+        };
+        let (proved, put) = (Workload::add(1).proved(), Workload::put(1));
+        assert!(accepts(&proved, 200, "byzantine-proof", "x"));
+        assert!(!accepts(&proved, 502, "byzantine-proof", "x"));
+        assert!(!accepts(&proved, 200, "date", "x"));
+        assert!(accepts(&put, 200, "grpc-status", "0"));
+        assert!(!accepts(&put, 200, "grpc-status", "8"));
+        assert!(!accepts(&put, 200, "date", "x"));
+    }
+}

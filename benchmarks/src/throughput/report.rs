@@ -1,0 +1,266 @@
+//! The results as Markdown and plots, and whether they meet the targets.
+
+use std::path::Path;
+
+use crate::measuring::{Target, machine};
+use crate::throughput::cases::{Kind, MANY_CLIENTS, ONE_CLIENT, Section};
+use crate::throughput::floor::Costs;
+use crate::throughput::plot::Plot;
+use crate::throughput::rounds::{Figures, Measured};
+
+/// Byzantine's throughput with many clients, as a share of the fan-out's.
+const MIN_RATE_RATIO: f64 = 1.0;
+
+/// Byzantine's p50 with one client, as a multiple of the fan-out's.
+const MAX_LATENCY_RATIO: f64 = 8.0;
+
+pub(crate) const PAGE: &str = "performance.md";
+
+const PLOTS: &str = "plots";
+
+const BEGIN: &str = "<!-- Start of the results that `cargo xtask bench` writes. -->";
+const END: &str = "<!-- End of the results. -->";
+
+pub(crate) struct Report {
+    /// The rounds, the machine and the build.
+    pub(crate) conditions: String,
+    pub(crate) costs: Costs,
+    pub(crate) measured: Vec<Measured>,
+}
+
+/// A section's heading, the title of its dimension, and the file of its plot.
+const fn titles(section: Section) -> [&'static str; 3] {
+    match section {
+        Section::Clients => ["Number of clients", "Clients", "clients.svg"],
+        Section::Body => ["Size of the request body", "Body, KiB", "body.svg"],
+        Section::Replicas => ["Number of replicas", "Replicas", "replicas.svg"],
+        Section::Wallet => ["The wallet", "Clients", "wallet.svg"],
+        Section::Open => ["Open loop", "Offered requests/s", "open-loop.svg"],
+    }
+}
+
+impl Report {
+    pub(crate) fn failed(&self) -> usize {
+        let systems = self.measured.iter().flat_map(|it| &it.systems);
+        systems.map(|(_, figures)| figures.failed).sum()
+    }
+
+    fn figures(&self, case: &str, kind: Kind) -> Option<Figures> {
+        self.measured
+            .iter()
+            .find(|it| it.case.name == case)?
+            .of(kind)
+    }
+
+    /// Those whose cases were measured.
+    pub(crate) fn targets(&self) -> Vec<Target> {
+        let ratio = |case, figure: fn(Figures) -> f64| {
+            let ours = figure(self.figures(case, Kind::Byzantine)?);
+            Some(ours / figure(self.figures(case, Kind::FanOut)?))
+        };
+        let rate = ratio(MANY_CLIENTS, |it| it.rate).map(|ratio| Target {
+            name: "Throughput with 200 clients, relative to the fan-out".into(),
+            measured: format!("{:.0}%", (100.0 * ratio).floor()),
+            bound: format!("at least {:.0}%", 100.0 * MIN_RATE_RATIO),
+            met: ratio >= MIN_RATE_RATIO,
+            slowness: Some(ratio.recip()),
+        });
+        let latency = ratio(ONE_CLIENT, |it| it.p50).map(|ratio| Target {
+            name: "p50 with one client, relative to the fan-out".into(),
+            measured: format!("{:.1}×", (10.0 * ratio).ceil() / 10.0),
+            bound: format!("at most {MAX_LATENCY_RATIO}×"),
+            met: ratio <= MAX_LATENCY_RATIO,
+            slowness: Some(ratio),
+        });
+        rate.into_iter().chain(latency).collect()
+    }
+
+    /// The sections with a measured case of their own.
+    fn sections(&self) -> impl Iterator<Item = Section> {
+        let is_measured =
+            |section: &Section| self.measured.iter().any(|it| it.case.section == *section);
+        Section::ALL.into_iter().filter(is_measured)
+    }
+
+    fn rows(&self, section: Section) -> impl Iterator<Item = (&'static str, &Measured)> {
+        self.measured
+            .iter()
+            .filter_map(move |it| Some((section.label(&it.case)?, it)))
+    }
+
+    pub(crate) fn markdown(&self, with_plots: bool) -> String {
+        let (mut parts, targets) = (vec![self.conditions.clone()], self.targets());
+        parts.extend((!targets.is_empty()).then(|| Target::table(&targets)));
+        for section in self.sections() {
+            let [heading, dimension, file] = titles(section);
+            parts.push(format!("### {heading}"));
+            let image = format!(
+                "![{} by {}]({PLOTS}/{file})",
+                plotted(section).0,
+                dimension.to_lowercase()
+            );
+            parts.extend(with_plots.then_some(image));
+            parts.push(self.table(section));
+        }
+        let p50 = |kind| Some(self.figures(ONE_CLIENT, kind)?.p50);
+        if let Some((bare, ours)) = p50(Kind::Bare).zip(p50(Kind::Byzantine)) {
+            parts.push("### Latency floor".to_owned());
+            parts.push(self.costs.table(machine::cores(), bare, ours));
+        }
+        parts.join("\n\n")
+    }
+
+    fn table(&self, section: Section) -> String {
+        let mut lines = vec![
+            format!(
+                "| {} | System | Requests/s | p50 ms | p99 ms | Failed |",
+                titles(section)[1]
+            ),
+            "|---:|---|---:|---:|---:|---:|".to_owned(),
+        ];
+        for (mut label, measured) in self.rows(section) {
+            for &kind in section.systems() {
+                let Some(it) = measured.of(kind) else {
+                    continue;
+                };
+                let figures = [it.rate, it.p50, it.p99].map(number).join(" | ");
+                let label = std::mem::take(&mut label);
+                lines.push(format!(
+                    "| {label} | {} | {figures} | {} |",
+                    kind.name(),
+                    it.failed
+                ));
+            }
+        }
+        lines.join("\n")
+    }
+
+    fn plot(&self, section: Section) -> Plot<'static> {
+        let (y_title, figure) = plotted(section);
+        let values = |kind| {
+            self.rows(section)
+                .map(move |(_, it)| it.of(kind).map_or(f64::NAN, figure))
+        };
+        Plot {
+            x_title: titles(section)[1],
+            y_title,
+            labels: self.rows(section).map(|(label, _)| label).collect(),
+            series: section
+                .systems()
+                .iter()
+                .map(|&kind| (kind, values(kind).collect()))
+                .collect(),
+        }
+    }
+
+    /// Writes the plots, and `page` with these results between its markers.
+    pub(crate) fn write(
+        &self,
+        page: &str,
+        directory: &Path,
+    ) -> Result<(), Box<dyn std::error::Error>> {
+        let page = replace(page, &self.markdown(true))?;
+        let plots = directory.join(PLOTS);
+        std::fs::create_dir_all(&plots)?;
+        for section in self.sections() {
+            std::fs::write(plots.join(titles(section)[2]), self.plot(section).svg()?)?;
+        }
+        Ok(std::fs::write(directory.join(PAGE), page)?)
+    }
+}
+
+/// An open loop fixes the rate, so its plot shows latency.
+fn plotted(section: Section) -> (&'static str, fn(Figures) -> f64) {
+    match section {
+        Section::Open => ("p99 ms", |it| it.p99),
+        _ => ("Requests/s", |it| it.rate),
+    }
+}
+
+pub(crate) fn replace(page: &str, results: &str) -> Result<String, String> {
+    let parts = page.split_once(BEGIN);
+    let parts = parts.and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
+    let (before, after) =
+        parts.ok_or_else(|| format!("{PAGE} has no markers; add these lines:\n{BEGIN}\n{END}"))?;
+    Ok(format!("{before}{BEGIN}\n\n{results}\n\n{END}{after}"))
+}
+
+/// At least two significant digits of any plausible figure, with thousands separated.
+pub(crate) fn number(value: f64) -> String {
+    if !value.is_finite() {
+        return "∞".to_owned();
+    }
+    let decimals = usize::from(value < 99.95) + usize::from(value < 9.995);
+    let mut text = format!("{value:.decimals$}");
+    if decimals == 0 {
+        for position in (1..text.len().saturating_sub(2)).rev().step_by(3) {
+            text.insert(position, ',');
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::throughput::cases::CASES;
+
+    /// The fan-out does 1,000 requests per second in 1 ms each, in every case.
+    fn report(rate: f64, p50: f64) -> Report {
+        let figures = |rate, p50| Figures {
+            rate,
+            p50,
+            p99: p50,
+            failed: 0,
+        };
+        let systems = vec![
+            (Kind::FanOut, figures(1000.0, 1.0)),
+            (Kind::Byzantine, figures(rate, p50)),
+        ];
+        let measured = CASES.map(|case| Measured {
+            case,
+            systems: systems.clone(),
+        });
+        Report {
+            conditions: String::new(),
+            costs: Costs::measure(1).unwrap(),
+            measured: measured.into(),
+        }
+    }
+
+    #[test]
+    fn the_targets_are_ratios_to_the_fan_out() {
+        let met = |rate, p50| {
+            report(rate, p50)
+                .targets()
+                .iter()
+                .map(|it| it.met)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(met(1000.0, 8.0), [true, true]);
+        assert_eq!(met(999.0, 8.0), [false, true]);
+        assert_eq!(met(1000.0, 8.1), [true, false]);
+    }
+
+    #[test]
+    fn a_system_whose_requests_all_failed_is_still_reported() {
+        let directory = tempfile::tempdir().unwrap();
+        let page = format!("before\n{BEGIN}\nstale\n{END}\nafter\n");
+        report(0.0, f64::INFINITY)
+            .write(&page, directory.path())
+            .unwrap();
+        let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
+        let page = read(PAGE);
+        assert!(page.starts_with("before\n") && page.ends_with("\nafter\n"));
+        assert!(page.contains("| Byzantine | 0.00 | ∞ | ∞ |") && !page.contains("stale"));
+        assert!(page.contains("| 0.1 | Fan-out | 1,000 |"), "{page}");
+        assert!(read("plots/open-loop.svg").contains("Fan-out"));
+        assert!(replace("no markers", "").is_err());
+    }
+
+    #[test]
+    fn numbers_are_rounded_and_grouped() {
+        let numbers = [0.123, 12.34, 99.99, 1234.5678, 1_234_567.0].map(number);
+        assert_eq!(numbers, ["0.12", "12.3", "100", "1,235", "1,234,567"]);
+    }
+}
