@@ -6,7 +6,7 @@ options that choose no route, and put a proxy below the verifier.
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from http.cookiejar import CookieJar
-from typing import Any, TypedDict, TypeVar, Unpack
+from typing import Any, ClassVar, TypedDict, TypeVar, Unpack, cast
 
 import httpx
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -40,7 +40,38 @@ class Options(TypedDict, total=False):
 class Verifying:
     """What both clients add to those of httpx."""
 
-    _verifier: Transport | AsyncTransport
+    _verifier_type: ClassVar[type[Transport] | type[AsyncTransport]]
+
+    def __init__(
+        self,
+        servers: Iterable[str],
+        policy: Policy,
+        *,
+        deadline: float = DEADLINE,
+        seen: Checkpoint | None = None,
+        proxy: httpx.Proxy | httpx.URL | str | None = None,
+        wire: httpx.AsyncBaseTransport | None = None,
+        epochs: Epochs | None = None,
+        identity: Ed25519PrivateKey | None = None,
+        unordered_reads: bool = False,
+        **options: Unpack[Options],
+    ) -> None:
+        _refuse_unknown(options)
+        listed = _listed(servers)
+        self._verifier = self._verifier_type(
+            listed,
+            policy,
+            deadline=deadline,
+            seen=seen,
+            wire=_wire(proxy, wire),
+            epochs=epochs,
+            identity=identity,
+            unordered_reads=unordered_reads,
+        )
+        options.setdefault("base_url", listed[0])
+        # In a subclass, the next base is a client of httpx.
+        client = cast(Any, super())
+        client.__init__(transport=self._verifier, trust_env=False, **options)
 
     @property
     def lies(self) -> list[Lie]:
@@ -79,34 +110,7 @@ class Client(Verifying, httpx.Client):
             defaults to the first server. Any other argument is a `TypeError`.
     """
 
-    def __init__(
-        self,
-        servers: Iterable[str],
-        policy: Policy,
-        *,
-        deadline: float = DEADLINE,
-        seen: Checkpoint | None = None,
-        proxy: httpx.Proxy | httpx.URL | str | None = None,
-        wire: httpx.AsyncBaseTransport | None = None,
-        epochs: Epochs | None = None,
-        identity: Ed25519PrivateKey | None = None,
-        unordered_reads: bool = False,
-        **options: Unpack[Options],
-    ) -> None:
-        _refuse_unknown(options)
-        listed = _listed(servers)
-        self._verifier = Transport(
-            listed,
-            policy,
-            deadline=deadline,
-            seen=seen,
-            wire=_wire(proxy, wire),
-            epochs=epochs,
-            identity=identity,
-            unordered_reads=unordered_reads,
-        )
-        options.setdefault("base_url", listed[0])
-        super().__init__(transport=self._verifier, trust_env=False, **options)
+    _verifier_type = Transport
 
     def _transport_for_url(self, url: httpx.URL) -> httpx.BaseTransport:
         return self._only_verifier(super()._transport_for_url(url))
@@ -115,34 +119,7 @@ class Client(Verifying, httpx.Client):
 class AsyncClient(Verifying, httpx.AsyncClient):
     """An `httpx.AsyncClient` that returns only verified responses. See `Client` for arguments."""
 
-    def __init__(
-        self,
-        servers: Iterable[str],
-        policy: Policy,
-        *,
-        deadline: float = DEADLINE,
-        seen: Checkpoint | None = None,
-        proxy: httpx.Proxy | httpx.URL | str | None = None,
-        wire: httpx.AsyncBaseTransport | None = None,
-        epochs: Epochs | None = None,
-        identity: Ed25519PrivateKey | None = None,
-        unordered_reads: bool = False,
-        **options: Unpack[Options],
-    ) -> None:
-        _refuse_unknown(options)
-        listed = _listed(servers)
-        self._verifier = AsyncTransport(
-            listed,
-            policy,
-            deadline=deadline,
-            seen=seen,
-            wire=_wire(proxy, wire),
-            epochs=epochs,
-            identity=identity,
-            unordered_reads=unordered_reads,
-        )
-        options.setdefault("base_url", listed[0])
-        super().__init__(transport=self._verifier, trust_env=False, **options)
+    _verifier_type = AsyncTransport
 
     def _transport_for_url(self, url: httpx.URL) -> httpx.AsyncBaseTransport:
         return self._only_verifier(super()._transport_for_url(url))
