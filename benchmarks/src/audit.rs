@@ -8,7 +8,7 @@ use byzantine_harness::{Call, Launch, Load, Service};
 use clap::Parser;
 use serde_json::{Value, json};
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table, Target, number};
 
 /// How much longer a call may take in the long log than in the short one.
 const MAX_TIME_RATIO: f64 = 1.5;
@@ -24,7 +24,7 @@ pub(crate) struct Arguments {
     calls: u32,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let calls = arguments.calls;
     let app = program("examples/counter").display().to_string();
     let options = ["--faults", "0", "--public-ledger", "--no-project"];
@@ -32,7 +32,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     let mut service = launch.prepare().await;
     service.expect_replicas(1);
     service.start().await;
-    let mut costs = Vec::new();
+    let (mut costs, mut table) = (
+        Vec::new(),
+        Table::new(&["Calls", "Time, s", "Peak memory, MiB"]),
+    );
     for keys in [0..calls / 10, calls / 10..calls] {
         let length = keys.end;
         let calls = keys.map(|key| Call::post("/add", &json!(null), format!("key-{key}")));
@@ -40,10 +43,14 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
         load.finish().await;
         let (took, kibibytes) = audit(&service, &app, length);
         println!("{length} calls: {took:.1?}, at most {kibibytes} KiB");
+        table.row(
+            length,
+            [took.as_secs_f64(), f64::from(kibibytes) / 1024.0].map(number),
+        );
         costs.push((took.as_secs_f64() / f64::from(length), f64::from(kibibytes)));
     }
     let (time, memory) = (costs[1].0 / costs[0].0, costs[1].1 / costs[0].1);
-    Ok(vec![
+    let targets = [
         Target::at_most(
             "Time per call, relative to the short log",
             time,
@@ -55,7 +62,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
             MAX_MEMORY_RATIO,
         )
         .required(),
-    ])
+    ];
+    Ok(Results::new(table, targets))
 }
 
 /// The time of an audit that passes, and its peak resident memory.

@@ -8,7 +8,7 @@ use byzantine_harness::programs::program;
 use clap::Parser;
 use serde_json::Value;
 
-use crate::measuring::{NOISE, Target};
+use crate::measuring::{NOISE, Results, Table, Target, median};
 
 /// What is compared, and where `byz bench` says it.
 const FIGURES: [(&str, &str); 3] = [
@@ -41,10 +41,7 @@ pub(crate) struct Arguments {
 }
 
 /// Against a `baseline`, a worse p50 or throughput fails. The p99 varies too much for that.
-pub(crate) async fn run(
-    arguments: Arguments,
-    baseline: Option<&Path>,
-) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments, baseline: Option<&Path>) -> Result<Results, String> {
     let old = arguments
         .before
         .clone()
@@ -56,19 +53,20 @@ pub(crate) async fn run(
         before.push(bench(&old, &arguments).await);
         after.push(bench(&new, &arguments).await);
     }
-    println!("\n| | before | after | after / before |\n|---|---:|---:|---:|");
+    let mut table = Table::new(&["Figure", "Before", "After", "After / before"]);
     for (name, place) in FIGURES {
-        let (before, after) = (median(&before, place), median(&after, place));
-        println!(
-            "| {name} | {before:.2} | {after:.2} | {:.2} |",
-            after / before
+        let (before, after) = (median_at(&before, place), median_at(&after, place));
+        table.row(
+            name,
+            [before, after, after / before].map(|it| format!("{it:.2}")),
         );
     }
     if baseline.is_none() {
-        return Ok(Vec::new());
+        return Ok(Results::new(table, []));
     }
-    let [p50, rate, _] = FIGURES.map(|(_, place)| median(&after, place) / median(&before, place));
-    Ok(vec![
+    let [p50, rate, _] =
+        FIGURES.map(|(_, place)| median_at(&after, place) / median_at(&before, place));
+    let targets = [
         Target::at_most("p50, relative to the last release", p50, NOISE).required(),
         Target::at_least(
             "Throughput, relative to the last release",
@@ -76,7 +74,8 @@ pub(crate) async fn run(
             NOISE.recip(),
         )
         .required(),
-    ])
+    ];
+    Ok(Results::new(table, targets))
 }
 
 async fn bench(byz: &Path, arguments: &Arguments) -> Value {
@@ -102,10 +101,8 @@ async fn bench(byz: &Path, arguments: &Arguments) -> Value {
     report
 }
 
-fn median(reports: &[Value], place: &str) -> f64 {
-    let mut figures: Vec<f64> = reports.iter().map(|it| figure(it, place)).collect();
-    figures.sort_by(f64::total_cmp);
-    figures[figures.len() / 2]
+fn median_at(reports: &[Value], place: &str) -> f64 {
+    median(reports.iter().map(|it| figure(it, place)))
 }
 
 fn figure(report: &Value, place: &str) -> f64 {

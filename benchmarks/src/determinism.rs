@@ -5,7 +5,7 @@ use std::time::Instant;
 use byzantine_harness::{Call, Client, Launch, Service};
 use clap::Parser;
 
-use crate::measuring::{Target, median};
+use crate::measuring::{Results, Target, median};
 
 const MAX_RATIO: f64 = 1.25;
 
@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
     rounds: u8,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let mut services = Vec::new();
     for determinism in ["own", "provided"] {
         let launch = Launch::command(&["node", "-e", SERVER]);
@@ -43,7 +43,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
         service.stop().await;
     }
     let name = "Time of a request, relative to an app with its own clock";
-    Ok(vec![Target::at_most(name, median(ratios), MAX_RATIO)])
+    let targets = [Target::at_most(name, median(ratios), MAX_RATIO)];
+    Ok(Results::new("", targets))
 }
 
 async fn seconds(client: &Client, call: &Call) -> f64 {

@@ -9,7 +9,7 @@ use byzantine_harness::traffic::allow_connections;
 use clap::{Parser, value_parser};
 
 use crate::measuring::workload::Workload;
-use crate::measuring::{Target, build_go_programs, launch_counter, launch_wallet, machine};
+use crate::measuring::{Results, Target, build_go_programs, launch_counter, launch_wallet};
 use history::History;
 use run::Run;
 
@@ -41,14 +41,13 @@ pub(crate) struct Arguments {
     pub(crate) smoke: bool,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let (requests, clients, window, restarts) = if arguments.smoke {
         (100, 8, Duration::from_millis(100), 1)
     } else {
         let window = Duration::from_secs(arguments.seconds);
         (arguments.requests, arguments.clients, window, 3)
     };
-    let conditions = machine::describe();
     allow_connections(clients as usize);
     let go_programs = tempfile::tempdir().expect("a temporary directory can be created");
     if !arguments.wallet {
@@ -80,13 +79,12 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
         late_restart,
     };
     let targets = history.targets(window);
-    println!(
-        "\n{conditions} Requests: {}, from {clients} clients.",
-        run.sent
-    );
+    let size = format!("Requests: {}, from {clients} clients.", run.sent);
     if arguments.smoke {
-        println!("\n{}", Target::table(&targets));
-        return Ok(Vec::new());
+        return Ok(Results::new(
+            format!("{}\n\n{size}", Target::table(&targets)),
+            [],
+        ));
     }
-    Ok(targets.into())
+    Ok(Results::new(size, targets))
 }

@@ -1,9 +1,11 @@
 //! Benchmark: how long clients wait when the primary is killed.
 
+use std::time::Duration;
+
 use byzantine_harness::failover::kill_primaries;
 use clap::Parser;
 
-use crate::measuring::{Target, median};
+use crate::measuring::{Results, Table, Target, median, milliseconds, number, percentile_ms};
 
 const MAX_MEDIAN_MS: f64 = 100.0;
 
@@ -15,12 +17,21 @@ pub(crate) struct Arguments {
     kills: u16,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let waits = kill_primaries(arguments.kills.into()).await;
-    let wait = median(waits.iter().map(|it| 1000.0 * it.as_secs_f64()));
-    Ok(vec![Target::at_most(
-        "Median wait, in ms",
-        wait,
-        MAX_MEDIAN_MS,
-    )])
+    let (table, wait) = summarize("The primary is killed", &waits);
+    let target = Target::at_most("Median wait, in ms", wait, MAX_MEDIAN_MS);
+    Ok(Results::new(table, [target]))
+}
+
+/// The table of a fault's waits, and their median in milliseconds.
+pub(crate) fn summarize(fault: &str, waits: &[Duration]) -> (Table, f64) {
+    let wait = median(waits.iter().copied().map(milliseconds));
+    let longest = percentile_ms(waits, 100);
+    let mut table = Table::new(&["Fault", "Trials", "Median ms", "Max ms"]);
+    table.row(
+        fault,
+        [waits.len().to_string(), number(wait), number(longest)],
+    );
+    (table, wait)
 }

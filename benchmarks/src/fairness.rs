@@ -7,7 +7,7 @@ use byzantine_harness::overload::{crowd, repeats};
 use byzantine_harness::programs::program;
 use clap::Parser;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Target, percentile_ms};
 
 const MAX_MEDIAN_SECONDS: f64 = 0.5;
 const MAX_P99_SECONDS: f64 = 1.0;
@@ -21,23 +21,24 @@ pub(crate) struct Arguments {
     seconds: u64,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let launch = Launch::command(&[&program("target").display().to_string()]);
     let launch = launch.with_options(&["--no-project"]);
     let took = repeats::round(&launch.clone().start().await).await;
-    let median = took[took.len() / 2].as_secs_f64();
+    let median = percentile_ms(&took, 50) / 1000.0;
 
     let (service, time) = (launch.start().await, Duration::from_secs(arguments.seconds));
     let mut worst = 0.0_f64;
     for round in 0..3 {
         let took = crowd::round(&service, round, time).await;
-        let p99 = took[took.len() * 99 / 100];
-        println!("round {round}: {} responses, p99 {p99:.2?}", took.len());
-        worst = worst.max(p99.as_secs_f64());
+        let p99 = percentile_ms(&took, 99) / 1000.0;
+        println!("round {round}: {} responses, p99 {p99:.2} s", took.len());
+        worst = worst.max(p99);
         tokio::time::sleep(time / 3).await;
     }
-    Ok(vec![
+    let targets = [
         Target::at_most("p50 beside repeats, in seconds", median, MAX_MEDIAN_SECONDS),
         Target::at_most("p99 beside a flood, in seconds", worst, MAX_P99_SECONDS),
-    ])
+    ];
+    Ok(Results::new("", targets))
 }

@@ -1,17 +1,15 @@
 //! Benchmark: many connections from one address to one gateway, as behind an ingress.
-//!
-//! `cargo xtask bench ingress` builds and runs it. It exits with 1 if a target is missed.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use byzantine_harness::Launch;
+use byzantine_harness::large_bodies::sidecar_peaks;
 use byzantine_harness::programs::program;
-use byzantine_harness::service::Part;
 use byzantine_harness::traffic::{Idle, Kind, Outcome, Traffic, Until, allow_connections};
-use byzantine_harness::{Launch, Service};
 use clap::Parser;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table, Target, number, percentile_ms};
 
 /// The connections whose throughput is the baseline.
 const BASELINE: usize = 128;
@@ -58,7 +56,7 @@ struct Row {
     measured: Duration,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     allow_connections(arguments.busy + arguments.idle);
     let app = program("target").display().to_string();
     let mut service = Launch::command(&[&app]).start().await;
@@ -94,7 +92,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
         };
         rows.push(transfer(traffic, name).await);
     }
-    let memory = peak_memory_mib(&service);
+    let memory = sidecar_peaks(&service).into_iter().max();
+    let memory = memory.unwrap_or_default().div_ceil(1 << 20);
     service.stop().await;
     Ok(report(&rows, ratio, memory))
 }
@@ -163,44 +162,37 @@ impl Row {
         f64::from(u32::try_from(self.counted).unwrap_or(u32::MAX)) / self.measured.as_secs_f64()
     }
 
-    fn percentile_ms(&self, percent: usize) -> u128 {
-        let mut times: Vec<_> = self.outcome.successes.iter().map(|it| it.1).collect();
-        times.sort_unstable();
-        let time = times.get(times.len() * percent / 100);
-        time.map_or(0, Duration::as_millis)
+    fn percentile_ms(&self, percent: usize) -> f64 {
+        let times: Vec<_> = self.outcome.successes.iter().map(|it| it.1).collect();
+        percentile_ms(&times, percent)
     }
 }
 
-/// The most resident memory that any sidecar has had.
-fn peak_memory_mib(service: &Service) -> u64 {
-    let peak = |replica| {
-        let pid = service.pid(replica, Part::Sidecar)?;
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        let line = status.lines().find_map(|it| it.strip_prefix("VmHWM:"))?;
-        line.trim().strip_suffix(" kB")?.parse::<u64>().ok()
-    };
-    let peaks = service.replicas().map(peak);
-    let kib = peaks.map(|peak| peak.expect("every sidecar still runs"));
-    kib.max().unwrap_or_default().div_ceil(1024)
-}
-
-fn report(rows: &[Row], ratio: f64, memory: u64) -> Vec<Target> {
-    println!("\n| load | requests | requests/s | p50 ms | p99 ms | errors |");
-    println!("|---|---:|---:|---:|---:|---:|");
+fn report(rows: &[Row], ratio: f64, memory: u64) -> Results {
+    let mut table = Table::new(&[
+        "Load",
+        "Requests",
+        "Requests/s",
+        "p50 ms",
+        "p99 ms",
+        "Errors",
+    ]);
     for row in rows {
-        let (name, rate, outcome) = (&row.name, row.rate(), &row.outcome);
-        let (requests, errors) = (outcome.successes.len(), outcome.error_count());
-        let (p50, p99) = (row.percentile_ms(50), row.percentile_ms(99));
-        println!("| {name} | {requests} | {rate:.0} | {p50} | {p99} | {errors} |");
+        let figures = [row.rate(), row.percentile_ms(50), row.percentile_ms(99)];
+        let [rate, p50, p99] = figures.map(number);
+        let (requests, errors) = (row.outcome.successes.len(), row.outcome.error_count());
+        table.row(
+            &row.name,
+            [requests.to_string(), rate, p50, p99, errors.to_string()],
+        );
     }
-    println!();
     for row in rows {
         for (error, count) in &row.outcome.errors {
             println!("{}: {count} times {error}", row.name);
         }
     }
     let errors: usize = rows.iter().map(|row| row.outcome.error_count()).sum();
-    vec![
+    let targets = [
         Target::none("Errors", errors),
         Target::at_least("Throughput, relative to few connections", ratio, MIN_RATIO),
         Target {
@@ -210,5 +202,6 @@ fn report(rows: &[Row], ratio: f64, memory: u64) -> Vec<Target> {
             met: memory < MAX_MEMORY_MIB,
             slowness: None,
         },
-    ]
+    ];
+    Results::new(table, targets)
 }

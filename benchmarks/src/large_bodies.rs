@@ -20,7 +20,7 @@ use byzantine_proof::{Content, ContentHasher};
 use clap::Parser;
 use tokio::task::block_in_place;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table, Target, number, percentile_ms};
 
 const MAX_MEMORY: u64 = 256 << 20;
 const MAX_RATIO: f64 = 12.0;
@@ -40,12 +40,12 @@ enum Route<'a> {
     Proxy(SocketAddr),
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
-    let targets = transfer(arguments.megabytes).await;
-    targets.map_err(|error| format!("a transfer failed: {error}"))
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
+    let results = transfer(arguments.megabytes).await;
+    results.map_err(|error| format!("a transfer failed: {error}"))
 }
 
-async fn transfer(megabytes: u64) -> io::Result<Vec<Target>> {
+async fn transfer(megabytes: u64) -> io::Result<Results> {
     let (project, files) = (tempfile::tempdir()?, tempfile::tempdir()?);
     let launch = file_store(project.path()).with_options(&["--max-body", "1GiB"]);
     let mut service = launch.start().await;
@@ -58,18 +58,32 @@ async fn transfer(megabytes: u64) -> io::Result<Vec<Target>> {
             Route::Proxy(address.map_err(io::Error::other)?),
         ),
     ];
-    println!("| Client | Size | Up | Down | Small requests | Median | Slowest |");
-    println!("|---|---:|---:|---:|---:|---:|---:|");
+    let mut table = Table::new(&[
+        "Client and size",
+        "Upload, s",
+        "Download, s",
+        "Small requests",
+        "Their p50, ms",
+        "Slowest, ms",
+    ]);
     let mut ratios = Vec::new();
     for (name, route) in routes {
-        let small = measure(&service, (name, route), megabytes, files.path()).await?;
-        let large = measure(&service, (name, route), 10 * megabytes, files.path()).await?;
+        let small = measure(&service, (name, route), megabytes, files.path(), &mut table).await?;
+        let large = measure(
+            &service,
+            (name, route),
+            10 * megabytes,
+            files.path(),
+            &mut table,
+        )
+        .await?;
         ratios.push(large.div_duration_f64(small));
     }
     let mut peaks = sidecar_peaks(&service);
     peaks.push(peak_memory(proxy.pid()));
     let mebibytes: Vec<_> = peaks.iter().map(|bytes| bytes >> 20).collect();
-    println!("\nPeak memory of four sidecars and the proxy, MiB: {mebibytes:?}");
+    let memory = format!("Peak memory of the four sidecars and the proxy, in MiB: {mebibytes:?}.");
+    println!("{memory}");
     println!("Time of the larger file over that of the smaller: {ratios:.1?}");
     let view = service.status(0).await.map(|status| status.view);
     println!("View: {view:?}");
@@ -79,15 +93,17 @@ async fn transfer(megabytes: u64) -> io::Result<Vec<Target>> {
     assert!(peaks.iter().all(|peak| *peak <= MAX_MEMORY));
     let name = "Time of the larger file, relative to the smaller";
     let worst = ratios.into_iter().fold(0.0, f64::max);
-    Ok(vec![Target::at_most(name, worst, MAX_RATIO)])
+    let target = Target::at_most(name, worst, MAX_RATIO);
+    Ok(Results::new(format!("{table}\n\n{memory}"), [target]))
 }
 
-/// Prints one row, and returns the time up and down.
+/// Adds one row, and returns the time up and down.
 async fn measure(
     service: &Service,
     (name, route): (&str, Route<'_>),
     megabytes: u64,
     directory: &Path,
+    table: &mut Table,
 ) -> io::Result<Duration> {
     let file = directory.join("upload");
     let content = generate(&file, megabytes)?;
@@ -100,14 +116,11 @@ async fn measure(
     let total = started.elapsed();
     done.store(true, Ordering::Relaxed);
     let waits = small.await?;
-    println!(
-        "| `{name}` | {megabytes} MB | {:.1} s | {:.1} s | {} | {} ms | {} ms |",
-        up.as_secs_f64(),
-        total.saturating_sub(up).as_secs_f64(),
-        waits.len(),
-        waits[waits.len() / 2].as_millis(),
-        waits[waits.len() - 1].as_millis()
-    );
+    let [up, down] = [up, total.saturating_sub(up)].map(|it| number(it.as_secs_f64()));
+    let [p50, slowest] = [50, 100].map(|it| number(percentile_ms(&waits, it)));
+    println!("{name}, {megabytes} MB: {up} s up, {down} s down");
+    let label = format!("`{name}`, {megabytes} MB");
+    table.row(label, [up, down, waits.len().to_string(), p50, slowest]);
     Ok(total)
 }
 
@@ -126,7 +139,7 @@ fn hash(reader: impl io::Read) -> io::Result<Content> {
 }
 
 /// Twenty requests a second at most, at all gateways in turn. Each must succeed at the first
-/// attempt. Returns their latencies, sorted.
+/// attempt. Returns their latencies.
 async fn small_requests(client: Arc<Client>, done: Arc<AtomicBool>) -> Vec<Duration> {
     let mut waits = Vec::new();
     while waits.is_empty() || !done.load(Ordering::Relaxed) {
@@ -139,7 +152,6 @@ async fn small_requests(client: Arc<Client>, done: Arc<AtomicBool>) -> Vec<Durat
         waits.push(started.elapsed());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    waits.sort_unstable();
     waits
 }
 

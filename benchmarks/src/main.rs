@@ -1,6 +1,7 @@
 //! The benchmarks of `cargo xtask bench`, in one program so that they are linked once.
 
 mod audit;
+mod case;
 mod compare;
 mod determinism;
 mod endurance;
@@ -9,6 +10,8 @@ mod fairness;
 mod ingress;
 mod large_bodies;
 mod measuring;
+mod packet_loss;
+mod page;
 mod reads;
 mod restarts;
 mod signatures;
@@ -19,18 +22,24 @@ mod throughput;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 
 use byzantine_harness::locks;
-use byzantine_harness::programs::PROGRAMS_VARIABLE;
-use clap::{Args, Parser, Subcommand};
-use tokio::runtime::Builder;
+use byzantine_harness::network::Network;
+use byzantine_harness::programs::{PROGRAMS_VARIABLE, repository};
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser};
 
-use crate::measuring::{Target, until_interrupted};
+use crate::case::Case;
+use crate::measuring::{Target, machine, until_interrupted};
+use crate::page::Section;
+
+/// The time that the kernel gets to release what a case has used, before the machine must be quiet.
+const SETTLING: Duration = Duration::from_secs(5);
 
 const AFTER_HELP: &str = "\
 The default case is throughput, whose parts can be named directly: cargo xtask bench clients-200.
-With --programs DIR, the programs in DIR are used instead of a new build. With --against-release, the
-baseline is the last release.";
+With --programs DIR, the programs in DIR are used instead of a new build.
+With --against-release, the baseline is the last release.";
 
 /// Measures Byzantine, and fails if it misses a target.
 #[derive(Parser)]
@@ -44,7 +53,7 @@ struct Arguments {
     #[command(flatten)]
     run: Run,
     #[command(subcommand)]
-    benchmark: Benchmark,
+    case: Case,
 }
 
 #[derive(Args)]
@@ -52,74 +61,91 @@ struct Run {
     /// If a speed goal is missed, measure the programs in DIR too, and fail only if they are faster
     #[arg(long, global = true, value_name = "DIR")]
     baseline: Option<PathBuf>,
+    /// Rewrite this case's results in docs/performance.md; refused on a busy machine
+    #[arg(long, global = true)]
+    record: bool,
+    /// Write a copy of that page with the new results, and its plots, to DIR
+    #[arg(long, global = true, value_name = "DIR", conflicts_with = "record")]
+    output: Option<PathBuf>,
     /// Measure the baseline for a parent process, and write the targets to this file
     #[arg(long, hide = true)]
     figures: Option<PathBuf>,
 }
 
-#[derive(Subcommand)]
-enum Benchmark {
-    Audit(audit::Arguments),
-    Compare(compare::Arguments),
-    Determinism(determinism::Arguments),
-    Endurance(endurance::Arguments),
-    Failover(failover::Arguments),
-    Fairness(fairness::Arguments),
-    Ingress(ingress::Arguments),
-    LargeBodies(large_bodies::Arguments),
-    Reads(reads::Arguments),
-    Restarts(restarts::Arguments),
-    Signatures(signatures::Arguments),
-    Soak(soak::Arguments),
-    Tentative(tentative::Arguments),
-    Throughput(throughput::Arguments),
-}
-
 fn main() -> ExitCode {
-    let Arguments { run, benchmark } = Arguments::parse();
-    // With one thread, the load generator leaves the other cores to the systems.
-    let (mut runtime, smoke) = match &benchmark {
-        Benchmark::Throughput(it) => (Builder::new_current_thread(), it.smoke),
-        Benchmark::Endurance(it) => (Builder::new_current_thread(), it.smoke),
-        Benchmark::Reads(_) => (Builder::new_current_thread(), false),
-        _ => (Builder::new_multi_thread(), false),
-    };
+    let matches = Arguments::command().get_matches();
+    let Arguments { run, case } =
+        Arguments::from_arg_matches(&matches).unwrap_or_else(|it| it.exit());
+    let name = matches.subcommand_name().expect("a case is required");
+    // This starts the program again, so it comes before any lock or thread.
+    if matches!(case, Case::PacketLoss(_))
+        && let Err(error) = Network::enter()
+    {
+        eprintln!("error: {error}");
+        return ExitCode::FAILURE;
+    }
+    let is_timed = !case.is_smoke() && !matches!(case, Case::Soak(_));
     if run.figures.is_some() {
         locks::inherit_machine();
-    } else if !smoke && !matches!(benchmark, Benchmark::Soak(_)) {
+    } else if is_timed || run.record {
         locks::reserve_machine();
     }
-    let runtime = runtime.enable_all().build();
+    let runtime = case.runtime().enable_all().build();
     let runtime = runtime.expect("a runtime can be created");
-    runtime.block_on(until_interrupted(async {
-        run.conclude(&Box::pin(run.measure(benchmark)).await?)
-    }))
+    runtime.block_on(until_interrupted(Box::pin(run.execute(name, case))))
 }
 
 impl Run {
-    async fn measure(&self, benchmark: Benchmark) -> Result<Vec<Target>, String> {
-        match benchmark {
-            Benchmark::Audit(it) => audit::run(it).await,
-            Benchmark::Compare(it) => compare::run(it, self.baseline.as_deref()).await,
-            Benchmark::Determinism(it) => determinism::run(it).await,
-            Benchmark::Endurance(it) => endurance::run(it).await,
-            Benchmark::Failover(it) => failover::run(it).await,
-            Benchmark::Fairness(it) => fairness::run(it).await,
-            Benchmark::Ingress(it) => ingress::run(it).await,
-            Benchmark::LargeBodies(it) => large_bodies::run(it).await,
-            Benchmark::Reads(it) => reads::run(it).await,
-            Benchmark::Restarts(it) => restarts::run(it).await,
-            Benchmark::Signatures(it) => signatures::run(it).await,
-            Benchmark::Soak(it) => soak::run(it).await,
-            Benchmark::Tentative(it) => tentative::run(it).await,
-            Benchmark::Throughput(it) => throughput::run(it, self.figures.is_none()).await,
+    async fn execute(&self, name: &str, case: Case) -> Result<(), String> {
+        let section = self.section(name, &case)?;
+        let conditions = format!("Command: `{}`. {}", command_line(), machine::describe());
+        let results = case.measure(self.baseline.as_deref()).await?;
+        println!("\n{conditions}\n\n{}", results.markdown());
+        if let Some(section) = section {
+            if self.output.is_none() {
+                tokio::time::sleep(SETTLING).await;
+            }
+            match section.write(&conditions, &results) {
+                Ok(page) => eprintln!("\nwrote {}", page.display()),
+                Err(error) => self.unless_requested(error)?,
+            }
+        }
+        match results.failure {
+            Some(failure) => Err(failure),
+            None => self.conclude(&results.targets),
         }
     }
 
-    fn conclude(&self, targets: &[Target]) -> Result<(), String> {
-        if !targets.is_empty() {
-            println!("\n{}", Target::table(targets));
+    /// Where the results go besides the terminal. All of `throughput` is recorded without `--record`.
+    fn section(&self, name: &str, case: &Case) -> Result<Option<Section>, String> {
+        let is_complete = case.fills_its_section();
+        if self.record && !is_complete {
+            return Err(
+                "--record needs a whole case that has a section in docs/performance.md: \
+                        not compare, --smoke or only some parts"
+                    .into(),
+            );
         }
+        let by_default = is_complete && matches!(case, Case::Throughput(_));
+        if self.figures.is_some() || !(self.record || self.output.is_some() || by_default) {
+            return Ok(None);
+        }
+        match Section::open(&repository().join("docs"), name, self.output.as_deref()) {
+            Ok(section) => Ok(Some(section)),
+            Err(error) => self.unless_requested(error).map(|()| None),
+        }
+    }
+
+    /// A page that cannot be written fails only a command that asked for it.
+    fn unless_requested(&self, error: String) -> Result<(), String> {
+        if self.record || self.output.is_some() {
+            return Err(error);
+        }
+        eprintln!("warning: {error} The results are only printed.");
+        Ok(())
+    }
+
+    fn conclude(&self, targets: &[Target]) -> Result<(), String> {
         if let Some(file) = &self.figures {
             let text = serde_json::to_string(targets).expect("targets have only text keys");
             return fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()));
@@ -137,6 +163,24 @@ impl Run {
         }
         Ok(())
     }
+}
+
+/// The command that repeats this measurement, without the options that only handle its results.
+fn command_line() -> String {
+    let (mut words, mut given) = (
+        vec!["cargo xtask bench".to_owned()],
+        std::env::args().skip(1),
+    );
+    while let Some(word) = given.next() {
+        match word.split('=').next() {
+            Some("--baseline" | "--figures" | "--output") if !word.contains('=') => {
+                given.next();
+            }
+            Some("--baseline" | "--figures" | "--output" | "--record") => {}
+            _ => words.push(word),
+        }
+    }
+    words.join(" ")
 }
 
 /// Runs the same benchmark with other programs.
@@ -157,4 +201,33 @@ fn repeat_with(programs: &Path) -> Result<Vec<Target>, Box<dyn std::error::Error
         return Err(status.to_string().into());
     }
     Ok(serde_json::from_reader(figures)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_case_but_compare_has_a_section_in_the_page() {
+        let (docs, copy) = (repository().join("docs"), tempfile::tempdir().unwrap());
+        for case in Arguments::command().get_subcommands() {
+            let section = Section::open(&docs, case.get_name(), Some(copy.path()));
+            assert_eq!(section.is_ok(), case.get_name() != "compare", "{section:?}");
+        }
+    }
+
+    #[test]
+    fn a_part_of_a_case_is_not_recorded() {
+        for line in [
+            "throughput body",
+            "endurance --smoke",
+            "restarts pypiserver",
+            "compare",
+        ] {
+            let words = ["benchmark", "--record"].into_iter().chain(line.split(' '));
+            let Arguments { run, case } = Arguments::parse_from(words);
+            let error = run.section("", &case).unwrap_err();
+            assert!(error.contains("needs a whole case"), "{line}: {error}");
+        }
+    }
 }

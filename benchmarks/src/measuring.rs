@@ -1,7 +1,9 @@
-//! What the benchmarks share: a load generator, the Go programs, and statistics.
+//! What the benchmarks share: a load generator, the Go programs, statistics and results.
 
 pub(crate) mod clients;
 pub(crate) mod machine;
+mod results;
+mod statistics;
 pub(crate) mod tally;
 mod target;
 pub(crate) mod workload;
@@ -12,6 +14,9 @@ use std::process::{Command, ExitCode};
 use byzantine_harness::Launch;
 use byzantine_harness::installed::run;
 use byzantine_harness::programs::repository;
+
+pub(crate) use results::{Results, Table, number};
+pub(crate) use statistics::{float, median, milliseconds, percentile, percentile_ms};
 pub(crate) use target::{NOISE, Target};
 
 /// The exit code of a shell's child that Ctrl-C ended.
@@ -51,32 +56,5 @@ pub(crate) async fn until_interrupted(
             }
         },
         Ok(()) = tokio::signal::ctrl_c() => ExitCode::from(INTERRUPTED),
-    }
-}
-
-/// The middle value, or the mean of the two in the middle. Not a number if there are none.
-pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
-    let mut values: Vec<f64> = values.into_iter().collect();
-    values.sort_by(f64::total_cmp);
-    match values.len() {
-        0 => f64::NAN,
-        count => values[(count - 1) / 2].midpoint(values[count / 2]),
-    }
-}
-
-#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-pub(crate) const fn float(count: usize) -> f64 {
-    count as f64
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn medians_of_odd_even_and_no_values() {
-        let medians = [&[9.0, 1.0, 2.0][..], &[4.0, 1.0, 2.0, 9.0], &[]];
-        let medians = medians.map(|values| median(values.iter().copied()).to_string());
-        assert_eq!(medians, ["2", "3", "NaN"]);
     }
 }

@@ -9,7 +9,7 @@ use byzantine_proof::{PROOF_HEADER, READ_HEADER, READ_PROOF_HEADER};
 use clap::Parser;
 use http_body_util::Full;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table, Target, median, number, percentile_ms};
 
 /// The largest share.
 const MAX_RATIO: f64 = 0.5;
@@ -30,13 +30,14 @@ pub(crate) struct Arguments {
 }
 
 struct Measured {
-    p50: Duration,
-    p99: Duration,
+    /// In milliseconds.
+    p50: f64,
+    p99: f64,
     /// How many responses had a logged proof.
     ordered: u32,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let Arguments { requests, rounds } = arguments;
     let launch = Launch::command(&[&program("target").display().to_string()]);
     let options = ["--determinism", "own", "--read-only-path", "/count"];
@@ -44,28 +45,39 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     let urls = service.replicas().map(|it| service.gateway(it) + "/count");
     let (http, urls) = (Http::default(), urls.collect::<Vec<_>>());
     measure(&http, &urls, requests.div_ceil(10), false).await;
-    let (mut ratios, mut fell_back) = (Vec::new(), 0.0);
+    let mut pairs = Vec::new();
     for round in 1..=rounds {
         let ordered = measure(&http, &urls, requests, false).await;
         let unordered = measure(&http, &urls, requests, true).await;
         println!(
-            "round {round}: ordered p50 {:.2?}, p99 {:.2?}; unordered p50 {:.2?}, p99 {:.2?}",
-            ordered.p50, ordered.p99, unordered.p50, unordered.p99
+            "round {round}: p50 {:.2} ms ordered, {:.2} ms unordered",
+            ordered.p50, unordered.p50
         );
-        ratios.push(unordered.p50.div_duration_f64(ordered.p50));
-        fell_back += f64::from(unordered.ordered) / f64::from(requests) / f64::from(rounds);
+        pairs.push([ordered, unordered]);
     }
     service.stop().await;
-    ratios.sort_by(f64::total_cmp);
-    let ratio = ratios[ratios.len() / 2];
-    println!(
-        "unordered reads take {:.0}% of the time (at most {:.0}%); {:.2}% fell back to ordering",
-        100.0 * ratio,
-        100.0 * MAX_RATIO,
-        100.0 * fell_back
+    let mut table = Table::new(&["Read", "p50 ms", "p99 ms", "Ordered"]);
+    for (side, name) in ["Ordered", "Unordered"].into_iter().enumerate() {
+        let all = || pairs.iter().map(|pair| &pair[side]);
+        let [p50, p99] = [
+            median(all().map(|it| it.p50)),
+            median(all().map(|it| it.p99)),
+        ]
+        .map(number);
+        let ordered: f64 = all().map(|it| f64::from(it.ordered)).sum();
+        let percent = 100.0 * ordered / f64::from(requests) / f64::from(rounds);
+        table.row(name, [p50, p99, format!("{percent:.2}%")]);
+    }
+    let ratio = median(
+        pairs
+            .iter()
+            .map(|[ordered, unordered]| unordered.p50 / ordered.p50),
     );
     let name = "p50 of unordered reads, relative to ordered ones";
-    Ok(vec![Target::at_most(name, ratio, MAX_RATIO)])
+    Ok(Results::new(
+        table,
+        [Target::at_most(name, ratio, MAX_RATIO)],
+    ))
 }
 
 async fn measure(http: &Http, urls: &[String], count: u32, unordered: bool) -> Measured {
@@ -90,10 +102,9 @@ async fn measure(http: &Http, urls: &[String], count: u32, unordered: bool) -> M
         );
         ordered += u32::from(proofs[0]);
     }
-    times.sort();
     Measured {
-        p50: times[times.len() / 2],
-        p99: times[times.len() * 99 / 100],
+        p50: percentile_ms(&times, 50),
+        p99: percentile_ms(&times, 99),
         ordered,
     }
 }

@@ -3,13 +3,21 @@
 use byzantine_harness::servers::{RestartReport, SERVERS};
 use clap::Parser;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table, Target, number};
 
 /// The servers, each with the path that the load requests.
 const LOADS: [(&str, &str); 2] = [("pypiserver", "/simple/"), ("django-admin", "/admin/")];
 
 /// How much longer the second restart may take than the first.
 const MAX_RATIO: f64 = 2.0;
+
+const HEADING: [&str; 5] = [
+    "App",
+    "Ready after the first kill, s",
+    "After the second, s",
+    "Mean pause at a restart point, s",
+    "Of which the app's start, s",
+];
 
 /// Kills one app after a tenth of the requests and after all of them, and compares the times until
 /// its replica is ready. With the defaults, both kills have the longest possible replay.
@@ -26,15 +34,25 @@ pub(crate) struct Arguments {
     restart_every: u64,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+impl Arguments {
+    pub(crate) fn is_complete(&self) -> bool {
+        LOADS.iter().all(|(name, _)| self.selects(name))
+    }
+
+    fn selects(&self, name: &str) -> bool {
+        self.names.is_empty() || self.names.iter().any(|it| it == name)
+    }
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let Arguments {
-        names,
         requests,
         restart_every,
+        ..
     } = arguments;
-    let mut targets = Vec::new();
+    let (mut table, mut targets) = (Table::new(&HEADING), Vec::new());
     for (name, path) in LOADS {
-        if !names.is_empty() && !names.iter().any(|one| one == name) {
+        if !arguments.selects(name) {
             continue;
         }
         let server = SERVERS.iter().find(|server| server.name == name);
@@ -43,8 +61,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
         let report = server.measure_restarts(path, &lengths, restart_every).await;
         let report = report.ok_or_else(|| format!("{name} cannot be installed"))?;
         targets.extend(print(name, &report));
+        let [first, second] = [0, 1].map(|at| report.restarts[at].until_ready.as_secs_f64());
+        let figures = [first, second, report.phases.iter().sum(), report.phases[2]];
+        table.row(name, figures.map(number));
     }
-    Ok(targets)
+    Ok(Results::new(table, targets))
 }
 
 /// Prints a report, and returns its targets.

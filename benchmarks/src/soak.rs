@@ -17,7 +17,7 @@ use byzantine_harness::wallet::Wallet;
 use clap::Parser;
 use tokio::sync::watch;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table};
 
 /// Payments under way at a time; more wait, as clients do.
 const IN_FLIGHT: usize = 64;
@@ -45,7 +45,7 @@ pub(crate) struct Arguments {
     csv: PathBuf,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let mut service = Launch::wallet_with(SPEC).start().await;
     let mut wallet = Wallet::open(&service.client(), IN_FLIGHT).await;
     let (stop, stopped) = watch::channel(false);
@@ -65,15 +65,12 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     service.stop().await;
     ledgers_are_equal(&service);
     let found = wallet.look_up(&service);
-    println!(
-        "seed {}: {found} payments acknowledged, each found in every ledger; {} kills: {}",
-        arguments.seed,
-        kills.len(),
-        kills::summary(&kills),
-    );
     footprint::write(&arguments.csv, &samples);
-    match verdict::judge(&samples) {
-        Ok(()) => Ok(Vec::new()),
-        Err(complaints) => Err(format!("it grows:\n{}", complaints.join("\n"))),
-    }
+    let mut table = Table::new(&["Figure", "Measured"]);
+    table.row(
+        "Acknowledged payments, each present in every ledger",
+        [found.to_string()],
+    );
+    table.row("Processes killed", [kills::summary(&kills)]);
+    Ok(Results::new(table, verdict::judge(&samples)))
 }

@@ -6,7 +6,7 @@ use byzantine_harness::Call;
 use byzantine_harness::relayed::Relayed;
 use clap::Parser;
 
-use crate::measuring::Target;
+use crate::measuring::{Results, Table, Target, median, milliseconds, number};
 
 /// The one-way delay of each link between two replicas.
 const DELAY: Duration = Duration::from_millis(5);
@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
     rounds: u8,
 }
 
-pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let launch = Relayed::launch(&["--state", "none"]);
     let without = Relayed::start(launch.clone(), DELAY).await;
     let launch = launch.with_options(&["--tentative-execution"]);
@@ -38,22 +38,29 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Vec<Target>, String> {
     for service in [&without, &with] {
         latency(service, FAST_APP, 10).await;
     }
-    let saving = compare([&without, &with], SLOW_APP, &arguments).await;
-    compare([&without, &with], FAST_APP, &arguments).await;
+    let mut table = Table::new(&[
+        "The app's time",
+        "p50 without it, ms",
+        "With it, ms",
+        "Saving, ms",
+    ]);
+    let saving = compare([&without, &with], SLOW_APP, &arguments, &mut table).await;
+    compare([&without, &with], FAST_APP, &arguments, &mut table).await;
     let used = with.tentative_calls(0, "used").await;
     let discarded = with.tentative_calls(0, "discarded").await;
     println!("replica 0 used {used} tentative calls and discarded {discarded}");
-    println!(
-        "with an app of {SLOW_APP:?}, it saves {:.0}% of a link delay (at least {:.0}%)",
-        100.0 * saving,
-        100.0 * MIN_SAVING
-    );
     let name = "Saving of tentative execution, in link delays";
-    Ok(vec![Target::at_least(name, saving, MIN_SAVING)])
+    let targets = [Target::at_least(name, saving, MIN_SAVING)];
+    Ok(Results::new(table, targets))
 }
 
-/// Prints the latencies for one app, and returns the saving in link delays.
-async fn compare(services: [&Relayed; 2], app: Duration, arguments: &Arguments) -> f64 {
+/// Adds the latencies for one app to the table, and returns the saving in link delays.
+async fn compare(
+    services: [&Relayed; 2],
+    app: Duration,
+    arguments: &Arguments,
+    table: &mut Table,
+) -> f64 {
     let mut rounds = Vec::new();
     for round in 1..=arguments.rounds {
         let mut pair = [0.0; 2];
@@ -65,7 +72,10 @@ async fn compare(services: [&Relayed; 2], app: Duration, arguments: &Arguments) 
         rounds.push([without, with, without - with]);
     }
     let [without, with, saved] = [0, 1, 2].map(|at| median(rounds.iter().map(|it| it[at])));
-    println!("app of {app:?}: p50 {without:.2} ms without, {with:.2} ms with; {saved:.2} ms saved");
+    table.row(
+        format!("{} ms", milliseconds(app)),
+        [without, with, saved].map(number),
+    );
     saved / milliseconds(DELAY)
 }
 
@@ -85,14 +95,4 @@ async fn latency(relayed: &Relayed, app: Duration, requests: u16) -> f64 {
         times.push(milliseconds(response.waited));
     }
     median(times)
-}
-
-fn median(values: impl IntoIterator<Item = f64>) -> f64 {
-    let mut values = Vec::from_iter(values);
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
-}
-
-fn milliseconds(duration: Duration) -> f64 {
-    duration.as_secs_f64() * 1000.0
 }

@@ -8,18 +8,16 @@ mod report;
 mod rounds;
 mod systems;
 
-use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use byzantine_harness::programs::repository;
 use byzantine_harness::traffic::allow_connections;
 use clap::{Parser, value_parser};
 
-use crate::measuring::{Target, build_go_programs, machine};
+use crate::measuring::{Results, build_go_programs, machine};
 use cases::{CASES, Case, Kind};
 use floor::Costs;
-use report::{PAGE, Report};
+use report::Report;
 
 /// Samples of each cost of the floor.
 const COST_SAMPLES: usize = 500;
@@ -30,21 +28,20 @@ const SMOKE_CLIENTS: usize = 8;
 const SMOKE_ROUND: Duration = Duration::from_millis(100);
 
 /// Measures the bare app, a fan-out proxy, etcd and Byzantine in interleaved rounds, and fails if a
-/// request fails or Byzantine misses a target. A run of all cases rewrites docs/performance.md.
+/// request fails or Byzantine misses a target. A run of all parts on a quiet machine rewrites
+/// docs/performance.md.
 #[derive(Parser)]
 #[command(after_help = after_help())]
 pub(crate) struct Arguments {
-    /// Cases such as clients-200, or dimensions such as body; the default is all
+    /// Parts such as clients-200, or dimensions such as body; the default is all
+    #[arg(value_name = "PART")]
     cases: Vec<String>,
-    /// Rounds of each case; the median counts
+    /// Rounds of each part; the median counts
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u8).range(1..))]
     rounds: u8,
     /// The duration of one system's turn in a round
     #[arg(long, default_value_t = 2, value_parser = value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Write the page and its plots here instead of in docs
-    #[arg(long, value_name = "DIR")]
-    output: Option<PathBuf>,
     /// Only check that the benchmark works: one short round, no targets, and no change in docs
     #[arg(long, conflicts_with_all = ["rounds", "seconds"])]
     pub(crate) smoke: bool,
@@ -53,12 +50,17 @@ pub(crate) struct Arguments {
 fn after_help() -> String {
     let cases = CASES.map(|case| case.name).join(", ");
     format!(
-        "With --programs DIR, the programs in DIR are used instead of a new build.\n\nCases: {cases}"
+        "With --programs DIR, the programs in DIR are used instead of a new build.\n\nParts: {cases}"
     )
 }
 
-/// Only a run that `records` writes the page.
-pub(crate) async fn run(mut arguments: Arguments, records: bool) -> Result<Vec<Target>, String> {
+impl Arguments {
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.smoke && cases::select(&self.cases).is_ok_and(|it| it.len() == CASES.len())
+    }
+}
+
+pub(crate) async fn run(mut arguments: Arguments) -> Result<Results, String> {
     if arguments.smoke && arguments.cases.is_empty() {
         arguments.cases = SMOKE_CASES.map(String::from).into();
     }
@@ -66,35 +68,12 @@ pub(crate) async fn run(mut arguments: Arguments, records: bool) -> Result<Vec<T
     for case in cases.iter_mut().filter(|_| arguments.smoke) {
         case.clients = case.clients.min(SMOKE_CLIENTS);
     }
-    let docs = repository().join("docs");
-    let page = || {
-        let page = std::fs::read_to_string(docs.join(PAGE));
-        page.map_err(|error| format!("cannot read docs/{PAGE}: {error}"))
-    };
-    // What would fail at the end fails now.
-    report::replace(&page()?, "")?;
-    let complete = cases.len() == CASES.len() && !arguments.smoke;
-    let output = arguments.output.clone().or(complete.then(|| docs.clone()));
-    let unwritable =
-        |error: String| format!("cannot write the results: {error}\nChoose another --output.");
-    if let Some(output) = &output {
-        std::fs::create_dir_all(output).map_err(|error| unwritable(error.to_string()))?;
-    }
-
     let report = measure(&arguments, &cases).await?;
-    println!("\n{}", report.markdown(false));
-    if let Some(output) = output.filter(|_| records) {
-        let written = report.write(&page()?, &output);
-        written.map_err(|error| unwritable(error.to_string()))?;
-        eprintln!("\nwrote {} and its plots", output.join(PAGE).display());
+    let mut results = report.results()?;
+    if arguments.smoke {
+        results.targets.clear();
     }
-    match report.failed() {
-        0 if arguments.smoke => Ok(Vec::new()),
-        0 => Ok(report.targets()),
-        failed => Err(format!(
-            "{failed} requests failed; their rounds above give the causes"
-        )),
-    }
+    Ok(results)
 }
 
 async fn measure(arguments: &Arguments, cases: &[Case]) -> Result<Report, String> {
@@ -104,8 +83,7 @@ async fn measure(arguments: &Arguments, cases: &[Case]) -> Result<Report, String
         (arguments.rounds, Duration::from_secs(arguments.seconds))
     };
     let conditions = format!(
-        "{}{} Rounds: {rounds}, with {duration:?} for each system.",
-        machine::describe(),
+        "Rounds: {rounds}, with {duration:?} for each system.{}",
         etcd_version(cases)?
     );
     // The fan-out has a connection from each client, and one for it to each of four apps.

@@ -7,7 +7,7 @@ use crate::command::{command, run as run_command, target};
 use crate::{Done, options, releases};
 
 /// Each case, and the Cargo profile that it measures.
-const CASES: [(&str, &str); 14] = [
+const CASES: [(&str, &str); 15] = [
     ("audit", "release"),
     ("compare", "release"),
     ("determinism", "release"),
@@ -16,6 +16,7 @@ const CASES: [(&str, &str); 14] = [
     ("fairness", "release"),
     ("ingress", "release"),
     ("large-bodies", "release"),
+    ("packet-loss", "dist"),
     ("reads", "release"),
     ("restarts", "release"),
     ("signatures", "release"),

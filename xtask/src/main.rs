@@ -47,7 +47,8 @@ Usage: cargo xtask TASK
   fixtures [WORD]                the stored data and proofs of every release
   releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one
                                  (--release COMMIT; --programs DIR: use its byz and wallet from there)
-  bench [OPTIONS] [CASE]         a benchmark (--programs DIR: use the programs from there;
+  bench [OPTIONS] [CASE]         a benchmark (--record: rewrite its results in docs/performance.md;
+                                 --programs DIR: use the programs from there;
                                  --against-release: fail on speed only if the last release is faster)
     throughput [PART...]         the default: Byzantine beside the bare app, a fan-out proxy and etcd
     endurance                    throughput, memory and restarts over 1,000,000 requests
@@ -61,6 +62,7 @@ Usage: cargo xtask TASK
     tentative                    latency with and without tentative execution
     determinism                  latency with the agreed clock and with the app's own
     failover                     how long clients wait when the primary is killed
+    packet-loss                  the same when the primary's packets are dropped
     fairness                     one client's latency while others overload the service
     compare [OLD_BYZ]            latency and throughput of two builds
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster

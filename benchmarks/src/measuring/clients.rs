@@ -205,7 +205,7 @@ mod tests {
     async fn an_open_loop_counts_the_wait_for_a_free_client() {
         let (per_second, requests) = (1000, 10);
         let mut clients = client(200, Duration::from_millis(10)).await;
-        let mut tally = clients
+        let tally = clients
             .run(Pace::Open {
                 per_second,
                 requests,

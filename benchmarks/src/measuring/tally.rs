@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::float;
+use super::{float, milliseconds, percentile};
 
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
@@ -34,11 +34,10 @@ impl Tally {
     }
 
     /// In milliseconds. A failed request counts as one that never ends.
-    pub(crate) fn percentile(&mut self, percent: usize) -> f64 {
-        self.latencies.sort_unstable();
-        let rank = ((self.latencies.len() + self.failed()) * percent).div_ceil(100);
-        let latency = self.latencies.get(rank.saturating_sub(1));
-        latency.map_or(f64::INFINITY, |it| it.as_secs_f64() * 1000.0)
+    pub(crate) fn percentile(&self, percent: usize) -> f64 {
+        let succeeded = self.latencies.iter().copied().map(milliseconds);
+        let failed = std::iter::repeat_n(f64::INFINITY, self.failed());
+        percentile(succeeded.chain(failed), percent)
     }
 }
 
@@ -48,7 +47,7 @@ mod tests {
 
     #[test]
     fn failures_lower_the_rate_and_raise_the_percentiles() {
-        let mut tally = Tally {
+        let tally = Tally {
             latencies: (1..=80).rev().map(Duration::from_secs).collect(),
             errors: [("503".to_owned(), 20)].into(),
             elapsed: Duration::from_secs(2),

@@ -1,6 +1,7 @@
 //! The requests of the benchmarks, and which responses count as successes.
 
 use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode, header};
@@ -26,11 +27,13 @@ pub(crate) struct Workload {
     proved: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 enum Operation {
     Add,
     Pay,
     Put,
+    /// The requests that no client has taken yet.
+    Prepared(Arc<Mutex<Vec<Request<Full<Bytes>>>>>),
 }
 
 impl Workload {
@@ -49,6 +52,12 @@ impl Workload {
         Self::new(Operation::Put, random_text(bytes))
     }
 
+    /// Each of these once. Their targets have no host.
+    pub(crate) fn prepared(requests: impl Iterator<Item = Request<Full<Bytes>>>) -> Self {
+        let requests = Arc::new(Mutex::new(requests.collect()));
+        Self::new(Operation::Prepared(requests), Bytes::new())
+    }
+
     const fn new(operation: Operation, body: Bytes) -> Self {
         Self {
             operation,
@@ -64,12 +73,12 @@ impl Workload {
     }
 
     pub(super) fn is_grpc(&self) -> bool {
-        self.operation == Operation::Put
+        matches!(self.operation, Operation::Put)
     }
 
     /// Opens the accounts that payments need.
     pub(crate) async fn prepare(&self, address: SocketAddr) -> Result<(), String> {
-        if self.operation != Operation::Pay {
+        if !matches!(self.operation, Operation::Pay) {
             return Ok(());
         }
         for owner in ["payer", "receiver"] {
@@ -86,7 +95,14 @@ impl Workload {
 
     pub(super) fn request(&self, host: &str) -> Request<Full<Bytes>> {
         let post = |path| Request::post(path).header(header::HOST, host);
-        let (builder, body) = match self.operation {
+        let (builder, body) = match &self.operation {
+            Operation::Prepared(requests) => {
+                let next = requests.lock().ok().and_then(|mut it| it.pop());
+                let mut request = next.expect("no more are sent than were prepared");
+                let host = host.parse().expect("an address is a valid field value");
+                request.headers_mut().insert(header::HOST, host);
+                return request;
+            }
             Operation::Add => (post("/add"), self.unique_body().into()),
             Operation::Pay => (post("/payments"), self.body.clone()),
             Operation::Put => {

@@ -65,7 +65,7 @@ async fn kill(service: &mut Service, chance: &mut Rng, started: Instant) -> Kill
     }
 }
 
-/// How many of whom, and how long the comebacks took.
+/// How many of whom, and how long the longest recovery took.
 pub(super) fn summary(kills: &[Kill]) -> String {
     let Some(longest) = kills.iter().max_by_key(|kill| kill.recovery) else {
         return "none".to_owned();
@@ -73,7 +73,7 @@ pub(super) fn summary(kills: &[Kill]) -> String {
     let apps = kills.iter().filter(|kill| kill.part == Part::App).count();
     let (sidecars, seconds) = (kills.len() - apps, longest.recovery.as_secs_f64());
     format!(
-        "{sidecars} sidecars, {apps} apps; the longest comeback: {seconds:.1} s ({:?} of replica {})",
+        "{sidecars} sidecars and {apps} apps; the longest recovery took {seconds:.1} s ({:?} of replica {})",
         longest.part, longest.replica
     )
 }

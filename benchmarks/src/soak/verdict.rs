@@ -4,6 +4,7 @@
 //! nothing is old enough to be forgotten. What the line gains over the rest is the growth.
 
 use super::footprint::{Sample, Taken};
+use crate::measuring::Target;
 
 /// What the memory of a process may gain over the run: a restart makes it small again, so that a
 /// line through it swings by some megabytes; a leak of one kilobyte a payment is far above.
@@ -16,37 +17,31 @@ const LEFT_FOR_EVER: f64 = 3.0 * 1024.0;
 /// Pages that the store reserves and has no use for yet: files grow in steps.
 const SLACK: f64 = 16.0 * 1024.0 * 1024.0;
 
-/// Judges every series of every replica, and prints what it gained.
-pub(super) fn judge(samples: &[Sample]) -> Result<(), Vec<String>> {
+const MIB: f64 = 1024.0 * 1024.0;
+
+/// For each series, the replica in which it grew most.
+pub(super) fn judge(samples: &[Sample]) -> [Target; 5] {
     let settled = &samples[samples.len() / 3..];
+    let replicas = settled.first().map_or(0, |sample| sample.replicas.len());
+    let target = |name: &str, bound: f64, of: fn(&Taken) -> Option<u64>| {
+        let growths = (0..replicas).map(|it| growth(settled, |sample| of(&sample.replicas[it])));
+        let largest = growths.reduce(f64::max).unwrap_or_default();
+        let name = format!("Largest growth of {name}, in MiB");
+        Target::at_most(&name, largest / MIB, bound / MIB).required()
+    };
     let payments = paid(settled);
-    let mut complaints = Vec::new();
-    for replica in 0..settled.first().map_or(0, |sample| sample.replicas.len()) {
-        let mut look = |name: &str, bound: f64, of: fn(&Taken) -> Option<u64>| {
-            let growth = growth(settled, |sample| of(&sample.replicas[replica]));
-            let line = format!(
-                "replica {replica}: {name} gained {:.1} MiB over {payments:.0} payments \
-                 (at most {:.1} MiB)",
-                growth / 1_048_576.0,
-                bound / 1_048_576.0
-            );
-            println!("{line}");
-            if growth > bound {
-                complaints.push(line);
-            }
-        };
-        look("the sidecar's memory", MEMORY_GROWTH, |taken| taken.sidecar);
-        look("the app's memory", MEMORY_GROWTH, |taken| taken.app);
-        let ledger = payments.mul_add(LEFT_FOR_EVER, SLACK);
-        look("the ledger's file", ledger, |taken| Some(taken.ledger));
-        look("the journal", SLACK, |taken| Some(taken.journal));
-        look("the snapshots", SLACK, |taken| Some(taken.snapshots));
-    }
-    if complaints.is_empty() {
-        Ok(())
-    } else {
-        Err(complaints)
-    }
+    let ledger = format!("a ledger over {payments:.0} payments");
+    [
+        target("a sidecar's memory", MEMORY_GROWTH, |taken| taken.sidecar),
+        target("an app's memory", MEMORY_GROWTH, |taken| taken.app),
+        target(&ledger, payments.mul_add(LEFT_FOR_EVER, SLACK), |taken| {
+            Some(taken.ledger)
+        }),
+        target("a journal", SLACK, |taken| Some(taken.journal)),
+        target("a replica's snapshots", SLACK, |taken| {
+            Some(taken.snapshots)
+        }),
+    ]
 }
 
 #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
@@ -99,10 +94,15 @@ mod tests {
 
     #[test]
     fn restarts_are_forgiven_and_leaks_are_not() {
-        judge(&samples(|number| (60 << 20) + (number % 7) * (1 << 20))).unwrap();
-        let complaints = judge(&samples(|number| (60 << 20) + number * 200_000)).unwrap_err();
-        assert_eq!(complaints.len(), 1);
-        assert!(complaints[0].contains("sidecar"), "{complaints:?}");
+        let met = |sidecar| judge(&samples(sidecar)).map(|it| it.met);
+        assert_eq!(
+            met(|number| (60 << 20) + (number % 7) * (1 << 20)),
+            [true; 5]
+        );
+        assert_eq!(
+            met(|number| (60 << 20) + number * 200_000),
+            [false, true, true, true, true]
+        );
     }
 
     #[test]

@@ -110,7 +110,9 @@ pub(crate) fn select(names: &[String]) -> Result<Vec<Case>, String> {
     let is_unknown = |name: &&String| !CASES.iter().any(|case| matches(case, name));
     if let Some(unknown) = names.iter().find(is_unknown) {
         let known = CASES.map(|case| case.name).join(", ");
-        return Err(format!("there is no case {unknown:?}; choose from {known}"));
+        return Err(format!(
+            "there is no case {unknown:?}; choose from {known}, or see `cargo xtask bench --help`"
+        ));
     }
     let is_wanted = |case: &Case| names.is_empty() || names.iter().any(|name| matches(case, name));
     Ok(CASES.into_iter().filter(is_wanted).collect())

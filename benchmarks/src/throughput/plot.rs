@@ -72,7 +72,7 @@ impl Plot<'_> {
             .y_labels(8)
             .label_style((FONT, 15))
             .x_label_formatter(&|case| label(case).unwrap_or_default().to_owned())
-            .y_label_formatter(&|value| crate::throughput::report::number(*value))
+            .y_label_formatter(&|value| crate::measuring::number(*value))
             .x_desc(self.x_title)
             .y_desc(format!("{} (logarithmic)", self.y_title))
             .draw()?;

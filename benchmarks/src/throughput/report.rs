@@ -1,8 +1,6 @@
 //! The results as Markdown and plots, and whether they meet the targets.
 
-use std::path::Path;
-
-use crate::measuring::{Target, machine};
+use crate::measuring::{Results, Target, machine, number};
 use crate::throughput::cases::{Kind, MANY_CLIENTS, ONE_CLIENT, Section};
 use crate::throughput::floor::Costs;
 use crate::throughput::plot::Plot;
@@ -14,15 +12,10 @@ const MIN_RATE_RATIO: f64 = 1.0;
 /// Byzantine's p50 with one client, as a multiple of the fan-out's.
 const MAX_LATENCY_RATIO: f64 = 8.0;
 
-pub(crate) const PAGE: &str = "performance.md";
-
 const PLOTS: &str = "plots";
 
-const BEGIN: &str = "<!-- Start of the results that `cargo xtask bench` writes. -->";
-const END: &str = "<!-- End of the results. -->";
-
 pub(crate) struct Report {
-    /// The rounds, the machine and the build.
+    /// The rounds, and etcd's version.
     pub(crate) conditions: String,
     pub(crate) costs: Costs,
     pub(crate) measured: Vec<Measured>,
@@ -40,7 +33,7 @@ const fn titles(section: Section) -> [&'static str; 3] {
 }
 
 impl Report {
-    pub(crate) fn failed(&self) -> usize {
+    fn failed(&self) -> usize {
         let systems = self.measured.iter().flat_map(|it| &it.systems);
         systems.map(|(_, figures)| figures.failed).sum()
     }
@@ -53,7 +46,7 @@ impl Report {
     }
 
     /// Those whose cases were measured.
-    pub(crate) fn targets(&self) -> Vec<Target> {
+    fn targets(&self) -> Vec<Target> {
         let ratio = |case, figure: fn(Figures) -> f64| {
             let ours = figure(self.figures(case, Kind::Byzantine)?);
             Some(ours / figure(self.figures(case, Kind::FanOut)?))
@@ -88,9 +81,8 @@ impl Report {
             .filter_map(move |it| Some((section.label(&it.case)?, it)))
     }
 
-    pub(crate) fn markdown(&self, with_plots: bool) -> String {
-        let (mut parts, targets) = (vec![self.conditions.clone()], self.targets());
-        parts.extend((!targets.is_empty()).then(|| Target::table(&targets)));
+    fn markdown(&self) -> String {
+        let mut parts = vec![self.conditions.clone()];
         for section in self.sections() {
             let [heading, dimension, file] = titles(section);
             parts.push(format!("### {heading}"));
@@ -99,7 +91,7 @@ impl Report {
                 plotted(section).0,
                 dimension.to_lowercase()
             );
-            parts.extend(with_plots.then_some(image));
+            parts.push(image);
             parts.push(self.table(section));
         }
         let p50 = |kind| Some(self.figures(ONE_CLIENT, kind)?.p50);
@@ -153,19 +145,17 @@ impl Report {
         }
     }
 
-    /// Writes the plots, and `page` with these results between its markers.
-    pub(crate) fn write(
-        &self,
-        page: &str,
-        directory: &Path,
-    ) -> Result<(), Box<dyn std::error::Error>> {
-        let page = replace(page, &self.markdown(true))?;
-        let plots = directory.join(PLOTS);
-        std::fs::create_dir_all(&plots)?;
+    pub(crate) fn results(&self) -> Result<Results, String> {
+        let mut results = Results::new(self.markdown(), self.targets());
         for section in self.sections() {
-            std::fs::write(plots.join(titles(section)[2]), self.plot(section).svg()?)?;
+            let (file, svg) = (titles(section)[2], self.plot(section).svg());
+            let svg = svg.map_err(|error| format!("cannot draw {file}: {error}"))?;
+            results.plots.push((format!("{PLOTS}/{file}"), svg));
         }
-        Ok(std::fs::write(directory.join(PAGE), page)?)
+        let failed = self.failed();
+        results.failure = (failed > 0)
+            .then(|| format!("{failed} requests failed; their rounds above give the causes"));
+        Ok(results)
     }
 }
 
@@ -175,29 +165,6 @@ fn plotted(section: Section) -> (&'static str, fn(Figures) -> f64) {
         Section::Open => ("p99 ms", |it| it.p99),
         _ => ("Requests/s", |it| it.rate),
     }
-}
-
-pub(crate) fn replace(page: &str, results: &str) -> Result<String, String> {
-    let parts = page.split_once(BEGIN);
-    let parts = parts.and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
-    let (before, after) =
-        parts.ok_or_else(|| format!("{PAGE} has no markers; add these lines:\n{BEGIN}\n{END}"))?;
-    Ok(format!("{before}{BEGIN}\n\n{results}\n\n{END}{after}"))
-}
-
-/// At least two significant digits of any plausible figure, with thousands separated.
-pub(crate) fn number(value: f64) -> String {
-    if !value.is_finite() {
-        return "∞".to_owned();
-    }
-    let decimals = usize::from(value < 99.95) + usize::from(value < 9.995);
-    let mut text = format!("{value:.decimals$}");
-    if decimals == 0 {
-        for position in (1..text.len().saturating_sub(2)).rev().step_by(3) {
-            text.insert(position, ',');
-        }
-    }
-    text
 }
 
 #[cfg(test)]
@@ -244,23 +211,11 @@ mod tests {
 
     #[test]
     fn a_system_whose_requests_all_failed_is_still_reported() {
-        let directory = tempfile::tempdir().unwrap();
-        let page = format!("before\n{BEGIN}\nstale\n{END}\nafter\n");
-        report(0.0, f64::INFINITY)
-            .write(&page, directory.path())
-            .unwrap();
-        let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
-        let page = read(PAGE);
-        assert!(page.starts_with("before\n") && page.ends_with("\nafter\n"));
-        assert!(page.contains("| Byzantine | 0.00 | ∞ | ∞ |") && !page.contains("stale"));
+        let results = report(0.0, f64::INFINITY).results().unwrap();
+        let page = results.markdown();
+        assert!(page.contains("| Byzantine | 0.00 | ∞ | ∞ |"), "{page}");
         assert!(page.contains("| 0.1 | Fan-out | 1,000 |"), "{page}");
-        assert!(read("plots/open-loop.svg").contains("Fan-out"));
-        assert!(replace("no markers", "").is_err());
-    }
-
-    #[test]
-    fn numbers_are_rounded_and_grouped() {
-        let numbers = [0.123, 12.34, 99.99, 1234.5678, 1_234_567.0].map(number);
-        assert_eq!(numbers, ["0.12", "12.3", "100", "1,235", "1,234,567"]);
+        let (path, svg) = results.plots.last().unwrap();
+        assert!(path == "plots/open-loop.svg" && svg.contains("Fan-out"));
     }
 }

@@ -57,7 +57,7 @@ pub(crate) async fn measure(
         contenders.push(Contender {
             kind,
             clients,
-            failed_in_warm_up: figures("warm-up", kind, warm_up).failed,
+            failed_in_warm_up: figures("warm-up", kind, &warm_up).failed,
             rounds: Vec::new(),
         });
     }
@@ -70,7 +70,7 @@ pub(crate) async fn measure(
             tokio::time::sleep(duration / PAUSE).await;
             let tally = it.clients.run(pace).await;
             it.rounds
-                .push(figures(&format!("round {round}"), it.kind, tally));
+                .push(figures(&format!("round {round}"), it.kind, &tally));
         }
         contenders.rotate_left(1);
     }
@@ -87,7 +87,7 @@ const fn closed(duration: Duration) -> Pace {
 }
 
 /// Also prints them, as progress.
-fn figures(round: &str, kind: Kind, mut tally: Tally) -> Figures {
+fn figures(round: &str, kind: Kind, tally: &Tally) -> Figures {
     let (rate, p50, p99) = (tally.rate(), tally.percentile(50), tally.percentile(99));
     let (name, failed) = (kind.name(), tally.failed());
     eprintln!("  {round:<8} {name:<9} {rate:>7.0}/s  p50 {p50:>8.2} ms  p99 {p99:>8.2} ms");

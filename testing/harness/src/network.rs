@@ -2,6 +2,7 @@
 //!
 //! It takes `unshare`, `ip` and `iptables`, and root or a kernel that lets users make namespaces.
 
+use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 /// Set to 1 on a machine that cannot make such a network.
@@ -10,7 +11,9 @@ const SKIP_VARIABLE: &str = "BYZANTINE_WITHOUT_IPTABLES";
 /// Tells a test that it is the copy in the new network.
 const INSIDE_VARIABLE: &str = "BYZANTINE_IN_OWN_NETWORK";
 
-/// A network namespace that ends with the test.
+const UNSHARE: &str = "unshare --map-root-user --net";
+
+/// A network namespace that ends with the process.
 pub struct Network(());
 
 impl Network {
@@ -25,11 +28,24 @@ impl Network {
             body(Self(())).await;
         } else {
             let tests = std::env::current_exe().expect("a running program has a path");
-            let mut copy = command("unshare --map-root-user --net");
+            let mut copy = command(UNSHARE);
             copy.arg(tests).args(["--exact", "--nocapture", test]);
             let printed = run(copy.env(INSIDE_VARIABLE, "1"));
             assert!(printed.contains("1 passed"), "there is no test {test}");
         }
+    }
+
+    /// Starts this program again in a new network, with the same arguments, unless it is in one.
+    pub fn enter() -> Result<Self, String> {
+        if std::env::var_os(INSIDE_VARIABLE).is_some() {
+            run(&mut command("ip link set lo up"));
+            return Ok(Self(()));
+        }
+        let program = std::env::current_exe().expect("a running program has a path");
+        let mut again = command(UNSHARE);
+        again.arg(program).args(std::env::args_os().skip(1));
+        let error = again.env(INSIDE_VARIABLE, "1").exec();
+        Err(format!("cannot run `env {UNSHARE}`: {error}"))
     }
 
     /// Drops every packet to or from a port, and tells neither side.

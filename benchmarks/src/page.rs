@@ -1,0 +1,172 @@
+//! Records the results of a case between its markers in `docs/performance.md`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::measuring::{Results, machine};
+
+const NAME: &str = "performance.md";
+
+const END: &str = "<!-- End of the results. -->";
+
+/// A machine is busy if other work takes more than this share of its cores' time.
+const MAX_UTILIZATION: f64 = 0.1;
+
+/// How long the machine is watched, before the measurement and after it.
+const WINDOW: Duration = Duration::from_secs(1);
+
+/// The part of the page that one case writes.
+#[derive(Debug)]
+pub(crate) struct Section {
+    docs: PathBuf,
+    /// The directory for a copy of the page. Without one, the page itself is rewritten.
+    copy: Option<PathBuf>,
+    begin: String,
+}
+
+impl Section {
+    /// Fails now if the results could not be written later.
+    pub(crate) fn open(docs: &Path, case: &str, copy: Option<&Path>) -> Result<Self, String> {
+        let section = Self {
+            docs: docs.to_owned(),
+            copy: copy.map(Path::to_owned),
+            begin: format!("<!-- Start of the results that `cargo xtask bench {case}` writes. -->"),
+        };
+        section.page_with("")?;
+        match copy {
+            Some(copy) => fs::create_dir_all(copy).map_err(|error| unwritable(copy, &error))?,
+            None => require_quiet()?,
+        }
+        Ok(section)
+    }
+
+    /// Replaces the section, and returns the page's path. `conditions` introduce the results.
+    pub(crate) fn write(&self, conditions: &str, results: &Results) -> Result<PathBuf, String> {
+        if self.copy.is_none() {
+            require_quiet()?;
+        }
+        let page = self.page_with(&format!("{conditions}\n\n{}", results.markdown()))?;
+        let directory = self.copy.as_ref().unwrap_or(&self.docs);
+        let plots = results.plots.iter().map(|(name, svg)| (name.as_str(), svg));
+        for (name, text) in plots.chain([(NAME, &page)]) {
+            let path = directory.join(name);
+            let created = path.parent().map_or(Ok(()), fs::create_dir_all);
+            let written = created.and_then(|()| fs::write(&path, text));
+            written.map_err(|error| unwritable(&path, &error))?;
+        }
+        Ok(directory.join(NAME))
+    }
+
+    /// The page as it is now, with `text` between this section's markers.
+    fn page_with(&self, text: &str) -> Result<String, String> {
+        let (path, begin) = (self.docs.join(NAME), &self.begin);
+        let page = fs::read_to_string(&path);
+        let page = page.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        let parts = page.split_once(begin).and_then(|(before, rest)| {
+            let (old, after) = rest.split_once(END)?;
+            // Otherwise this end belongs to the next section.
+            (!old.contains("<!-- Start")).then_some((before, after))
+        });
+        let (before, after) = parts.ok_or_else(|| {
+            format!("{NAME} has no markers for this case; add these lines:\n{begin}\n{END}")
+        })?;
+        Ok(format!("{before}{begin}\n\n{text}\n\n{END}{after}"))
+    }
+}
+
+fn require_quiet() -> Result<(), String> {
+    let used = machine::utilization(WINDOW)?;
+    if used <= MAX_UTILIZATION {
+        return Ok(());
+    }
+    Err(format!(
+        "refusing to record on a busy machine: other work uses {:.0}% of its cores, and the limit \
+         is {:.0}%. Stop that work, or write a copy of the page with --output DIR.",
+        100.0 * used,
+        100.0 * MAX_UTILIZATION
+    ))
+}
+
+fn unwritable(path: &Path, error: &std::io::Error) -> String {
+    let path = path.display();
+    format!("cannot write {path}: {error}. Choose another directory with --output.")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::measuring::Target;
+
+    fn section(case: &str, text: &str) -> String {
+        let begin =
+            format!("<!-- Start of the results that `cargo xtask bench {case}` writes. -->");
+        format!("{begin}\n\n{text}\n\n{END}\n")
+    }
+
+    fn docs_with(page: &str) -> TempDir {
+        let docs = tempfile::tempdir().unwrap();
+        fs::write(docs.path().join(NAME), page).unwrap();
+        docs
+    }
+
+    #[test]
+    fn only_the_section_of_the_case_is_replaced() {
+        let page = |text| [("a", "1"), ("b", text), ("c", "3")].map(|(a, b)| section(a, b));
+        let docs = docs_with(&page("stale").concat());
+        let copy = docs.path().join("copy");
+        let mut results = Results::new("figures", [Target::none("Errors", 0)]);
+        results.plots.push(("plots/b.svg".into(), "<svg/>".into()));
+        let opened = Section::open(docs.path(), "b", Some(&copy)).unwrap();
+        let written = opened.write("A machine.", &results).unwrap();
+
+        let read = |path| fs::read_to_string(path).unwrap();
+        let text = format!(
+            "A machine.\n\n{}\n\nfigures",
+            Target::table(&results.targets)
+        );
+        assert_eq!(read(written), page(&text).concat());
+        assert_eq!(read(copy.join("plots/b.svg")), "<svg/>");
+        assert_eq!(read(docs.path().join(NAME)), page("stale").concat());
+    }
+
+    #[test]
+    fn a_missing_marker_is_reported_before_the_measurement() {
+        let docs = docs_with(&(section("a", "").replace(END, "") + &section("b", "")));
+        for case in ["a", "c"] {
+            let error = Section::open(docs.path(), case, Some(docs.path())).unwrap_err();
+            assert!(error.contains("has no markers"), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_busy_machine_is_refused_before_and_after_the_measurement() {
+        let page = section("a", "old");
+        let docs = docs_with(&page);
+        let mut opened = Section::open(docs.path(), "a", Some(docs.path())).unwrap();
+        opened.copy = None;
+        let done = AtomicBool::new(false);
+        let refusals = std::thread::scope(|scope| {
+            // A quarter of the cores is above the limit, and leaves the others to other tests.
+            for _ in 0..machine::cores().div_ceil(4) {
+                scope.spawn(|| {
+                    while !done.load(Ordering::Relaxed) {
+                        std::hint::spin_loop();
+                    }
+                });
+            }
+            let before = Section::open(docs.path(), "a", None).err();
+            let after = opened.write("", &Results::default()).err();
+            done.store(true, Ordering::Relaxed);
+            [before, after]
+        });
+        for refusal in refusals.map(Option::unwrap) {
+            assert!(refusal.contains("busy machine"), "{refusal}");
+        }
+        assert_eq!(fs::read_to_string(docs.path().join(NAME)).unwrap(), page);
+    }
+}
