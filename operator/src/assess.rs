@@ -5,6 +5,7 @@
 
 mod adoption;
 mod conditions;
+mod conflicts;
 mod convergence;
 mod convictions;
 mod deadlines;
@@ -19,7 +20,6 @@ mod members;
 mod notes;
 mod progress;
 mod readiness;
-mod reason;
 mod reconfiguration;
 mod remote;
 mod replay;
@@ -28,6 +28,7 @@ mod stalls;
 mod switch;
 mod upgrade;
 mod verdict;
+mod wording;
 
 use byzantine_resource::{ByzantineService as Manifest, Problem, StateType};
 use kube::ResourceExt as _;
@@ -43,11 +44,11 @@ use conditions::{Conditions, STALLED};
 use convergence::Convergence;
 use verdict::Verdict;
 
+pub use crate::crd::reason::Reason;
 pub(crate) use adoption::{News, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};
 pub use notes::{notes, shortened};
-pub use reason::Reason;
 pub use stalled::after;
 
 /// Everything that the conditions are made from.
@@ -197,7 +198,7 @@ fn figures(picture: &Picture<'_>, old: &Status) -> Status {
         primary: view.map(|(_, primary)| primary),
         membership: situation.pinned.membership.clone(),
         key_generation: Some(situation.key_generation()),
-        configuration: reconfiguration::configuration(picture),
+        configuration: reconfiguration::configuration(picture, switch::successor(picture)),
         behavior: behavior.or(observed.facts().behavior()).or(old.behavior),
         app: app_version(picture, old),
         sidecar_image: sidecar_image(observed),

@@ -7,7 +7,9 @@
 )]
 
 pub mod adoption;
+mod lenient;
 pub mod local_member;
+pub(crate) mod reason;
 pub mod schema;
 pub mod status;
 pub mod switch;

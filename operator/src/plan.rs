@@ -11,7 +11,6 @@ mod copying;
 mod headless;
 mod objects;
 mod orphans;
-mod release;
 mod remote;
 mod resume;
 mod retired;

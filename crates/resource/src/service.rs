@@ -7,9 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::application::Application;
-use crate::problem::Problem;
 use crate::spec::Spec;
-use crate::validation;
 
 /// The only API version.
 pub const API_VERSION: &str = "byzantine.dev/v1alpha1";
@@ -53,21 +51,6 @@ impl ByzantineService {
             spec: Spec::new(app),
             status: None,
         }
-    }
-
-    /// Every rule that the resource breaks, in the order of its fields.
-    pub fn problems(&self) -> Vec<Problem> {
-        validation::problems(self)
-    }
-
-    /// Every broken rule that applies to pods only. `byz run` does not need these fields.
-    pub fn pod_problems(&self) -> Vec<Problem> {
-        validation::pod_problems(self)
-    }
-
-    /// Durations that are valid here but that the API server rejects, such as `2days` or `10M`.
-    pub fn warnings(&self) -> Vec<Problem> {
-        validation::warnings(self)
     }
 
     /// The namespace; absent means `default`.

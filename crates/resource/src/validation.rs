@@ -14,6 +14,42 @@ use crate::problem::Problem;
 use crate::service::{API_VERSION, ByzantineService, KIND};
 use crate::{state_logs, stopping, writable_paths};
 
+impl ByzantineService {
+    /// Every rule that the resource breaks, in the order of its fields.
+    pub fn problems(&self) -> Vec<Problem> {
+        let mut findings = Findings::default();
+        identity(&mut findings, self);
+        let (annotations, state) = (&self.metadata.annotations, self.spec.app.state.kind);
+        findings
+            .problems
+            .extend(stopping::problems(annotations, state));
+        let logs = state_logs::problem(annotations, state);
+        findings.problems.extend(logs);
+        sizes::check(&mut findings, &self.spec);
+        application::check(&mut findings, &self.spec);
+        http::check(&mut findings, &self.spec.http);
+        members::check(&mut findings, &self.spec);
+        fields::check(&mut findings, &self.spec);
+        findings.problems
+    }
+
+    /// Every broken rule that applies to pods only. `byz run` does not need these fields.
+    pub fn pod_problems(&self) -> Vec<Problem> {
+        let mut findings = Findings::default();
+        pods::check(&mut findings, &self.spec);
+        let paths = writable_paths::problem(&self.metadata.annotations, &self.spec.app);
+        findings.problems.extend(paths);
+        findings.problems
+    }
+
+    /// Durations that are valid here but that the API server rejects, such as `2days` or `10M`.
+    pub fn warnings(&self) -> Vec<Problem> {
+        let mut findings = Findings::default();
+        fields::check(&mut findings, &self.spec);
+        findings.warnings
+    }
+}
+
 /// Collects broken rules and warnings.
 #[derive(Default)]
 struct Findings {
@@ -51,40 +87,6 @@ impl Findings {
             self.add(path, format!("\"{text}\""), format.why, format.next_step);
         }
     }
-}
-
-/// Every broken rule.
-pub(crate) fn problems(service: &ByzantineService) -> Vec<Problem> {
-    let mut findings = Findings::default();
-    identity(&mut findings, service);
-    let (annotations, state) = (&service.metadata.annotations, service.spec.app.state.kind);
-    findings
-        .problems
-        .extend(stopping::problems(annotations, state));
-    let logs = state_logs::problem(annotations, state);
-    findings.problems.extend(logs);
-    sizes::check(&mut findings, &service.spec);
-    application::check(&mut findings, &service.spec);
-    http::check(&mut findings, &service.spec.http);
-    members::check(&mut findings, &service.spec);
-    fields::check(&mut findings, &service.spec);
-    findings.problems
-}
-
-/// Every broken rule that applies to pods only.
-pub(crate) fn pod_problems(service: &ByzantineService) -> Vec<Problem> {
-    let mut findings = Findings::default();
-    pods::check(&mut findings, &service.spec);
-    let paths = writable_paths::problem(&service.metadata.annotations, &service.spec.app);
-    findings.problems.extend(paths);
-    findings.problems
-}
-
-/// Every value that is valid here but not on Kubernetes.
-pub(crate) fn warnings(service: &ByzantineService) -> Vec<Problem> {
-    let mut findings = Findings::default();
-    fields::check(&mut findings, &service.spec);
-    findings.warnings
 }
 
 fn identity(findings: &mut Findings, service: &ByzantineService) {

@@ -53,7 +53,7 @@ fn unstoppable(observed: &Observed) -> Option<Verdict> {
     let foreign: Vec<_> = foreign
         .map(|it| format!("StatefulSet {}", it.name()))
         .collect();
-    (!foreign.is_empty()).then(|| super::readiness::conflict(&foreign))
+    (!foreign.is_empty()).then(|| super::conflicts::verdict(&foreign))
 }
 
 /// Before the first pod starts on retained volumes.

@@ -1,7 +1,7 @@
 //! Conditions Ready and `QuorumAvailable`.
 
 use super::reconfiguration::is_reconnecting;
-use super::{Picture, Reason, Verdict, execution, losses, members, stalls};
+use super::{Picture, Reason, Verdict, conflicts, execution, losses, members};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
 use crate::pod::Trouble;
@@ -9,11 +9,11 @@ use crate::pod::Trouble;
 /// Whether clients are answered.
 pub(super) fn ready(picture: &Picture<'_>) -> Verdict {
     if !picture.conflicts.is_empty() {
-        if stalls::awaits_collection(picture) {
+        if conflicts::awaits_collection(picture) {
             let message = "waiting for the objects of a deleted service of this name to be removed";
             return Verdict::no(Reason::Starting, message);
         }
-        return conflict(picture.conflicts);
+        return conflicts::verdict(picture.conflicts);
     }
     if let Some(lost) = losses::quorum(picture.situation) {
         return lost;
@@ -69,16 +69,6 @@ fn is_starting(picture: &Picture<'_>) -> bool {
     let members = picture.members.iter();
     let hopeful = members.filter(|it| it.state == MemberState::Active || picture.is_starting(it));
     (!was_serving || picture.situation.is_changing_versions()) && count(hopeful) >= picture.quorum()
-}
-
-pub(super) fn conflict(conflicts: &[String]) -> Verdict {
-    let listed: Vec<&str> = conflicts.iter().take(5).map(String::as_str).collect();
-    let message = format!(
-        "these objects already exist with another owner and were left unchanged: {}. Next: delete \
-         them, or rename the service",
-        listed.join(", ")
-    );
-    Verdict::no(Reason::NameConflict, message)
 }
 
 /// What keeps replicas from being ready, apart from the steps of a normal start.

@@ -3,6 +3,7 @@
 
 use byzantine_proof::Configuration;
 
+use super::wording::named;
 use super::{Picture, Reason, Verdict, losses};
 use crate::crd::status::{ConfigurationStatus, SuccessorStatus};
 use crate::report::quoted;
@@ -11,8 +12,12 @@ use crate::situation::{Hindrance, Intent};
 /// Seconds that replicas have to connect again after a reconfiguration.
 const RECONNECTION: i64 = 10;
 
-/// The current configuration, and what the sidecars are asked to do.
-pub(super) fn configuration(picture: &Picture<'_>) -> Option<ConfigurationStatus> {
+/// The current configuration, and what the sidecars are asked to do. The `pause` of a switch
+/// takes precedence over any other successor.
+pub(super) fn configuration(
+    picture: &Picture<'_>,
+    pause: Option<SuccessorStatus>,
+) -> Option<ConfigurationStatus> {
     let (situation, succession) = (picture.situation, &picture.succession);
     let current = situation.pinned.configuration.as_ref()?;
     let successor = succession.next.as_ref().and_then(|(intent, next)| {
@@ -29,7 +34,7 @@ pub(super) fn configuration(picture: &Picture<'_>) -> Option<ConfigurationStatus
         number: current.number(),
         since: since(picture, current),
         text: current.to_text(),
-        successor: super::switch::successor(picture).or(successor),
+        successor: pause.or(successor),
         awaited_keys: succession.awaited_keys.clone(),
         awaited_next_keys: succession.awaited_next_keys.clone(),
         leaving: situation.leaving.iter().copied().collect(),
@@ -82,11 +87,6 @@ fn reached(current: &Configuration) -> String {
         (number, epoch) if number == epoch => format!("Epoch {epoch}"),
         (number, epoch) => format!("Epoch {epoch}, configuration {number}"),
     }
-}
-
-pub(super) fn named(ordinals: &[u32]) -> String {
-    let names: Vec<String> = ordinals.iter().map(|it| format!("r{it}")).collect();
-    names.join(", ")
 }
 
 /// Condition Progressing, if the spec differs from the configuration.

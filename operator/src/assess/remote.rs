@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::Member as Keys;
 
-use super::reconfiguration::named;
+use super::wording::named;
 use super::{Picture, Reason, Verdict};
 use crate::crd::local_member::LocalMember;
 use crate::crd::status::MemberState;

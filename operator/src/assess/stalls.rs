@@ -1,9 +1,7 @@
 //! Why a service cannot reach its spec without help: the causes of the condition `Stalled`.
 
-use kube::ResourceExt as _;
-
 use super::deadlines::TURNOVER;
-use super::{Picture, Reason, Verdict, execution, keys, losses, members, readiness};
+use super::{Picture, Reason, Verdict, conflicts, execution, keys, losses, members, readiness};
 use crate::pod::Trouble;
 use crate::situation::{ClaimTrouble, Step};
 
@@ -17,9 +15,6 @@ const CAUSES: &[fn(&Picture<'_>) -> Option<Verdict>] = &[
     missing_pods,
     no_reports,
 ];
-
-/// Seconds in which the garbage collector removes the objects of a deleted service.
-const GARBAGE_COLLECTION: i64 = 60;
 
 const AS_ROOT: &str = "; the app runs as root, which a namespace that enforces the restricted Pod \
     Security Standard refuses";
@@ -36,26 +31,8 @@ pub(super) fn stall(
 }
 
 fn name_conflict(picture: &Picture<'_>) -> Option<Verdict> {
-    let lasting = !picture.conflicts.is_empty() && !awaits_collection(picture);
-    lasting.then(|| readiness::conflict(picture.conflicts))
-}
-
-/// Whether all conflicts are with objects that a deleted service of the same name has just left.
-pub(super) fn awaits_collection(picture: &Picture<'_>) -> bool {
-    let observed = picture.situation.observed;
-    let created = observed.service.creation_timestamp();
-    let (name, age) = (
-        observed.service.name_any(),
-        picture.since(created.map(|it| it.0.as_second())),
-    );
-    let is_left_over = |conflict: &String| {
-        observed.objects.iter().any(|((kind, object), existing)| {
-            *conflict == format!("{kind} {object}")
-                && existing.label(crate::names::SERVICE_LABEL) == Some(&name)
-                && existing.controller().is_some()
-        })
-    };
-    age < GARBAGE_COLLECTION && picture.conflicts.iter().all(is_left_over)
+    let lasting = !picture.conflicts.is_empty() && !conflicts::awaits_collection(picture);
+    lasting.then(|| conflicts::verdict(picture.conflicts))
 }
 
 fn lost_quorum(picture: &Picture<'_>) -> Option<Verdict> {

@@ -3,11 +3,10 @@
 use byzantine_proof::Configuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use schemars::JsonSchema;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
 use super::adoption::AdoptionStage;
+use super::lenient::known;
 use super::local_member::LocalMember;
 use super::switch::SwitchStatus;
 use super::upgrade::UpgradeStatus;
@@ -100,16 +99,6 @@ impl Status {
     pub fn successor(&self) -> Option<&SuccessorStatus> {
         self.configuration.as_ref()?.successor.as_ref()
     }
-}
-
-/// A word that a newer version of the operator wrote counts as none: it is written anew.
-pub(super) fn known<'de, D, T>(deserializer: D) -> Result<T, D::Error>
-where
-    D: Deserializer<'de>,
-    T: DeserializeOwned + Default,
-{
-    let word = Value::deserialize(deserializer)?;
-    Ok(serde_json::from_value(word).unwrap_or_default())
 }
 
 /// Summary of the conditions for display. Programs should read `conditions`.

@@ -15,7 +15,7 @@ pub struct SwitchStatus {
     /// `Preparing`: the old version takes a snapshot. `Testing`: one replica tries the new version.
     /// `Pausing`: the members order the pause. `Loading`: all replicas start the new version.
     /// `Switched` and `Refused` are the outcomes.
-    #[serde(deserialize_with = "super::status::known")]
+    #[serde(deserialize_with = "super::lenient::known")]
     pub stage: Stage,
     /// When the stage began, in seconds since the Unix epoch.
     pub since: i64,

@@ -1,12 +1,14 @@
 //! Takes over a Deployment: stops it, reads its volume, starts the replicas from that data, and
 //! leads its Services to them. The volume is only read.
 
+mod release;
+
 use byzantine_proof::Digest;
 use byzantine_resource::Problem;
 use kube::ResourceExt as _;
 
 use super::copying::{self, Outcome};
-use super::{BUSY, finish, follow, objects, release, secret};
+use super::{BUSY, finish, follow, objects, secret};
 use crate::action::{Action, Plan};
 use crate::adoption::{self, Record, Route, Workload};
 use crate::assess::{self, News, Reason};
@@ -20,13 +22,13 @@ use crate::resolve::{Resolved, resolve};
 const GO_BACK: &str = "set spec.workloadRef.release to true to start the Deployment again";
 
 /// An adoption that has begun.
-pub(super) struct Adoption<'a> {
+struct Adoption<'a> {
     /// With the resolved spec.
-    pub(super) observed: &'a Observed,
-    pub(super) workload: Workload<'a>,
-    pub(super) record: &'a Record,
+    observed: &'a Observed,
+    workload: Workload<'a>,
+    record: &'a Record,
     /// `spec.workloadRef.releaseFrom`.
-    pub(super) chosen: Option<u32>,
+    chosen: Option<u32>,
 }
 
 /// The plan of a valid spec, with or without a Deployment.
@@ -189,7 +191,7 @@ impl Adoption<'_> {
         }
     }
 
-    pub(super) fn subject(&self) -> Subject<'_> {
+    fn subject(&self) -> Subject<'_> {
         Subject {
             service: &self.observed.service,
             settings: &self.observed.settings,
@@ -197,7 +199,7 @@ impl Adoption<'_> {
     }
 
     /// Records the next stage.
-    pub(super) fn advance(&self, stage: Stage, change: impl FnOnce(&mut Record)) -> Plan {
+    fn advance(&self, stage: Stage, change: impl FnOnce(&mut Record)) -> Plan {
         let mut record = self.record.clone();
         (record.stage, record.since) = (stage, self.observed.now);
         change(&mut record);
@@ -205,7 +207,7 @@ impl Adoption<'_> {
     }
 
     /// A plan of the current stage, in which the replicas do not serve.
-    pub(super) fn report(&self, actions: Vec<Action>, news: News) -> Plan {
+    fn report(&self, actions: Vec<Action>, news: News) -> Plan {
         let (observed, stage) = (self.observed, self.record.stage);
         let status = assess::in_transit(observed, observed.status(), stage, news);
         finish(observed, actions, status, BUSY)
@@ -213,7 +215,7 @@ impl Adoption<'_> {
 
     /// Keeps the Deployment stopped, and clients away from both it and the replicas. The Services
     /// stay as they are if the Deployment cannot be scaled.
-    pub(super) fn fence(&self) -> Vec<Action> {
+    fn fence(&self) -> Vec<Action> {
         match self.workload.hold() {
             Some(action) => vec![action],
             None => adoption::route(self.observed, self.record, Route::Nowhere),
@@ -221,7 +223,7 @@ impl Adoption<'_> {
     }
 
     /// What may still write to the Deployment's volume.
-    pub(super) fn writer(&self) -> Option<News> {
+    fn writer(&self) -> Option<News> {
         let claim = &self.record.volume.as_ref()?.claim;
         let writer = self
             .workload
@@ -231,7 +233,7 @@ impl Adoption<'_> {
         )))
     }
 
-    pub(super) fn origin(&self) -> Option<seed::Origin<'_>> {
+    fn origin(&self) -> Option<seed::Origin<'_>> {
         let volume = self.record.volume.as_ref()?;
         Some(seed::Origin {
             claim: &volume.claim,

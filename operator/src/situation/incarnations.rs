@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use byzantine_proof::ReplicaId;
 
 use crate::claim_names::{ClaimNames, mounted_ledger};
+use crate::crd::reason::Reason;
 use crate::crd::switch::SwitchStatus;
 use crate::enrolment::Candidate;
 use crate::facts::count;
@@ -202,7 +203,7 @@ impl Budget {
             (0..sizes.replicas).filter(|it| facts.participates(*it) && !faulty.contains(it));
         let has_failed = status
             .condition("Stalled")
-            .is_some_and(|it| it.reason == "RolloutFailed");
+            .is_some_and(|it| Reason::RolloutFailed.is(&it.reason));
         let (current, attempt) = (pinned.configuration.as_ref(), status.app.switch.as_ref());
         Self {
             voters: voting.filter(is_steady).collect(),
