@@ -8,7 +8,7 @@
 mod abandoned;
 mod adoption;
 mod copying;
-mod headless;
+mod legacy;
 mod objects;
 mod orphans;
 mod remote;
@@ -89,7 +89,7 @@ fn follow(observed: &Observed) -> Plan {
     let mut wanted = objects::wanted(&situation, &course);
     remote::adapt(&situation, &mut wanted);
     let (mut actions, conflicts) = objects::compare(observed, wanted);
-    headless::migrate(&situation, &mut actions);
+    legacy::replace_headless_services(&situation, &mut actions);
     actions.extend(secret::retention(observed));
     actions.extend(claims.actions.iter().cloned());
     actions.extend(resume::actions(&situation));

@@ -5,6 +5,7 @@ mod claims;
 mod desired;
 mod fingerprints;
 mod incarnations;
+mod legacy;
 mod recording;
 mod remote;
 mod replacement;
@@ -17,12 +18,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::Configuration;
 use byzantine_resource::MAX_REPLICAS;
-use serde_json::Value;
 
 use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::crd::switch::SwitchStatus;
 use crate::crd::upgrade::UpgradeStatus;
-use crate::facts::count;
 use crate::membership::Pinned;
 use crate::names;
 use crate::object::{Existing, Kind};
@@ -71,7 +70,7 @@ impl<'a> Situation<'a> {
         let sizes = pinned.sizes(observed);
         let leaving = leaving(observed, sizes);
         let wanted = observed.service.spec.replica_count();
-        let allowed = match old_sidecar(observed) {
+        let allowed = match legacy::old_sidecar(observed) {
             _ if pinned.configuration.is_none() || !leaving.is_empty() => 0,
             // A hold starts no further replica, and removes none that is joining.
             Some(_) => wanted.min(started(&revisions)),
@@ -115,7 +114,7 @@ impl<'a> Situation<'a> {
 
     /// A reachable replica whose sidecar cannot reconfigure.
     pub(crate) fn old_sidecar(&self) -> Option<u32> {
-        old_sidecar(self.observed)
+        legacy::old_sidecar(self.observed)
     }
 
     /// Whether the spec gives a member a higher incarnation than the one whose keys count.
@@ -234,36 +233,6 @@ impl<'a> Situation<'a> {
         let rotated = ordered.and_then(|it| it.key_generation);
         rotated.or(status.key_generation).unwrap_or(1)
     }
-}
-
-fn old_sidecar(observed: &Observed) -> Option<u32> {
-    let mut reporting = observed.reports.keys().copied();
-    reporting.find(|ordinal| is_old(observed, *ordinal))
-}
-
-/// Whether a sidecar cannot reconfigure. Its word does not count if f+1 with its image can.
-fn is_old(observed: &Observed, ordinal: u32) -> bool {
-    if !observed.reports.get(&ordinal).is_some_and(Report::is_old) {
-        return false;
-    }
-    let own = sidecar_image(observed, ordinal);
-    let able = observed.reports.iter().filter(|(other, report)| {
-        report.configuration.is_some() && sidecar_image(observed, **other) == own
-    });
-    count(able) <= observed.status().fault_tolerance
-}
-
-/// The name of a sidecar's image and what it was resolved to: a tag may have moved.
-fn sidecar_image(observed: &Observed, ordinal: u32) -> Option<[Option<&Value>; 2]> {
-    let pod = observed.object(Kind::Pod, &names::pod(&observed.subject().name(), ordinal))?;
-    let field = |list: &str, field: &str| {
-        let mut containers = pod.body.pointer(list)?.as_array()?.iter();
-        containers.find(|it| it["name"] == "sidecar")?.get(field)
-    };
-    Some([
-        field("/spec/initContainers", "image"),
-        field("/status/initContainerStatuses", "imageID"),
-    ])
 }
 
 /// The number of replicas up to the last one that has a revision.

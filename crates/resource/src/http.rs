@@ -57,19 +57,6 @@ pub struct Http {
 impl Http {
     /// The body limit of new services.
     pub const DEFAULT_MAX_BODY_BYTES: u64 = 128 << 20;
-
-    /// These settings for a service that was created with `existing`. The body limit decides which
-    /// responses are certified, so a change of its default must not change it.
-    #[must_use]
-    pub fn for_existing(&self, existing: &Self) -> Self {
-        const EARLIER_DEFAULT: u64 = 1 << 20;
-        let mut http = self.clone();
-        let limits = (existing.max_body_bytes, self.max_body_bytes);
-        if limits == (EARLIER_DEFAULT, Self::DEFAULT_MAX_BODY_BYTES) {
-            http.max_body_bytes = EARLIER_DEFAULT;
-        }
-        http
-    }
 }
 
 impl Default for Http {

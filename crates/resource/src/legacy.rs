@@ -1,4 +1,4 @@
-//! What only users of the Rust API of earlier releases need.
+//! What only services and Rust code of earlier releases need.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,21 @@ const OMITTED: [&str; 11] = [
     "/directory/control",
     "/directory/displaced",
 ];
+
+impl Http {
+    /// These settings for a service that was created with `existing`. The body limit decides which
+    /// responses are certified, so a change of its default must not change it.
+    #[must_use]
+    pub fn for_existing(&self, existing: &Self) -> Self {
+        const EARLIER_DEFAULT: u64 = 1 << 20;
+        let mut http = self.clone();
+        let limits = (existing.max_body_bytes, self.max_body_bytes);
+        if limits == (EARLIER_DEFAULT, Self::DEFAULT_MAX_BODY_BYTES) {
+            http.max_body_bytes = EARLIER_DEFAULT;
+        }
+        http
+    }
+}
 
 impl Spec {
     /// The parts `app`, `http`, `consensus`, `proofs` and `storage` of [`Spec::sidecar_config`] as

@@ -10,6 +10,7 @@ use byzantine_resource::{AppRollout, Http};
 use kube::ResourceExt as _;
 
 use super::incarnations::Incarnations;
+use super::legacy;
 use crate::membership::Pinned;
 use crate::names;
 use crate::observed::Observed;
@@ -79,7 +80,7 @@ impl Desired {
             let serving = serving.or(assigned).unwrap_or(INITIAL_VERSION);
             let app = AppVersion::wanted(spec, ordinal);
             let kept = history.app(ordinal, serving);
-            let kept = kept.map(|it| history.with_copies(it, serving, &app));
+            let kept = kept.map(|it| legacy::with_copies(it, history.labelled(serving), &app));
             let kept = kept.filter(|it| spec.rollout.app == AppRollout::Switch && *it != app);
             held_back.app |= kept.is_some();
             // The others get what the trial has passed, whatever the spec says by then.
@@ -186,13 +187,11 @@ impl<'a> History<'a> {
         }
     }
 
-    /// A version from before `ConfigMap`s were copied has no recorded content. What they hold when
-    /// its first replica gets copies becomes its content, so that is a rollout and no switch.
-    fn with_copies(&self, version: &AppVersion, label: &str, wanted: &AppVersion) -> AppVersion {
+    /// The app versions of all kept revisions with that label.
+    fn labelled(&self, label: &str) -> impl Iterator<Item = &'a AppVersion> {
         let kept = (0..self.replicas).flat_map(|ordinal| self.revisions.history(ordinal));
-        let kept = kept.map(|it| &it.revision).filter(|it| it.label() == label);
-        let all = kept.map(|it| &it.app.copies).chain([&wanted.copies]);
-        all.fold(version.clone(), AppVersion::copying)
+        let kept = kept.map(|it| &it.revision);
+        kept.filter(move |it| it.label() == label).map(|it| &it.app)
     }
 
     /// The app that a replica has to run under that label, if the label has been used.

@@ -211,7 +211,7 @@ impl Budget {
             can_admit: current.is_some_and(|it| it.switch().is_none())
                 && !attempt.is_some_and(SwitchStatus::is_active)
                 && !observed.service.spec.paused
-                && super::old_sidecar(observed).is_none(),
+                && super::legacy::old_sidecar(observed).is_none(),
             is_busy: has_failed || found.values().any(Found::awaits_admission),
         }
     }

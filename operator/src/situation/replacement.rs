@@ -206,7 +206,7 @@ fn is_free(situation: &Situation<'_>, ordinal: u32) -> bool {
 fn is_upgrade(situation: &Situation<'_>, ordinal: u32) -> bool {
     let assigned = situation.revisions.assigned(ordinal);
     let revisions = assigned.zip(situation.desired.revision(ordinal));
-    super::is_old(situation.observed, ordinal)
+    super::legacy::is_old(situation.observed, ordinal)
         && revisions.is_some_and(|(kept, (_, desired))| {
             kept.revision.sidecar_image() != desired.sidecar_image()
         })

@@ -9,7 +9,7 @@ use byzantine_proof::{
 };
 use byzantine_resource::Http;
 
-use super::Situation;
+use super::{Situation, legacy};
 use crate::enrolment::Candidate;
 use crate::render;
 use crate::sizes::Sizes;
@@ -118,16 +118,8 @@ fn http_differs(situation: &Situation<'_>) -> bool {
 /// The settings that the spec asks of a service that has `current`.
 fn http_settings(http: &Http, current: &HttpSettings) -> HttpSettings {
     let behavior = current.behavior.max(http.behavior.unwrap_or_default());
-    let existing = Http {
-        max_body_bytes: current.max_body_bytes,
-        ..Http::default()
-    };
-    // Version 1 ignores hosts, and only its services were created with the earlier default limit.
     let http = match behavior {
-        1 => Http {
-            hosts: Vec::new(),
-            ..http.for_existing(&existing)
-        },
+        1 => legacy::http_of_version_1(http, current),
         _ => http.clone(),
     };
     let retention = http.key_retention.duration().unwrap_or_default();

@@ -11,7 +11,7 @@ use crate::situation::Situation;
 
 /// Drops the updates of headless peer Services, and deletes the first one. The next plan creates it
 /// again.
-pub(super) fn migrate(situation: &Situation<'_>, actions: &mut Vec<Action>) {
+pub(super) fn replace_headless_services(situation: &Situation<'_>, actions: &mut Vec<Action>) {
     let (observed, name) = (situation.observed, situation.subject().name());
     let peers = (0..situation.replicas()).map(|ordinal| names::replica(&name, ordinal));
     let peers = peers.filter_map(|name| observed.object(Kind::Service, &name));
