@@ -45,14 +45,14 @@ use convergence::Convergence;
 use verdict::Verdict;
 
 pub use crate::crd::reason::Reason;
-pub(crate) use adoption::{News, in_transit};
+pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};
 pub use notes::{notes, shortened};
 pub use stalled::after;
 
 /// Everything that the conditions are made from.
-struct Picture<'a> {
+struct Assessment<'a> {
     situation: &'a Situation<'a>,
     claims: &'a Claims,
     course: &'a Course,
@@ -62,7 +62,7 @@ struct Picture<'a> {
     switching: Switching,
 }
 
-impl Picture<'_> {
+impl Assessment<'_> {
     fn count(&self, is: impl Fn(MemberState) -> bool) -> u32 {
         count(self.members.iter().filter(|member| is(member.state)))
     }
@@ -145,7 +145,7 @@ pub fn status(
     conflicts: &[String],
 ) -> Status {
     let succession = Succession::new(situation);
-    let picture = Picture {
+    let assessment = Assessment {
         situation,
         claims,
         course,
@@ -155,31 +155,31 @@ pub fn status(
         succession,
     };
     let old = situation.observed.status();
-    let mut status = figures(&picture, &old);
+    let mut status = figures(&assessment, &old);
     let mut conditions = Conditions::new(situation.observed, &old);
-    let convergence = Convergence::of(&picture);
+    let convergence = Convergence::of(&assessment);
     conditions.set("Ready", &convergence.ready);
-    conditions.set("QuorumAvailable", &readiness::quorum(&picture));
+    conditions.set("QuorumAvailable", &readiness::quorum(&assessment));
     conditions.set("Progressing", &convergence.progressing);
-    conditions.set("Degraded", &degraded::degraded(&picture));
-    conditions.set("KeysPinned", &keys::pinned(&picture));
-    conditions.set("RepliesAgree", &degraded::replies_agree(&picture));
+    conditions.set("Degraded", &degraded::degraded(&assessment));
+    conditions.set("KeysPinned", &keys::pinned(&assessment));
+    conditions.set("RepliesAgree", &degraded::replies_agree(&assessment));
     if situation.observed.service.spec.app.state.kind == StateType::Directory {
-        conditions.set("DirectoriesAgree", &directories::agree(&picture));
+        conditions.set("DirectoriesAgree", &directories::agree(&assessment));
     }
-    if let Some(verdict) = remote::agree(&picture) {
+    if let Some(verdict) = remote::agree(&assessment) {
         conditions.set("MembersAgree", &verdict);
     }
-    conditions.set("FaultsIndependent", &independence::independent(&picture));
+    conditions.set("FaultsIndependent", &independence::independent(&assessment));
     convergence.write(&mut conditions);
     status.conditions = conditions.done();
-    status.phase = Some(phase(&picture, &status));
-    status.members = picture.members;
+    status.phase = Some(phase(&assessment, &status));
+    status.members = assessment.members;
     status
 }
 
-fn figures(picture: &Picture<'_>, old: &Status) -> Status {
-    let (situation, observed) = (picture.situation, picture.situation.observed);
+fn figures(assessment: &Assessment<'_>, old: &Status) -> Status {
+    let (situation, observed) = (assessment.situation, assessment.situation.observed);
     let (sizes, view) = (situation.sizes, observed.facts().view());
     let configured = situation.pinned.configuration.as_ref();
     let behavior = configured.map(|it| it.http().behavior);
@@ -187,25 +187,25 @@ fn figures(picture: &Picture<'_>, old: &Status) -> Status {
         observed_generation: observed.service.metadata.generation,
         phase: None,
         adoption: None,
-        change: switch::summary(picture).unwrap_or_else(|| reconfiguration::summary(picture)),
+        change: switch::summary(assessment).unwrap_or_else(|| reconfiguration::summary(assessment)),
         replicas: sizes.replicas,
         ready_replicas: situation.ready(),
         fault_tolerance: sizes.faults,
-        faults_left: picture.faults_left(),
+        faults_left: assessment.faults_left(),
         quorum: sizes.quorum(),
         reply_quorum: sizes.reply_quorum,
         view: view.map(|(view, _)| view).or(old.view),
         primary: view.map(|(_, primary)| primary),
         membership: situation.pinned.membership.clone(),
         key_generation: Some(situation.key_generation()),
-        configuration: reconfiguration::configuration(picture, switch::successor(picture)),
+        configuration: reconfiguration::configuration(assessment, switch::successor(assessment)),
         behavior: behavior.or(observed.facts().behavior()).or(old.behavior),
-        app: app_version(picture, old),
+        app: app_version(assessment, old),
         sidecar_image: sidecar_image(observed),
-        upgrade: Some(situation.upgrade(picture.course)),
+        upgrade: Some(situation.upgrade(assessment.course)),
         members: Vec::new(),
         local_members: remote::local_members(situation),
-        replacing: picture.course.replacing.clone(),
+        replacing: assessment.course.replacing.clone(),
         conditions: Vec::new(),
     }
 }
@@ -217,8 +217,8 @@ fn sidecar_image(observed: &Observed) -> String {
 
 /// The version that all replicas without an override run, with the same treatment of HTTP, once a
 /// replica was ready: from then on requests may have been executed.
-fn app_version(picture: &Picture<'_>, old: &Status) -> AppVersionStatus {
-    let situation = picture.situation;
+fn app_version(assessment: &Assessment<'_>, old: &Status) -> AppVersionStatus {
+    let situation = assessment.situation;
     let spec = &situation.observed.service.spec;
     let plain = |ordinal: &u32| AppVersion::is_common(spec, *ordinal);
     let mut assigned = (0..situation.replicas())
@@ -230,26 +230,26 @@ fn app_version(picture: &Picture<'_>, old: &Status) -> AppVersionStatus {
     let same = same.map(|(app, _)| app.digest());
     let served = situation.pods.values().any(|pod| pod.ready) || !old.app.revision.is_empty();
     let revision = same.unwrap_or_else(|| old.app.revision.clone());
-    let attempt = picture.switching.attempt.clone();
+    let attempt = assessment.switching.attempt.clone();
     let switched = attempt.as_ref().filter(|it| it.stage == Stage::Switched);
     let previous = switched.map(|it| it.from.clone());
     AppVersionStatus {
         revision: if served { revision } else { String::new() },
         desired_revision: AppVersion::shared(spec).digest(),
-        switch_sequence: switch::paused_at(picture).or(old.app.switch_sequence),
+        switch_sequence: switch::paused_at(assessment).or(old.app.switch_sequence),
         switch: attempt,
         previous_version: previous.or_else(|| old.app.previous_version.clone()),
     }
 }
 
-fn phase(picture: &Picture<'_>, status: &Status) -> Phase {
+fn phase(assessment: &Assessment<'_>, status: &Status) -> Phase {
     let is = |kind: &str, value: &str| {
         let mut conditions = status.conditions.iter();
         conditions.any(|condition| condition.type_ == kind && condition.status == value)
     };
-    if picture.situation.observed.service.spec.paused {
+    if assessment.situation.observed.service.spec.paused {
         Phase::Paused
-    } else if !picture.is_member() {
+    } else if !assessment.is_member() {
         Phase::Enrolling
     } else if is("Ready", "False") {
         Phase::Unavailable

@@ -78,7 +78,7 @@ impl<'a> Facts<'a> {
                 links.any(|peer| peer.replica == ordinal || report.replica == ordinal)
             });
         }
-        self.others_say(ordinal, |_, peer| peer.connected)
+        self.others_report(ordinal, |_, peer| peer.connected)
     }
 
     /// Whether f+1 others have a link to the replica and saw it one checkpoint interval behind at most.
@@ -87,7 +87,7 @@ impl<'a> Facts<'a> {
             peer.connected
                 && peer.executed_sequence.saturating_add(self.lag) >= report.executed_sequence
         };
-        self.others_say(ordinal, near)
+        self.others_report(ordinal, near)
     }
 
     /// Replicas that f+1 saw sign two statements where one is allowed. Fewer never suffice for an
@@ -176,7 +176,7 @@ impl<'a> Facts<'a> {
             .filter(|report| report.enrolment.is_none() && !report.is_guest())
     }
 
-    fn others_say(&self, ordinal: u32, says: impl Fn(&Report, &PeerReport) -> bool) -> bool {
+    fn others_report(&self, ordinal: u32, says: impl Fn(&Report, &PeerReport) -> bool) -> bool {
         let others = self.members().filter(|report| report.replica != ordinal);
         let others: Vec<&Report> = others.collect();
         let saying = others.iter().filter(|report| {
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn one_liar_decides_nothing() {
+    fn one_faulty_replica_decides_nothing() {
         let mut reports = reports();
         let liar = reports.get_mut(&3).unwrap();
         liar.view = 9;

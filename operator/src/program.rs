@@ -42,7 +42,7 @@ pub async fn run(environment: Environment) -> Result<(), OperatorError> {
             what: "find the API server".to_owned(),
             source,
         })?;
-    let stop = told_to_stop()?.shared();
+    let stop = shutdown_signal()?.shared();
     let authority = tokio::select! {
         () = stop.clone() => return Ok(()),
         authority = authority(&client, &environment) => authority?,
@@ -103,7 +103,7 @@ async fn authority(client: &Client, environment: &Environment) -> Result<Authori
 }
 
 /// Ends at SIGTERM or SIGINT.
-fn told_to_stop() -> Result<impl Future<Output = ()> + Send, OperatorError> {
+fn shutdown_signal() -> Result<impl Future<Output = ()> + Send, OperatorError> {
     let failed = |source| OperatorError::Signals { source };
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;

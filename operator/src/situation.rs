@@ -37,10 +37,10 @@ pub use desired::{Desired, HeldBack};
 pub(crate) use fingerprints::{Difference, Fingerprints};
 pub(crate) use incarnations::{Incarnations, is_volume_lost};
 pub(crate) use recording::identify;
-pub(crate) use remote::Unfounded;
+pub(crate) use remote::GenesisBlocker;
 pub(crate) use replacement::course;
 pub use replacement::{Course, Step};
-pub(crate) use succession::{Hindrance, Intent, Succession};
+pub(crate) use succession::{Blocker, Intent, Succession};
 pub(crate) use switching::{Hold, Switching};
 
 /// What the plan and the status are both made from.

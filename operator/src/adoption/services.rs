@@ -26,7 +26,7 @@ pub(crate) enum Route {
 
 /// The Services that select a Deployment's pods.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct SelectingServices {
     /// The selector and ports of each.
     pub(super) originals: BTreeMap<String, Value>,
     /// The container port to which they lead.
@@ -73,8 +73,11 @@ pub(crate) fn route(observed: &Observed, record: &Record, to: Route) -> Vec<Acti
     record.services.iter().filter_map(change).collect()
 }
 
-pub(super) fn find(observed: &Observed, workload: Workload<'_>) -> Result<Found, Problem> {
-    let mut found = Found::default();
+pub(super) fn find(
+    observed: &Observed,
+    workload: Workload<'_>,
+) -> Result<SelectingServices, Problem> {
+    let mut found = SelectingServices::default();
     let all = observed.all(Kind::Service);
     for service in all.filter(|it| selects(it, workload.labels())) {
         let spec = &service.body["spec"];

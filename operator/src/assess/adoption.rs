@@ -8,7 +8,7 @@ use crate::crd::status::Phase;
 use crate::observed::Observed;
 
 /// What is happening, or why nothing is.
-pub(crate) enum News {
+pub(crate) enum Activity {
     Working(String),
     Stalled(Reason, String),
 }
@@ -18,7 +18,7 @@ pub(crate) fn in_transit(
     observed: &Observed,
     mut status: Status,
     stage: AdoptionStage,
-    news: News,
+    activity: Activity,
 ) -> Status {
     let reason = match stage {
         AdoptionStage::Released => Reason::Released,
@@ -27,12 +27,12 @@ pub(crate) fn in_transit(
     };
     let old = observed.status();
     let mut conditions = Conditions::new(observed, &old);
-    let (kind, verdict) = match news {
-        News::Working(message) if reason == Reason::Released => {
+    let (kind, verdict) = match activity {
+        Activity::Working(message) if reason == Reason::Released => {
             (None, Verdict::no(reason, message))
         }
-        News::Working(message) => (Some(RECONCILING), Verdict::yes(reason, message)),
-        News::Stalled(reason, message) => (Some(STALLED), Verdict::no(reason, message)),
+        Activity::Working(message) => (Some(RECONCILING), Verdict::yes(reason, message)),
+        Activity::Stalled(reason, message) => (Some(STALLED), Verdict::no(reason, message)),
     };
     conditions.set("Ready", &Verdict::no(verdict.reason, &verdict.message));
     conditions.set("Progressing", &verdict);

@@ -2,7 +2,7 @@
 
 use kube::ResourceExt as _;
 
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 
 /// Seconds in which the garbage collector removes the objects of a deleted service.
 const GARBAGE_COLLECTION: i64 = 60;
@@ -18,12 +18,12 @@ pub(super) fn verdict(conflicts: &[String]) -> Verdict {
 }
 
 /// Whether all conflicts are with objects that a deleted service of the same name has just left.
-pub(super) fn awaits_collection(picture: &Picture<'_>) -> bool {
-    let observed = picture.situation.observed;
+pub(super) fn awaits_collection(assessment: &Assessment<'_>) -> bool {
+    let observed = assessment.situation.observed;
     let created = observed.service.creation_timestamp();
     let (name, age) = (
         observed.service.name_any(),
-        picture.since(created.map(|it| it.0.as_second())),
+        assessment.since(created.map(|it| it.0.as_second())),
     );
     let is_left_over = |conflict: &String| {
         observed.objects.iter().any(|((kind, object), existing)| {
@@ -32,5 +32,5 @@ pub(super) fn awaits_collection(picture: &Picture<'_>) -> bool {
                 && existing.controller().is_some()
         })
     };
-    age < GARBAGE_COLLECTION && picture.conflicts.iter().all(is_left_over)
+    age < GARBAGE_COLLECTION && assessment.conflicts.iter().all(is_left_over)
 }

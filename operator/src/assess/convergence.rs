@@ -3,7 +3,7 @@
 //! As kstatus expects, the last two are present only while they are true, and never both.
 
 use super::conditions::{Conditions, RECONCILING, STALLED};
-use super::{Picture, Reason, Verdict, progress, readiness, stalls};
+use super::{Assessment, Reason, Verdict, progress, readiness, stalls};
 use crate::crd::Status;
 
 /// Reasons of `Progressing` that leave nothing of the spec to apply.
@@ -24,17 +24,20 @@ pub(super) struct Convergence {
 }
 
 impl Convergence {
-    pub(super) fn of(picture: &Picture<'_>) -> Self {
-        let (ready, mut progressing) = (readiness::ready(picture), progress::progressing(picture));
-        let refused = refused_write(picture);
+    pub(super) fn of(assessment: &Assessment<'_>) -> Self {
+        let (ready, mut progressing) = (
+            readiness::ready(assessment),
+            progress::progressing(assessment),
+        );
+        let refused = refused_write(assessment);
         let is_idle =
             AT_REST.contains(&progressing.reason) || progressing.reason == Reason::Enrolling;
         let is_pending = refused.is_some() || !is_idle;
-        let stalled = stalls::stall(picture, &ready, (!is_idle).then_some(&progressing));
+        let stalled = stalls::stall(assessment, &ready, (!is_idle).then_some(&progressing));
         let reconciling = if !is_idle {
             Some(progressing.clone())
         } else if ready.is_true() {
-            unready_replica(picture)
+            unready_replica(assessment)
         } else {
             Some(ready.clone())
         };
@@ -69,19 +72,19 @@ impl Convergence {
 }
 
 /// Whether writes are still refused is known only after the plan has been carried out.
-fn refused_write(picture: &Picture<'_>) -> Option<Verdict> {
-    let generation = picture.situation.observed.service.metadata.generation;
-    let stalled = picture.previous(STALLED)?;
+fn refused_write(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let generation = assessment.situation.observed.service.metadata.generation;
+    let stalled = assessment.previous(STALLED)?;
     (Reason::WriteRefused.is(&stalled.reason) && stalled.observed_generation == generation)
         .then(|| Verdict::yes(Reason::WriteRefused, stalled.message.clone()))
 }
 
-fn unready_replica(picture: &Picture<'_>) -> Option<Verdict> {
-    let pods = &picture.situation.pods;
-    let member = picture.members.iter().find(|it| {
-        picture.is_local(it.ordinal) && !pods.get(&it.ordinal).is_some_and(|pod| pod.ready)
+fn unready_replica(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let pods = &assessment.situation.pods;
+    let member = assessment.members.iter().find(|it| {
+        assessment.is_local(it.ordinal) && !pods.get(&it.ordinal).is_some_and(|pod| pod.ready)
     })?;
-    let reason = if picture.is_starting(member) {
+    let reason = if assessment.is_starting(member) {
         Reason::ReplicaStarting
     } else {
         Reason::ReplicaDown

@@ -5,7 +5,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::Picture;
+use super::Assessment;
 use super::reconfiguration::is_reconnecting;
 use crate::crd::status::{Member, MemberState};
 use crate::pod::{PodView, Trouble, is_on_lost_node};
@@ -19,7 +19,7 @@ const MISCONFIGURED: i64 = 60;
 /// Seconds for a pod to disappear or be created, and for peers to connect to a ready one.
 pub(super) const TURNOVER: i64 = 60;
 
-impl Picture<'_> {
+impl Assessment<'_> {
     /// `spec.rollout.timeout` in seconds.
     pub(super) fn timeout(&self) -> i64 {
         let timeout = &self.situation.observed.service.spec.rollout.timeout;

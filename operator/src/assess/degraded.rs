@@ -1,21 +1,21 @@
 //! Conditions Degraded and `RepliesAgree`.
 
-use super::{Picture, Reason, Verdict, execution, readiness, replay};
+use super::{Assessment, Reason, Verdict, execution, readiness, replay};
 use crate::crd::status::{Member, MemberState};
 use crate::facts::count;
 use crate::situation::ClaimTrouble;
 
 /// Whether a replica is not as it should be.
-pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
-    if !picture.is_member() {
+pub(super) fn degraded(assessment: &Assessment<'_>) -> Verdict {
+    if !assessment.is_member() {
         let message = "the service has not started yet; see the Ready condition";
         return Verdict::unknown(Reason::AllHealthy, message);
     }
-    if let Some(full) = full_ledger(picture) {
+    if let Some(full) = full_ledger(assessment) {
         return Verdict::yes(Reason::LedgerFull, full);
     }
-    let verdict = replicas(picture);
-    let Some(full) = full_app_volume(picture) else {
+    let verdict = replicas(assessment);
+    let Some(full) = full_app_volume(assessment) else {
         return verdict;
     };
     if matches!(verdict.reason, Reason::AllHealthy | Reason::ReplicaStarting) {
@@ -27,8 +27,8 @@ pub(super) fn degraded(picture: &Picture<'_>) -> Verdict {
 }
 
 /// The worst finding about the replicas, apart from their free space.
-fn replicas(picture: &Picture<'_>) -> Verdict {
-    if let Some(unknown) = readiness::no_reports(picture) {
+fn replicas(assessment: &Assessment<'_>) -> Verdict {
+    if let Some(unknown) = readiness::no_reports(assessment) {
         return unknown;
     }
     let order = [
@@ -38,24 +38,24 @@ fn replicas(picture: &Picture<'_>) -> Verdict {
         (MemberState::Rebuilding, Reason::ReplicaLagging),
         (MemberState::CatchingUp, Reason::ReplicaLagging),
     ];
-    let unwell = picture.members.iter();
+    let unwell = assessment.members.iter();
     let unwell = unwell.filter(|member| order.iter().any(|(state, _)| member.state == *state));
-    let (starting, failing): (Vec<_>, Vec<_>) = unwell.partition(|it| picture.is_starting(it));
+    let (starting, failing): (Vec<_>, Vec<_>) = unwell.partition(|it| assessment.is_starting(it));
     for (state, reason) in order {
         let of = failing.iter().filter(|member| member.state == state);
         let of: Vec<&Member> = of.copied().collect();
         if !of.is_empty() {
-            let reason = replay::reason(picture, &of).unwrap_or(reason);
+            let reason = replay::reason(assessment, &of).unwrap_or(reason);
             return Verdict::yes(reason, listed(&of));
         }
     }
-    if let Some(outage) = execution::outage(picture) {
+    if let Some(outage) = execution::outage(assessment) {
         return Verdict::yes(Reason::AppUnhealthy, outage);
     }
-    if let Some(deleted) = deleted_ledger(picture) {
+    if let Some(deleted) = deleted_ledger(assessment) {
         return Verdict::yes(Reason::KeyChanged, deleted);
     }
-    if let Some(reason) = replay::reason(picture, &starting) {
+    if let Some(reason) = replay::reason(assessment, &starting) {
         return Verdict::yes(reason, listed(&starting));
     }
     if !starting.is_empty() {
@@ -89,17 +89,17 @@ fn listed(members: &[&Member]) -> String {
 }
 
 /// Replicas that still serve, and lose their keys as soon as their pods stop.
-fn deleted_ledger(picture: &Picture<'_>) -> Option<String> {
+fn deleted_ledger(assessment: &Assessment<'_>) -> Option<String> {
     let is_deleted = |member: &&Member| {
-        picture.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
+        assessment.claims.troubles.get(&member.ordinal) == Some(&ClaimTrouble::LedgerGoing)
     };
-    let each = picture.members.iter().filter(is_deleted);
+    let each = assessment.members.iter().filter(is_deleted);
     let each: Vec<_> = each
         .map(|it| format!("replica {}: {}", it.ordinal, it.message))
         .collect();
     let risk = match each.len() {
         0 => return None,
-        _ if count(each.iter()) + picture.quorum() > picture.situation.sizes.replicas => {
+        _ if count(each.iter()) + assessment.quorum() > assessment.situation.sizes.replicas => {
             "the quorum is lost for good if these pods stop, so retain their volumes first; "
         }
         _ => "",
@@ -108,8 +108,8 @@ fn deleted_ledger(picture: &Picture<'_>) -> Option<String> {
 }
 
 /// A sidecar that says its disk is full says so about itself only.
-fn full_ledger(picture: &Picture<'_>) -> Option<String> {
-    let reports = picture.situation.observed.reports.iter();
+fn full_ledger(assessment: &Assessment<'_>) -> Option<String> {
+    let reports = assessment.situation.observed.reports.iter();
     let mut said = reports.filter(|(_, report)| report.lacks_space());
     let (ordinal, _) = said.next()?;
     Some(format!(
@@ -119,8 +119,8 @@ fn full_ledger(picture: &Picture<'_>) -> Option<String> {
     ))
 }
 
-fn full_app_volume(picture: &Picture<'_>) -> Option<String> {
-    let mut reports = picture.situation.observed.reports.iter();
+fn full_app_volume(assessment: &Assessment<'_>) -> Option<String> {
+    let mut reports = assessment.situation.observed.reports.iter();
     let (ordinal, _) = reports.find(|(_, report)| report.app_lacks_space())?;
     Some(format!(
         "replica {ordinal} reports that its app's volume is nearly full, and rejects most writes. \
@@ -129,8 +129,8 @@ fn full_app_volume(picture: &Picture<'_>) -> Option<String> {
 }
 
 /// Whether the apps give the same answers.
-pub(super) fn replies_agree(picture: &Picture<'_>) -> Verdict {
-    let facts = picture.situation.observed.facts();
+pub(super) fn replies_agree(assessment: &Assessment<'_>) -> Verdict {
+    let facts = assessment.situation.observed.facts();
     if let Some(request) = facts.unsettled() {
         let message = format!(
             "no quorum agreed on the response to {request}. Next: run byz doctor on the app to \
@@ -138,13 +138,13 @@ pub(super) fn replies_agree(picture: &Picture<'_>) -> Verdict {
         );
         return Verdict::no(Reason::NoQuorumAnswer, message);
     }
-    if let Some(mismatch) = replay::mismatch(picture) {
-        return execution::naming_stopped_write(picture, mismatch);
+    if let Some(mismatch) = replay::mismatch(assessment) {
+        return execution::naming_stopped_write(assessment, mismatch);
     }
     let diverged = facts.diverged();
     if diverged.is_empty() {
         let agree = "no response differed from the certified one";
-        let differences = replay::differences(picture);
+        let differences = replay::differences(assessment);
         return differences.unwrap_or_else(|| Verdict::yes(Reason::NoDivergence, agree));
     }
     let listed: Vec<String> = diverged.iter().map(ToString::to_string).collect();

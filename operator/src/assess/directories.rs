@@ -2,15 +2,15 @@
 //!
 //! Each sidecar compares its own snapshots with its peers', so a report counts for that replica alone.
 
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 use crate::report::quoted;
 
 /// The most files that a message names.
 const NAMED_FILES: usize = 5;
 
 /// Whether the apps have equal files at restart points.
-pub(super) fn agree(picture: &Picture<'_>) -> Verdict {
-    let reports = picture.situation.observed.reports.iter();
+pub(super) fn agree(assessment: &Assessment<'_>) -> Verdict {
+    let reports = assessment.situation.observed.reports.iter();
     let differing: Vec<_> = reports
         .filter_map(|(ordinal, report)| {
             let difference = report.directory.as_ref()?.difference.as_ref()?;

@@ -2,7 +2,7 @@
 
 use byzantine_resource::app_detail::{is_blocked, speaks_only_http2, stopped_write};
 
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 use crate::facts::count;
 use crate::report::Report;
 
@@ -13,18 +13,21 @@ const ONLY_HTTP2: &str = "speak only HTTP/2. Next: enable HTTP/1.1 in the app, o
     translating proxy in front of it";
 
 /// Cause and next step, if the apps in ready pods leave no quorum that executes requests.
-pub(super) fn outage(picture: &Picture<'_>) -> Option<String> {
-    let facts = picture.situation.observed.facts();
+pub(super) fn outage(assessment: &Assessment<'_>) -> Option<String> {
+    let facts = assessment.situation.observed.facts();
     let (cause, failing) = facts.claimed(|report| {
         let detail = &report.app.detail;
         let protocol = speaks_only_http2(detail).then_some(ONLY_HTTP2);
         protocol.or(is_blocked(detail).then_some(BLOCKED))
     })?;
-    let (n, pods) = (picture.situation.sizes.replicas, &picture.situation.pods);
+    let (n, pods) = (
+        assessment.situation.sizes.replicas,
+        &assessment.situation.pods,
+    );
     let is_up =
-        |it: &u32| picture.situation.is_remote(*it) || pods.get(it).is_some_and(|it| it.ready);
+        |it: &u32| assessment.situation.is_remote(*it) || pods.get(it).is_some_and(|it| it.ready);
     let working = count((0..n).filter(|it| is_up(it) && !failing.contains(it)));
-    let (quorum, failing) = (picture.quorum(), listed(&failing));
+    let (quorum, failing) = (assessment.quorum(), listed(&failing));
     (working < quorum).then(|| {
         format!(
             "fewer than {quorum} apps can execute requests: those of replicas {failing} {cause}"
@@ -33,14 +36,14 @@ pub(super) fn outage(picture: &Picture<'_>) -> Option<String> {
 }
 
 /// Replaces one replica's `ReplayMismatch` with the write at which f+1 replays have stopped.
-pub(super) fn naming_stopped_write(picture: &Picture<'_>, verdict: Verdict) -> Verdict {
-    let observed = picture.situation.observed;
+pub(super) fn naming_stopped_write(assessment: &Assessment<'_>, verdict: Verdict) -> Verdict {
+    let observed = assessment.situation.observed;
     let claim = observed.facts().claimed(stopped_at);
     let Some((request, stopped)) = claim.filter(|_| verdict.reason == Reason::ReplayMismatch)
     else {
         return verdict;
     };
-    let quorum = picture.quorum();
+    let quorum = assessment.quorum();
     let condition = if count(stopped.iter()) >= quorum {
         String::new()
     } else if observed.service.spec.is_distributed() {

@@ -2,43 +2,43 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 
 /// Whether replicas share a node, a zone or an image that may change under them.
-pub(super) fn independent(picture: &Picture<'_>) -> Verdict {
-    let f = picture.situation.sizes.faults;
-    if picture.situation.sizes.replicas == 1 {
-        return images(picture);
+pub(super) fn independent(assessment: &Assessment<'_>) -> Verdict {
+    let f = assessment.situation.sizes.faults;
+    if assessment.situation.sizes.replicas == 1 {
+        return images(assessment);
     }
-    if let Some((node, count)) = most_shared(&nodes(picture)).filter(|(_, count)| *count > f) {
+    if let Some((node, count)) = most_shared(&nodes(assessment)).filter(|(_, count)| *count > f) {
         let message = format!(
             "{count} replicas run on node {node}, but only {f} may fail at a time. Next: add nodes \
              if there are too few, and move a replica with kubectl byz replace"
         );
         return Verdict::no(Reason::SharedNode, message);
     }
-    if let Some((zone, count)) = most_shared(&zones(picture)).filter(|(_, count)| *count > f) {
+    if let Some((zone, count)) = most_shared(&zones(assessment)).filter(|(_, count)| *count > f) {
         let message = format!(
             "{count} replicas run in zone {zone}, but only {f} may fail at a time. Next: add nodes \
              in other zones"
         );
         return Verdict::no(Reason::SharedZone, message);
     }
-    images(picture)
+    images(assessment)
 }
 
-fn nodes(picture: &Picture<'_>) -> Vec<String> {
-    let pods = picture.situation.pods.values();
+fn nodes(assessment: &Assessment<'_>) -> Vec<String> {
+    let pods = assessment.situation.pods.values();
     pods.filter_map(|pod| pod.node.clone()).collect()
 }
 
 /// The zones of the pods, if there is more than one zone at all.
-fn zones(picture: &Picture<'_>) -> Vec<String> {
-    let known = &picture.situation.observed.zones;
+fn zones(assessment: &Assessment<'_>) -> Vec<String> {
+    let known = &assessment.situation.observed.zones;
     if known.values().collect::<BTreeSet<_>>().len() < 2 {
         return Vec::new();
     }
-    let nodes = nodes(picture);
+    let nodes = nodes(assessment);
     nodes
         .iter()
         .filter_map(|node| known.get(node).cloned())
@@ -54,8 +54,8 @@ fn most_shared(places: &[String]) -> Option<(String, u32)> {
     Some((most.0.clone(), most.1))
 }
 
-fn images(picture: &Picture<'_>) -> Verdict {
-    let situation = picture.situation;
+fn images(assessment: &Assessment<'_>) -> Verdict {
+    let situation = assessment.situation;
     let mut running: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (ordinal, pod) in &situation.pods {
         let revision = situation.revisions.named(*ordinal, &pod.revision);

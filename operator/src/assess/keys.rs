@@ -2,31 +2,31 @@
 
 use byzantine_proof::Configuration;
 
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 use crate::report::EnrolmentState;
 use crate::situation::ClaimTrouble;
 
 /// Whose keys are missing or wrong.
-pub(super) fn pinned(picture: &Picture<'_>) -> Verdict {
-    let lost = picture.claims.troubles.iter();
+pub(super) fn pinned(assessment: &Assessment<'_>) -> Verdict {
+    let lost = assessment.claims.troubles.iter();
     let mut lost = lost.filter(|(_, trouble)| {
         matches!(trouble, ClaimTrouble::LedgerLost | ClaimTrouble::VolumeLost)
     });
     if let Some((ordinal, _)) = lost.next() {
-        return Verdict::no(Reason::KeyChanged, message_of(picture, *ordinal));
+        return Verdict::no(Reason::KeyChanged, message_of(assessment, *ordinal));
     }
-    if let Some(verdict) = said(picture).or_else(|| foreign(picture)) {
+    if let Some(verdict) = reported(assessment).or_else(|| foreign(assessment)) {
         return verdict;
     }
-    let missing: Vec<String> = (0..picture.situation.replicas())
-        .filter(|ordinal| !picture.situation.pinned.keys.contains_key(ordinal))
+    let missing: Vec<String> = (0..assessment.situation.replicas())
+        .filter(|ordinal| !assessment.situation.pinned.keys.contains_key(ordinal))
         .map(|ordinal| ordinal.to_string())
         .collect();
-    let mut members = 0..picture.situation.sizes.replicas;
-    if let Some(guest) = members.find(|it| picture.situation.is_outside(*it)) {
-        return Verdict::no(Reason::WaitingForReplica, message_of(picture, guest));
+    let mut members = 0..assessment.situation.sizes.replicas;
+    if let Some(guest) = members.find(|it| assessment.situation.is_outside(*it)) {
+        return Verdict::no(Reason::WaitingForReplica, message_of(assessment, guest));
     }
-    if picture.is_member() {
+    if assessment.is_member() {
         let message = "the keys of all replicas are pinned and unchanged";
         return Verdict::yes(Reason::AllPinned, message);
     }
@@ -37,16 +37,16 @@ pub(super) fn pinned(picture: &Picture<'_>) -> Verdict {
     Verdict::no(Reason::WaitingForReplica, message)
 }
 
-fn message_of(picture: &Picture<'_>, ordinal: u32) -> String {
-    let mut members = picture.members.iter();
+fn message_of(assessment: &Assessment<'_>, ordinal: u32) -> String {
+    let mut members = assessment.members.iter();
     let member = members.find(|member| member.ordinal == ordinal);
     let message = member.map_or("", |member| &member.message);
     format!("replica {ordinal}: {message}")
 }
 
 /// What sidecars say about their own keys.
-fn said(picture: &Picture<'_>) -> Option<Verdict> {
-    picture
+fn reported(assessment: &Assessment<'_>) -> Option<Verdict> {
+    assessment
         .situation
         .observed
         .reports
@@ -67,9 +67,12 @@ fn said(picture: &Picture<'_>) -> Option<Verdict> {
 }
 
 /// A sidecar that runs with the membership of another service of the same name.
-fn foreign(picture: &Picture<'_>) -> Option<Verdict> {
-    let current = picture.situation.pinned.current()?;
-    let (mut reports, text) = (picture.situation.observed.reports.iter(), current.to_text());
+fn foreign(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let current = assessment.situation.pinned.current()?;
+    let (mut reports, text) = (
+        assessment.situation.observed.reports.iter(),
+        current.to_text(),
+    );
     let (ordinal, _) = reports.find(|(_, report)| {
         let own = report.configuration.as_ref();
         let own = own.filter(|it| !it.text.ends_with(&text));

@@ -44,7 +44,7 @@ fn listed(ordinals: &[u32]) -> String {
 }
 
 /// For a service without a quorum: the replica that was being replaced can still return.
-pub(super) fn way_back(situation: &Situation<'_>) -> Option<String> {
+pub(super) fn recovery_hint(situation: &Situation<'_>) -> Option<String> {
     situation.local().find_map(|ordinal| {
         let current = situation.claim_names(ordinal);
         let all = ledgers(situation.observed, ordinal);

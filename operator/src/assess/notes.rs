@@ -40,7 +40,7 @@ pub fn notes(old: &Status, new: &Status) -> Vec<Note> {
     });
     let mut told: Vec<&str> = Vec::new();
     for condition in stalled.into_iter().chain(others) {
-        if is_news(old, new, condition) && !told.contains(&condition.message.as_str()) {
+        if is_notable(old, new, condition) && !told.contains(&condition.message.as_str()) {
             told.push(&condition.message);
             notes.push(note(old, new, condition));
         }
@@ -83,7 +83,7 @@ fn add_convictions(old: &Status, new: &Status, notes: &mut Vec<Note>) {
     }
 }
 
-fn is_news(old: &Status, new: &Status, condition: &Condition) -> bool {
+fn is_notable(old: &Status, new: &Status, condition: &Condition) -> bool {
     let Some(before) = old.condition(&condition.type_) else {
         return ["Ready", STALLED].contains(&condition.type_.as_str());
     };

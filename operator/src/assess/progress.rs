@@ -1,53 +1,59 @@
 //! Condition Progressing: whether the replicas run what the spec asks for.
 
-use super::{Picture, Reason, Verdict, losses, reconfiguration, switch};
+use super::{Assessment, Reason, Verdict, losses, reconfiguration, switch};
 use crate::names;
 use crate::object::Kind;
 use crate::render::Volume;
 use crate::situation::Step;
 
 /// Whether a change is coming in, and what keeps it.
-pub(super) fn progressing(picture: &Picture<'_>) -> Verdict {
-    if let Some(lost) = losses::quorum(picture.situation) {
+pub(super) fn progressing(assessment: &Assessment<'_>) -> Verdict {
+    if let Some(lost) = losses::quorum(assessment.situation) {
         return Verdict::no(Reason::Stalled, lost.message);
     }
-    if let Some(verdict) = switch::under_way(picture) {
+    if let Some(verdict) = switch::under_way(assessment) {
         return verdict;
     }
     // A rollout that waits for a replica may be waiting for its replacement.
-    if matches!(picture.course.step, Step::UpToDate | Step::Waiting(_))
-        && let Some(verdict) = reconfiguration::progressing(picture)
+    if matches!(assessment.course.step, Step::UpToDate | Step::Waiting(_))
+        && let Some(verdict) = reconfiguration::progressing(assessment)
     {
         return verdict;
     }
-    match &picture.course.step {
+    match &assessment.course.step {
         Step::Paused => Verdict::no(
             Reason::Paused,
             "rollouts are suspended by spec.paused. Next: set it to false to resume",
         ),
         Step::Failed { ordinal, reason } => {
-            Verdict::no(Reason::Stalled, failed(picture, *ordinal, reason))
+            Verdict::no(Reason::Stalled, failed(assessment, *ordinal, reason))
         }
-        Step::Overdue(ordinal) => Verdict::no(Reason::Stalled, overdue(picture, *ordinal)),
-        Step::Replacing(ordinal) => replacing(picture, *ordinal),
+        Step::Overdue(ordinal) => Verdict::no(Reason::Stalled, overdue(assessment, *ordinal)),
+        Step::Replacing(ordinal) => replacing(assessment, *ordinal),
         Step::Waiting(ordinal) => Verdict::yes(Reason::WaitingForCatchUp, waiting(*ordinal)),
-        Step::UpToDate if !picture.is_member() => {
+        Step::UpToDate if !assessment.is_member() => {
             Verdict::yes(Reason::Enrolling, "the replicas are enrolling their keys")
         }
-        Step::UpToDate => switch::held(picture).unwrap_or_else(|| match &picture.claims.larger {
-            Some(larger) => Verdict::no(Reason::Stalled, format!("held back: {}", smaller(larger))),
-            None => unretained_secret(picture)
-                .or_else(|| super::upgrade::waiting(picture))
-                .unwrap_or_else(|| Verdict::no(Reason::UpToDate, "all replicas are up to date")),
-        }),
+        Step::UpToDate => {
+            switch::held(assessment).unwrap_or_else(|| match &assessment.claims.larger {
+                Some(larger) => {
+                    Verdict::no(Reason::Stalled, format!("held back: {}", smaller(larger)))
+                }
+                None => unretained_secret(assessment)
+                    .or_else(|| super::upgrade::waiting(assessment))
+                    .unwrap_or_else(|| {
+                        Verdict::no(Reason::UpToDate, "all replicas are up to date")
+                    }),
+            })
+        }
     }
 }
 
 /// The retention became `Retain`, but the resource is the Secret's only owner.
-fn unretained_secret(picture: &Picture<'_>) -> Option<Verdict> {
+fn unretained_secret(assessment: &Assessment<'_>) -> Option<Verdict> {
     let (observed, name) = (
-        picture.situation.observed,
-        picture.situation.subject().name(),
+        assessment.situation.observed,
+        assessment.situation.subject().name(),
     );
     let (secret, warning) = (names::secret(&name), names::secret_warning(&name));
     let map = observed.object(Kind::ConfigMap, &warning)?;
@@ -62,10 +68,10 @@ fn unretained_secret(picture: &Picture<'_>) -> Option<Verdict> {
         .then(|| Verdict::no(Reason::Stalled, message))
 }
 
-fn replacing(picture: &Picture<'_>, ordinal: u32) -> Verdict {
-    let pod = picture.situation.pods.get(&ordinal);
+fn replacing(assessment: &Assessment<'_>, ordinal: u32) -> Verdict {
+    let pod = assessment.situation.pods.get(&ordinal);
     let back = pod.is_some_and(|pod| pod.ready && !pod.going);
-    let turn = picture.course.replacing.as_ref();
+    let turn = assessment.course.replacing.as_ref();
     let new = pod
         .zip(turn)
         .is_some_and(|(pod, turn)| pod.revision == turn.revision);
@@ -87,14 +93,14 @@ fn waiting(ordinal: u32) -> String {
     )
 }
 
-fn failed(picture: &Picture<'_>, ordinal: u32, reason: &str) -> String {
-    if picture.situation.outvoted() == Some(ordinal) && picture.course.replacing.is_none() {
+fn failed(assessment: &Assessment<'_>, ordinal: u32, reason: &str) -> String {
+    if assessment.situation.outvoted() == Some(ordinal) && assessment.course.replacing.is_none() {
         return format!(
             "the rollout stopped at replica {ordinal}: {reason}. Next: revert the app; once all \
              replicas run the old version, apply the new one with spec.rollout.app: Switch"
         );
     }
-    let back = picture.course.replacing.is_some();
+    let back = assessment.course.replacing.is_some();
     let now = if back {
         "it is being rolled back to"
     } else {
@@ -107,8 +113,8 @@ fn failed(picture: &Picture<'_>, ordinal: u32, reason: &str) -> String {
     )
 }
 
-fn overdue(picture: &Picture<'_>, ordinal: u32) -> String {
-    let pod = picture.situation.pods.get(&ordinal);
+fn overdue(assessment: &Assessment<'_>, ordinal: u32) -> String {
+    let pod = assessment.situation.pods.get(&ordinal);
     let trouble = pod.and_then(|pod| pod.trouble.as_ref());
     let cause = trouble.map_or_else(
         || "it has not restarted or caught up yet".to_owned(),

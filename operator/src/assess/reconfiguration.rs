@@ -4,10 +4,10 @@
 use byzantine_proof::Configuration;
 
 use super::wording::named;
-use super::{Picture, Reason, Verdict, losses};
+use super::{Assessment, Reason, Verdict, losses};
 use crate::crd::status::{ConfigurationStatus, SuccessorStatus};
 use crate::report::quoted;
-use crate::situation::{Hindrance, Intent};
+use crate::situation::{Blocker, Intent};
 
 /// Seconds that replicas have to connect again after a reconfiguration.
 const RECONNECTION: i64 = 10;
@@ -15,10 +15,10 @@ const RECONNECTION: i64 = 10;
 /// The current configuration, and what the sidecars are asked to do. The `pause` of a switch
 /// takes precedence over any other successor.
 pub(super) fn configuration(
-    picture: &Picture<'_>,
+    assessment: &Assessment<'_>,
     pause: Option<SuccessorStatus>,
 ) -> Option<ConfigurationStatus> {
-    let (situation, succession) = (picture.situation, &picture.succession);
+    let (situation, succession) = (assessment.situation, &assessment.succession);
     let current = situation.pinned.configuration.as_ref()?;
     let successor = succession.next.as_ref().and_then(|(intent, next)| {
         Some(SuccessorStatus {
@@ -32,7 +32,7 @@ pub(super) fn configuration(
     });
     Some(ConfigurationStatus {
         number: current.number(),
-        since: since(picture, current),
+        since: since(assessment, current),
         text: current.to_text(),
         successor: pause.or(successor),
         awaited_keys: succession.awaited_keys.clone(),
@@ -41,37 +41,37 @@ pub(super) fn configuration(
     })
 }
 
-fn since(picture: &Picture<'_>, current: &Configuration) -> i64 {
-    let observed = picture.situation.observed;
+fn since(assessment: &Assessment<'_>, current: &Configuration) -> i64 {
+    let observed = assessment.situation.observed;
     let known = observed.status().configuration;
     let known = known.filter(|it| it.number == current.number());
     known.map_or(observed.now, |it| it.since)
 }
 
 /// Whether links may be missing only because each configuration has its own.
-pub(super) fn is_reconnecting(picture: &Picture<'_>) -> bool {
-    let observed = picture.situation.observed;
-    let Some(current) = &picture.situation.pinned.configuration else {
+pub(super) fn is_reconnecting(assessment: &Assessment<'_>) -> bool {
+    let observed = assessment.situation.observed;
+    let Some(current) = &assessment.situation.pinned.configuration else {
         return false;
     };
     let mut reported = observed.reports.values().flat_map(|it| &it.configuration);
     let is_ending =
         observed.status().successor().is_some() && reported.any(|it| it.number > current.number());
-    is_ending || current.number() > 0 && observed.now - since(picture, current) < RECONNECTION
+    is_ending || current.number() > 0 && observed.now - since(assessment, current) < RECONNECTION
 }
 
 /// The change that is under way, or the result of the last one, in a few words.
-pub(super) fn summary(picture: &Picture<'_>) -> String {
-    let current = picture.situation.pinned.configuration.as_ref();
-    let Some((intent, next)) = &picture.succession.next else {
+pub(super) fn summary(assessment: &Assessment<'_>) -> String {
+    let current = assessment.situation.pinned.configuration.as_ref();
+    let Some((intent, next)) = &assessment.succession.next else {
         return current.map(reached).unwrap_or_default();
     };
     match (intent, next) {
-        _ if losses::quorum(picture.situation).is_some() => "Held back".to_owned(),
-        (_, Err(Hindrance::Keys(missing))) => format!("Waiting for keys of {}", named(missing)),
-        (_, Err(Hindrance::OldSidecar(_))) => "Waiting for a sidecar upgrade".to_owned(),
+        _ if losses::quorum(assessment.situation).is_some() => "Held back".to_owned(),
+        (_, Err(Blocker::Keys(missing))) => format!("Waiting for keys of {}", named(missing)),
+        (_, Err(Blocker::OldSidecar(_))) => "Waiting for a sidecar upgrade".to_owned(),
         (_, Err(_)) => "Held back".to_owned(),
-        _ if super::remote::approvals(picture.situation).is_some() => {
+        _ if super::remote::approvals(assessment.situation).is_some() => {
             "Waiting for approvals".to_owned()
         }
         (Intent::Replace(ordinal), _) => format!("r{ordinal} is catching up"),
@@ -90,8 +90,8 @@ fn reached(current: &Configuration) -> String {
 }
 
 /// Condition Progressing, if the spec differs from the configuration.
-pub(super) fn progressing(picture: &Picture<'_>) -> Option<Verdict> {
-    let (intent, next) = picture.succession.next.as_ref()?;
+pub(super) fn progressing(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let (intent, next) = assessment.succession.next.as_ref()?;
     let what = match intent {
         Intent::Replace(ordinal) => format!("replacing replica {ordinal}"),
         Intent::Resize(sizes) => format!(
@@ -103,16 +103,16 @@ pub(super) fn progressing(picture: &Picture<'_>) -> Option<Verdict> {
     };
     Some(match next {
         Ok(next) => {
-            let message = format!("{what}: {}", ordering(picture, next));
+            let message = format!("{what}: {}", ordering(assessment, next));
             Verdict::yes(Reason::Reconfiguring, message)
         }
-        Err(hindrance) => hindered(&what, hindrance),
+        Err(blocker) => blocked(&what, blocker),
     })
 }
 
 /// What the members wait for, in the words of the first one that says.
-pub(super) fn ordering(picture: &Picture<'_>, next: &Configuration) -> String {
-    let reports = picture.situation.observed.reports.iter();
+pub(super) fn ordering(assessment: &Assessment<'_>, next: &Configuration) -> String {
+    let reports = assessment.situation.observed.reports.iter();
     let mut details = reports.filter_map(|(ordinal, report)| {
         let own = report.configuration.as_ref().filter(|it| it.member)?;
         let successor = own.successor.as_ref()?;
@@ -120,7 +120,7 @@ pub(super) fn ordering(picture: &Picture<'_>, next: &Configuration) -> String {
         waits.then(|| format!(". Replica {ordinal} reports: {}", quoted(&successor.detail)))
     });
     let (number, detail) = (next.number(), details.next().unwrap_or_default());
-    if let Some(approvals) = super::remote::approvals(picture.situation) {
+    if let Some(approvals) = super::remote::approvals(assessment.situation) {
         let digest = next.digest();
         return format!(
             "configuration {number} ({digest}) is not ordered yet: {approvals}{detail}"
@@ -130,26 +130,26 @@ pub(super) fn ordering(picture: &Picture<'_>, next: &Configuration) -> String {
 }
 
 /// Why a change waits.
-pub(super) fn hindered(what: &str, hindrance: &Hindrance) -> Verdict {
+pub(super) fn blocked(what: &str, blocker: &Blocker) -> Verdict {
     let waits = |why: &str| Verdict::yes(Reason::Reconfiguring, format!("{what}: {why}"));
     let stalled = |why: &str| Verdict::no(Reason::Stalled, format!("{what} is held back: {why}"));
-    match hindrance {
-        Hindrance::OldSidecar(ordinal) => stalled(&format!(
+    match blocker {
+        Blocker::OldSidecar(ordinal) => stalled(&format!(
             "the sidecar of replica {ordinal} cannot reconfigure. Next: upgrade the sidecar image, \
              or revert the change"
         )),
-        Hindrance::Unknown => stalled(
+        Blocker::Unknown => stalled(
             "fewer than f+1 sidecars report the current configuration. Next: check status.members \
              and restore the unhealthy replicas",
         ),
-        Hindrance::Invalid(error) => stalled(&format!("{error}. Next: correct the spec")),
-        Hindrance::Paused => Verdict::no(
+        Blocker::Invalid(error) => stalled(&format!("{error}. Next: correct the spec")),
+        Blocker::Paused => Verdict::no(
             Reason::Paused,
             format!("{what} is suspended by spec.paused. Next: set it to false to resume"),
         ),
-        Hindrance::Switching => waits("waiting for the switch of the app to end"),
-        Hindrance::Leaving => waits("waiting for the volumes of removed replicas to be deleted"),
-        Hindrance::Keys(missing) => waits(&format!(
+        Blocker::Switching => waits("waiting for the switch of the app to end"),
+        Blocker::Leaving => waits("waiting for the volumes of removed replicas to be deleted"),
+        Blocker::Keys(missing) => waits(&format!(
             "waiting for the new keys of {}. Next: if this persists, see status.members",
             named(missing)
         )),

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use byzantine_proof::Member as Keys;
 
 use super::wording::named;
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 use crate::crd::local_member::LocalMember;
 use crate::crd::status::MemberState;
 use crate::facts::count;
 use crate::names;
 use crate::object::Kind;
-use crate::situation::{Difference, Fingerprints, Situation, Unfounded};
+use crate::situation::{Difference, Fingerprints, GenesisBlocker, Situation};
 
 /// Why a new version of the app is not switched to.
 pub(super) const NO_SWITCH: &str = "the new app version is held back: operators do not coordinate \
@@ -99,8 +99,8 @@ fn address(situation: &Situation<'_>, ordinal: u32) -> String {
 }
 
 /// The condition `MembersAgree`, if the service has or had remote members.
-pub(super) fn agree(picture: &Picture<'_>) -> Option<Verdict> {
-    let situation = picture.situation;
+pub(super) fn agree(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let situation = assessment.situation;
     let conditions = situation.observed.status().conditions;
     let had = conditions.iter().any(|it| it.type_ == "MembersAgree");
     if !had && !situation.observed.service.spec.is_distributed() {
@@ -112,13 +112,13 @@ pub(super) fn agree(picture: &Picture<'_>) -> Option<Verdict> {
 }
 
 /// What keeps a service with remote members from starting.
-pub(super) fn obstacle(picture: &Picture<'_>) -> Option<Verdict> {
-    agree(picture).filter(|it| !picture.is_member() && it.reason != Reason::MembersMatch)
+pub(super) fn obstacle(assessment: &Assessment<'_>) -> Option<Verdict> {
+    agree(assessment).filter(|it| !assessment.is_member() && it.reason != Reason::MembersMatch)
 }
 
 /// A difference that only an administrator can remove.
-pub(super) fn stall(picture: &Picture<'_>) -> Option<Verdict> {
-    agree(picture).filter(|it| it.reason == Reason::MembersDiffer)
+pub(super) fn stall(assessment: &Assessment<'_>) -> Option<Verdict> {
+    agree(assessment).filter(|it| it.reason == Reason::MembersDiffer)
 }
 
 fn mismatch(situation: &Situation<'_>) -> Option<Verdict> {
@@ -195,18 +195,18 @@ fn awaited(situation: &Situation<'_>) -> Option<Verdict> {
         let missing = lacking_entries(situation);
         return waits(entries(&missing)).filter(|_| !missing.is_empty());
     }
-    match situation.founding().err()? {
-        Unfounded::Remote(missing) => waits(entries(&missing)),
-        Unfounded::Local(_) if may_lack_secret(situation) => Some(missing_secret(situation)),
-        Unfounded::Local(missing) => waits(format!(
+    match situation.first_membership().err()? {
+        GenesisBlocker::Remote(missing) => waits(entries(&missing)),
+        GenesisBlocker::Local(_) if may_lack_secret(situation) => Some(missing_secret(situation)),
+        GenesisBlocker::Local(missing) => waits(format!(
             "waiting for the sidecars of {} to enrol and report their fingerprints. Next: if this \
              persists, see status.members, and check that the sidecar image is current",
             named(&missing)
         )),
-        Unfounded::Returning => waits(
+        GenesisBlocker::Returning => waits(
             "waiting for the local replicas to confirm the membership on their volumes".to_owned(),
         ),
-        Unfounded::Invalid(error) => {
+        GenesisBlocker::Invalid(error) => {
             let message =
                 format!("the keys form no membership: {error}. Next: correct spec.members");
             Some(Verdict::no(Reason::MembersDiffer, message))

@@ -1,6 +1,6 @@
 //! What the status says about switches of the app.
 
-use super::{Picture, Reason, Verdict, reconfiguration};
+use super::{Assessment, Reason, Verdict, reconfiguration};
 use crate::crd::status::SuccessorStatus;
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::situation::Hold;
@@ -13,8 +13,8 @@ const NEEDS_REPLAY: &str = "the new app version is held back: without spec.app.s
     set spec.rollout.app to Rolling if both versions return identical responses, or revert the change";
 
 /// The paused configuration for the sidecars. They approve it only after the trial.
-pub(super) fn successor(picture: &Picture<'_>) -> Option<SuccessorStatus> {
-    let switching = &picture.switching;
+pub(super) fn successor(assessment: &Assessment<'_>) -> Option<SuccessorStatus> {
+    let switching = &assessment.switching;
     Some(SuccessorStatus {
         text: switching.successor.as_ref()?.to_text(),
         approved: switching.attempt.as_ref()?.stage == Stage::Pausing,
@@ -23,29 +23,33 @@ pub(super) fn successor(picture: &Picture<'_>) -> Option<SuccessorStatus> {
 }
 
 /// The last sequence before the pause, while the service is paused.
-pub(super) fn paused_at(picture: &Picture<'_>) -> Option<u64> {
-    let current = picture.situation.pinned.configuration.as_ref()?;
+pub(super) fn paused_at(assessment: &Assessment<'_>) -> Option<u64> {
+    let current = assessment.situation.pinned.configuration.as_ref()?;
     current.switch()?;
-    picture.situation.observed.facts().start(current.number())
+    assessment
+        .situation
+        .observed
+        .facts()
+        .start(current.number())
 }
 
 /// The stage in a few words, if a switch is the latest change.
-pub(super) fn summary(picture: &Picture<'_>) -> Option<String> {
-    let hold = picture.switching.hold.as_ref();
-    let attempt = picture.switching.attempt.as_ref();
-    if !attempt.is_some_and(SwitchStatus::is_active) && picture.succession.next.is_some() {
+pub(super) fn summary(assessment: &Assessment<'_>) -> Option<String> {
+    let hold = assessment.switching.hold.as_ref();
+    let attempt = assessment.switching.attempt.as_ref();
+    if !attempt.is_some_and(SwitchStatus::is_active) && assessment.succession.next.is_some() {
         return None;
     }
     match hold {
         Some(Hold::Busy) => return Some("Waiting to switch".to_owned()),
-        Some(Hold::Replay | Hold::Distributed | Hold::Hindrance(_)) => {
+        Some(Hold::Replay | Hold::Distributed | Hold::Blocker(_)) => {
             return Some("Held back".to_owned());
         }
         Some(Hold::Refused) | None => {}
     }
-    let (attempt, current) = attempt.zip(picture.situation.pinned.configuration.as_ref())?;
-    let status = picture.situation.observed.status();
-    let sequence = paused_at(picture).or(status.app.switch_sequence);
+    let (attempt, current) = attempt.zip(assessment.situation.pinned.configuration.as_ref())?;
+    let status = assessment.situation.observed.status();
+    let sequence = paused_at(assessment).or(status.app.switch_sequence);
     match (
         attempt.stage,
         sequence.filter(|_| current.switch().is_some()),
@@ -64,9 +68,9 @@ pub(super) fn summary(picture: &Picture<'_>) -> Option<String> {
 }
 
 /// Condition Progressing during an attempt.
-pub(super) fn under_way(picture: &Picture<'_>) -> Option<Verdict> {
-    let attempt = picture.switching.attempt.as_ref()?;
-    let message = match (attempt.stage, &picture.switching.successor) {
+pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let attempt = assessment.switching.attempt.as_ref()?;
+    let message = match (attempt.stage, &assessment.switching.successor) {
         (Stage::Preparing, _) => {
             "the old version is preparing for a trial of the new one".to_owned()
         }
@@ -74,13 +78,13 @@ pub(super) fn under_way(picture: &Picture<'_>) -> Option<Verdict> {
             "replica {} is trying the new version; the others continue to serve requests",
             attempt.trial
         ),
-        (Stage::Pausing, Some(next)) if picture.situation.sizes.replicas == 1 => {
-            reconfiguration::ordering(picture, next)
+        (Stage::Pausing, Some(next)) if assessment.situation.sizes.replicas == 1 => {
+            reconfiguration::ordering(assessment, next)
         }
         (Stage::Pausing, Some(next)) => {
             format!(
                 "the trial passed; {}",
-                reconfiguration::ordering(picture, next)
+                reconfiguration::ordering(assessment, next)
             )
         }
         (Stage::Pausing, None) => "requests wait while the old version takes a snapshot".to_owned(),
@@ -91,18 +95,18 @@ pub(super) fn under_way(picture: &Picture<'_>) -> Option<Verdict> {
 }
 
 /// Condition Progressing if the spec has another version and no attempt is under way.
-pub(super) fn held(picture: &Picture<'_>) -> Option<Verdict> {
-    Some(match picture.switching.hold.as_ref()? {
+pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
+    Some(match assessment.switching.hold.as_ref()? {
         Hold::Replay => Verdict::no(Reason::Stalled, NEEDS_REPLAY),
         Hold::Distributed => Verdict::no(Reason::Stalled, super::remote::NO_SWITCH),
-        Hold::Hindrance(hindrance) => reconfiguration::hindered("switching the app", hindrance),
+        Hold::Blocker(blocker) => reconfiguration::blocked("switching the app", blocker),
         Hold::Busy => Verdict::yes(
             Reason::WaitingForCatchUp,
             "the app will be switched once all replicas are ready and caught up. Next: if this \
              persists, see status.members",
         ),
         Hold::Refused => {
-            let detail = &picture.switching.attempt.as_ref()?.detail;
+            let detail = &assessment.switching.attempt.as_ref()?.detail;
             let message = format!(
                 "the new app version was refused, and the old one serves: {detail}. Next: correct \
                  or revert the app; any change of the spec starts another attempt"

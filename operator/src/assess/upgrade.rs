@@ -1,13 +1,13 @@
 //! Condition Progressing while the service waits to be upgraded to the operator's release.
 
-use super::{Picture, Reason, Verdict};
+use super::{Assessment, Reason, Verdict};
 use crate::crd::upgrade::UpgradeStage;
 use crate::names;
 
 /// Why the pods are not upgraded yet, if they wait.
-pub(super) fn waiting(picture: &Picture<'_>) -> Option<Verdict> {
-    let situation = picture.situation;
-    let upgrade = situation.upgrade(picture.course);
+pub(super) fn waiting(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let situation = assessment.situation;
+    let upgrade = situation.upgrade(assessment.course);
     match upgrade.stage {
         UpgradeStage::Waiting => Some(Verdict::no(
             Reason::UpgradePending,

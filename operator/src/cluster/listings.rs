@@ -25,8 +25,14 @@ pub struct Listings(Mutex<Entries>);
 
 #[derive(Default)]
 struct Entries {
-    by_service: HashMap<(String, String), Listing>,
+    by_service: HashMap<ServiceKey, Listing>,
     bytes: usize,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct ServiceKey {
+    namespace: String,
+    name: String,
 }
 
 struct Listing {
@@ -81,7 +87,7 @@ impl Listings {
 }
 
 impl Entries {
-    fn begin(&mut self, key: (String, String)) {
+    fn begin(&mut self, key: ServiceKey) {
         if self.by_service.len() < MAX_SERVICES && self.bytes < MAX_BYTES {
             let (began, objects) = (Instant::now(), None);
             self.by_service.insert(key, Listing { began, objects });
@@ -89,7 +95,7 @@ impl Entries {
     }
 
     /// The entry is gone if something changed while the lists were under way.
-    fn finish(&mut self, key: &(String, String), objects: &Objects) {
+    fn finish(&mut self, key: &ServiceKey, objects: &Objects) {
         let Some(listing) = self.by_service.get_mut(key) else {
             return;
         };
@@ -124,8 +130,11 @@ impl Listing {
     }
 }
 
-fn key(namespace: &str, name: &str) -> (String, String) {
-    (namespace.to_owned(), name.to_owned())
+fn key(namespace: &str, name: &str) -> ServiceKey {
+    ServiceKey {
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    }
 }
 
 #[cfg(test)]

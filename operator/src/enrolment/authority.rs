@@ -81,10 +81,10 @@ pub struct Authority {
     secrets: Api<Secret>,
     secret: Arc<str>,
     names: Arc<[String]>,
-    current: Arc<watch::Sender<Current>>,
+    current: Arc<watch::Sender<Credentials>>,
 }
 
-struct Current {
+struct Credentials {
     bundle: String,
     tls: Arc<ServerConfig>,
 }
@@ -103,7 +103,7 @@ impl Authority {
     ) -> Result<Self, AuthorityError> {
         let secrets = Api::namespaced(client, namespace);
         let secret = format!("{operator}-{SUFFIX}");
-        let current = Current::settle(&secrets, &secret, &names).await?;
+        let current = Credentials::settle(&secrets, &secret, &names).await?;
         Ok(Self {
             secrets,
             secret: secret.into(),
@@ -140,13 +140,13 @@ impl Authority {
     }
 
     async fn refresh(&self) -> Result<(), AuthorityError> {
-        let current = Current::settle(&self.secrets, &self.secret, &self.names).await?;
+        let current = Credentials::settle(&self.secrets, &self.secret, &self.names).await?;
         self.current.send_replace(current);
         Ok(())
     }
 }
 
-impl Current {
+impl Credentials {
     async fn settle(
         secrets: &Api<Secret>,
         secret: &str,

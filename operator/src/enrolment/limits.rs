@@ -1,4 +1,4 @@
-//! How much one visitor, and all together, may ask for.
+//! How much one client, and all together, may ask for.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -17,14 +17,14 @@ const MAX_ADDRESSES: usize = 4096;
 
 /// Something that is used up, and comes back with time.
 #[derive(Debug)]
-pub(super) struct Budget {
+pub(super) struct TokenBucket {
     left: f64,
     burst: f64,
     per_second: f64,
     counted: Option<Instant>,
 }
 
-impl Budget {
+impl TokenBucket {
     pub(super) fn new(burst: u32, per_second: f64) -> Self {
         let burst = f64::from(burst);
         Self {
@@ -57,69 +57,69 @@ impl Budget {
     }
 }
 
-/// Everybody who is or was here lately.
+/// The addresses that are connected, or recently were.
 #[derive(Debug, Default)]
-pub(super) struct Visitors(Mutex<HashMap<IpAddr, Visitor>>);
+pub(super) struct Clients(Mutex<HashMap<IpAddr, ClientUsage>>);
 
 #[derive(Debug)]
-struct Visitor {
+struct ClientUsage {
     connections: usize,
-    requests: Budget,
+    requests: TokenBucket,
 }
 
-/// One connection of a visitor's, which counts as long as this lives.
+/// Counts one connection of a client until it is dropped.
 #[derive(Debug)]
-pub(super) struct Visit {
-    visitors: Arc<Visitors>,
+pub(super) struct Permit {
+    clients: Arc<Clients>,
     address: IpAddr,
 }
 
-impl Visitors {
+impl Clients {
     /// Lets a connection in, if its address has not too many already.
-    pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Visit> {
+    pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Permit> {
         let mut all = self.lock();
-        forget_the_quiet(&mut all);
+        evict_idle(&mut all);
         if all.len() >= MAX_ADDRESSES && !all.contains_key(&address) {
             return None;
         }
-        let visitor = all.entry(address).or_insert_with(|| Visitor {
+        let client = all.entry(address).or_insert_with(|| ClientUsage {
             connections: 0,
-            requests: Budget::new(REQUEST_BURST, REQUESTS_PER_SECOND),
+            requests: TokenBucket::new(REQUEST_BURST, REQUESTS_PER_SECOND),
         });
-        if visitor.connections >= CONNECTIONS_PER_ADDRESS {
+        if client.connections >= CONNECTIONS_PER_ADDRESS {
             return None;
         }
-        visitor.connections += 1;
-        let visitors = Arc::clone(self);
-        Some(Visit { visitors, address })
+        client.connections += 1;
+        let clients = Arc::clone(self);
+        Some(Permit { clients, address })
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<IpAddr, Visitor>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<IpAddr, ClientUsage>> {
         // Counts are whole whoever panicked while they were locked.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn forget_the_quiet(all: &mut HashMap<IpAddr, Visitor>) {
+fn evict_idle(all: &mut HashMap<IpAddr, ClientUsage>) {
     if all.len() >= MAX_ADDRESSES {
         let now = Instant::now();
-        all.retain(|_, visitor| visitor.connections > 0 || !visitor.requests.is_full(now));
+        all.retain(|_, client| client.connections > 0 || !client.requests.is_full(now));
     }
 }
 
-impl Visit {
+impl Permit {
     /// Whether one more request is not too many.
-    pub(super) fn may_ask(&self) -> bool {
-        let mut all = self.visitors.lock();
+    pub(super) fn allows_request(&self) -> bool {
+        let mut all = self.clients.lock();
         all.get_mut(&self.address)
-            .is_none_or(|visitor| visitor.requests.take(Instant::now()))
+            .is_none_or(|client| client.requests.take(Instant::now()))
     }
 }
 
-impl Drop for Visit {
+impl Drop for Permit {
     fn drop(&mut self) {
-        if let Some(visitor) = self.visitors.lock().get_mut(&self.address) {
-            visitor.connections -= 1;
+        if let Some(client) = self.clients.lock().get_mut(&self.address) {
+            client.connections -= 1;
         }
     }
 }
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn a_budget_comes_back_with_time() {
-        let mut budget = Budget::new(2, 1.0);
+        let mut budget = TokenBucket::new(2, 1.0);
         let start = Instant::now();
         assert!(budget.take(start) && budget.take(start) && !budget.take(start));
         let later = start + Duration::from_millis(1500);
@@ -143,32 +143,34 @@ mod tests {
 
     #[test]
     fn one_address_has_so_many_connections_and_others_theirs() {
-        let visitors = Arc::new(Visitors::default());
+        let clients = Arc::new(Clients::default());
         let address = |last| IpAddr::from([10, 0, 0, last]);
-        let mut visits: Vec<_> = (0..CONNECTIONS_PER_ADDRESS)
-            .map(|_| visitors.admit(address(1)).unwrap())
+        let mut permits: Vec<_> = (0..CONNECTIONS_PER_ADDRESS)
+            .map(|_| clients.admit(address(1)).unwrap())
             .collect();
-        assert!(visitors.admit(address(1)).is_none());
-        assert!(visitors.admit(address(2)).is_some());
-        visits.pop();
-        assert!(visitors.admit(address(1)).is_some());
+        assert!(clients.admit(address(1)).is_none());
+        assert!(clients.admit(address(2)).is_some());
+        permits.pop();
+        assert!(clients.admit(address(1)).is_some());
     }
 
     #[test]
     fn one_address_asks_so_often() {
-        let visitors = Arc::new(Visitors::default());
-        let visit = visitors.admit(IpAddr::from([10, 0, 0, 1])).unwrap();
-        let asked = (0..10 * REQUEST_BURST).filter(|_| visit.may_ask()).count();
+        let clients = Arc::new(Clients::default());
+        let permit = clients.admit(IpAddr::from([10, 0, 0, 1])).unwrap();
+        let asked = (0..10 * REQUEST_BURST)
+            .filter(|_| permit.allows_request())
+            .count();
         assert!((100..200).contains(&asked), "{asked}");
     }
 
     #[test]
     fn the_quiet_are_forgotten_before_anybody_is_refused() {
-        let visitors = Arc::new(Visitors::default());
+        let clients = Arc::new(Clients::default());
         for number in 0..MAX_ADDRESSES * 2 {
             let [.., a, b] = u32::try_from(number).unwrap().to_be_bytes();
-            assert!(visitors.admit(IpAddr::from([10, 0, a, b])).is_some());
+            assert!(clients.admit(IpAddr::from([10, 0, a, b])).is_some());
         }
-        assert!(visitors.lock().len() <= MAX_ADDRESSES);
+        assert!(clients.lock().len() <= MAX_ADDRESSES);
     }
 }

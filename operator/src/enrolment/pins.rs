@@ -147,7 +147,7 @@ impl Pins {
     }
 
     /// Forgets the keys of empty volumes that enrolled before the first membership was restored.
-    pub(super) fn forget_strangers(&mut self, genesis: &Membership) {
+    pub(super) fn forget_non_members(&mut self, genesis: &Membership) {
         for member in genesis.members() {
             let pin = self.pinned(member.id).ok().flatten();
             if pin.is_some_and(|it| !it.has_keys_of(&Pin::new(member, 1))) {

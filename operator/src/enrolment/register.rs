@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, watch};
 use super::admission::admit;
 use super::application::Application;
 use super::identity::{Identity, identify};
-use super::limits::Budget;
+use super::limits::TokenBucket;
 use super::membership::{self, MEMBERSHIP_KEY, check_owner, membership_of};
 use super::pins::Pins;
 use super::refusal::{Reason, Refusal};
@@ -44,7 +44,7 @@ pub(super) enum Receipt {
 /// Keeps the enrolments of all services.
 pub(super) struct Register {
     context: EnrolmentContext,
-    events: Mutex<Budget>,
+    events: Mutex<TokenBucket>,
     /// Counts memberships that were completed here.
     completed: watch::Sender<u64>,
 }
@@ -53,7 +53,7 @@ impl Register {
     pub(super) fn new(context: EnrolmentContext) -> Self {
         Self {
             context,
-            events: Mutex::new(Budget::new(EVENT_BURST, EVENTS_PER_SECOND)),
+            events: Mutex::new(TokenBucket::new(EVENT_BURST, EVENTS_PER_SECOND)),
             completed: watch::Sender::new(0),
         }
     }
@@ -152,7 +152,7 @@ impl Register {
             return Ok(Receipt::Pinned { missing });
         }
         let forget = |pins: &mut Pins| {
-            pins.forget_strangers(genesis);
+            pins.forget_non_members(genesis);
             Ok(())
         };
         self.update(service, forget).await?;

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
 use super::directive::Directives;
-use super::limits::{Visit, Visitors};
+use super::limits::{Clients, Permit};
 use super::refusal::{Reason, Refusal};
 use super::register::{Receipt, Register};
 use super::{EnrolmentContext, GENESIS};
@@ -57,19 +57,19 @@ pub async fn serve(context: EnrolmentContext, listener: TcpListener) {
     let directives = Arc::new(Directives::new(context.client.clone()));
     let register = Arc::new(Register::new(context));
     let serving = async {
-        let visitors = Arc::new(Visitors::default());
-        let room = Arc::new(Semaphore::new(CONNECTIONS));
+        let clients = Arc::new(Clients::default());
+        let slots = Arc::new(Semaphore::new(CONNECTIONS));
         let mut connections = JoinSet::new();
-        while let Ok(permit) = Arc::clone(&room).acquire_owned().await {
-            if let Some((stream, visit)) = accept(&listener, &visitors).await {
-                let guest = Guest {
+        while let Ok(permit) = Arc::clone(&slots).acquire_owned().await {
+            if let Some((stream, client)) = accept(&listener, &clients).await {
+                let connection = Connection {
                     register: Arc::clone(&register),
                     directives: Arc::clone(&directives),
-                    visit,
+                    client,
                     _permit: permit,
                 };
                 let acceptor = TlsAcceptor::from(authority.tls());
-                connections.spawn(timeout(LIFETIME, guest.serve(stream, acceptor)));
+                connections.spawn(timeout(LIFETIME, connection.serve(stream, acceptor)));
             }
             while connections.try_join_next().is_some() {}
         }
@@ -80,11 +80,11 @@ pub async fn serve(context: EnrolmentContext, listener: TcpListener) {
     }
 }
 
-async fn accept(listener: &TcpListener, visitors: &Arc<Visitors>) -> Option<(TcpStream, Visit)> {
+async fn accept(listener: &TcpListener, clients: &Arc<Clients>) -> Option<(TcpStream, Permit)> {
     match listener.accept().await {
         Ok((stream, address)) => {
-            let visit = visitors.admit(address.ip().to_canonical())?;
-            Some((stream, visit))
+            let permit = clients.admit(address.ip().to_canonical())?;
+            Some((stream, permit))
         }
         Err(error) => {
             tracing::warn!(%error, "cannot accept a connection on the enrolment port");
@@ -95,14 +95,14 @@ async fn accept(listener: &TcpListener, visitors: &Arc<Visitors>) -> Option<(Tcp
 }
 
 /// One connection.
-struct Guest {
+struct Connection {
     register: Arc<Register>,
     directives: Arc<Directives>,
-    visit: Visit,
+    client: Permit,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Guest {
+impl Connection {
     async fn serve(self, stream: TcpStream, acceptor: TlsAcceptor) {
         if let Err(error) = self.try_serve(stream, acceptor).await {
             tracing::debug!(%error, "an enrolment connection ended early");
@@ -111,10 +111,10 @@ impl Guest {
 
     async fn try_serve(self, stream: TcpStream, acceptor: TlsAcceptor) -> io::Result<()> {
         let stream = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await??;
-        let guest = Arc::new(self);
+        let connection = Arc::new(self);
         let service = service_fn(move |request: Request<Incoming>| {
-            let guest = Arc::clone(&guest);
-            async move { Ok::<_, Infallible>(guest.answer(request).await) }
+            let connection = Arc::clone(&connection);
+            async move { Ok::<_, Infallible>(connection.answer(request).await) }
         });
         let mut builder = hyper::server::conn::http1::Builder::new();
         let builder = builder
@@ -127,7 +127,7 @@ impl Guest {
     }
 
     async fn answer(&self, request: Request<Incoming>) -> Answer {
-        let answered = if self.visit.may_ask() {
+        let answered = if self.client.allows_request() {
             self.route(request).await
         } else {
             let detail = "too many requests from this address; retry later";

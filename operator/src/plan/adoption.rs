@@ -11,7 +11,7 @@ use super::copying::{self, Outcome};
 use super::{BUSY, finish, follow, objects, secret};
 use crate::action::{Action, Plan};
 use crate::adoption::{self, Record, Route, Workload};
-use crate::assess::{self, News, Reason};
+use crate::assess::{self, Activity, Reason};
 use crate::crd::adoption::AdoptionStage as Stage;
 use crate::names;
 use crate::object::Kind;
@@ -152,8 +152,8 @@ fn written(observed: &Observed, record: &Record) -> Plan {
         Stage::Released => Stage::Returning,
         stage => stage,
     };
-    let news = News::Working(format!("the stage {:?} begins", record.stage));
-    let status = assess::in_transit(observed, observed.status(), shown, news);
+    let activity = Activity::Working(format!("the stage {:?} begins", record.stage));
+    let status = assess::in_transit(observed, observed.status(), shown, activity);
     finish(observed, vec![record.write(observed)], status, BUSY)
 }
 
@@ -207,9 +207,9 @@ impl Adoption<'_> {
     }
 
     /// A plan of the current stage, in which the replicas do not serve.
-    fn report(&self, actions: Vec<Action>, news: News) -> Plan {
+    fn report(&self, actions: Vec<Action>, activity: Activity) -> Plan {
         let (observed, stage) = (self.observed, self.record.stage);
-        let status = assess::in_transit(observed, observed.status(), stage, news);
+        let status = assess::in_transit(observed, observed.status(), stage, activity);
         finish(observed, actions, status, BUSY)
     }
 
@@ -223,12 +223,12 @@ impl Adoption<'_> {
     }
 
     /// What may still write to the Deployment's volume.
-    fn writer(&self) -> Option<News> {
+    fn writer(&self) -> Option<Activity> {
         let claim = &self.record.volume.as_ref()?.claim;
         let writer = self
             .workload
             .writer(claim, &copying::pod_name(self.observed))?;
-        Some(News::Working(format!(
+        Some(Activity::Working(format!(
             "waiting for {writer} to stop using the claim {claim}"
         )))
     }
@@ -255,10 +255,10 @@ impl Adoption<'_> {
 
     fn read(&self) -> Plan {
         let mut actions = self.fence();
-        if let Some(news) = self.writer() {
+        if let Some(activity) = self.writer() {
             // What was read while something else could write does not count.
             actions.extend(copying::removal(self.observed));
-            return self.report(actions, news);
+            return self.report(actions, activity);
         }
         if self.record.stage == Stage::Stopping {
             return self.advance(Stage::Reading, |_| {});
@@ -266,20 +266,20 @@ impl Adoption<'_> {
         actions.push(secret::creation(self.observed));
         actions.extend(copying::network(self.observed, self.record));
         actions.extend(self.reader(true));
-        let news = match copying::outcome(self.observed, "inspect") {
+        let activity = match copying::outcome(self.observed, "inspect") {
             Outcome::Done(digest) if Digest::from_hex(&digest).is_some() => {
                 return self.advance(Stage::Starting, |record| record.seed = Some(digest));
             }
-            Outcome::Done(cause) | Outcome::Failed(cause) => News::Stalled(
+            Outcome::Done(cause) | Outcome::Failed(cause) => Activity::Stalled(
                 Reason::CopyFailed,
                 format!(
                     "the Deployment's volume cannot be adopted, and is unchanged: {cause}. Next: \
                      correct the files or the app's runAsUser, or {GO_BACK}"
                 ),
             ),
-            Outcome::Pending(cause) => News::Working(format!("reading the volume{cause}")),
+            Outcome::Pending(cause) => Activity::Working(format!("reading the volume{cause}")),
         };
-        self.report(actions, news)
+        self.report(actions, activity)
     }
 
     /// Whether the volume is known to hold what was read. The Deployment may have run since, for
@@ -289,9 +289,9 @@ impl Adoption<'_> {
             return Ok(true);
         };
         let mut actions = self.fence();
-        if let Some(news) = self.writer() {
+        if let Some(activity) = self.writer() {
             actions.extend(copying::removal(self.observed));
-            return Err(Box::new(self.report(actions, news)));
+            return Err(Box::new(self.report(actions, activity)));
         }
         match copying::outcome(self.observed, "inspect") {
             Outcome::Done(digest) if digest == *seed => Ok(true),
@@ -301,8 +301,8 @@ impl Adoption<'_> {
                     "the Deployment's volume has changed since it was read, or can no longer be \
                      read. Next: {GO_BACK}; then delete this resource and its claims, and adopt again"
                 );
-                let news = News::Stalled(Reason::CopyFailed, message);
-                Err(Box::new(self.report(actions, news)))
+                let activity = Activity::Stalled(Reason::CopyFailed, message);
+                Err(Box::new(self.report(actions, activity)))
             }
         }
     }

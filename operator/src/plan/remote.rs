@@ -27,7 +27,7 @@ pub(super) fn adapt(situation: &Situation<'_>, objects: &mut Vec<Object>) {
     let (subject, local) = (situation.subject(), situation.local());
     objects.extend(local.map(|ordinal| render::external_peer_service(subject, ordinal)));
     if situation.pinned.membership.is_none()
-        && let Ok(membership) = situation.founding()
+        && let Ok(membership) = situation.first_membership()
     {
         objects.push(render::epoch_config_map(subject, &membership));
     }

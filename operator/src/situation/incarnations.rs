@@ -44,7 +44,7 @@ pub(crate) struct Incarnations {
 }
 
 /// What exists of a replica.
-struct Found<'a> {
+struct ReplicaState<'a> {
     claims: ClaimNames,
     ledger: Option<&'a Existing>,
     number: u64,
@@ -74,7 +74,12 @@ impl Incarnations {
         replicas: u32,
     ) -> Self {
         let (spec, service) = (&observed.service.spec, observed.subject().name());
-        let find = |ordinal| (ordinal, Found::of(observed, revisions, pinned, ordinal));
+        let find = |ordinal| {
+            (
+                ordinal,
+                ReplicaState::of(observed, revisions, pinned, ordinal),
+            )
+        };
         let found: BTreeMap<_, _> = spec.local(replicas).map(find).collect();
         let sizes = pinned.sizes(observed);
         let is_member = |ordinal| pinned.membership.is_some() && ordinal < sizes.replicas;
@@ -137,7 +142,7 @@ impl Incarnations {
     }
 }
 
-impl<'a> Found<'a> {
+impl<'a> ReplicaState<'a> {
     fn of(observed: &'a Observed, revisions: &Revisions, pinned: &Pinned, ordinal: u32) -> Self {
         let service = observed.subject().name();
         let seated = pinned.incarnation(ordinal);
@@ -188,7 +193,7 @@ impl<'a> Found<'a> {
 }
 
 impl Budget {
-    fn of(observed: &Observed, pinned: &Pinned, found: &BTreeMap<u32, Found<'_>>) -> Self {
+    fn of(observed: &Observed, pinned: &Pinned, found: &BTreeMap<u32, ReplicaState<'_>>) -> Self {
         let (facts, pods, status) = (observed.facts(), observed.pods(), observed.status());
         let (sizes, turn) = (pinned.sizes(observed), status.replacing.as_ref());
         let is_steady = |ordinal: &u32| {
@@ -212,7 +217,7 @@ impl Budget {
                 && !attempt.is_some_and(SwitchStatus::is_active)
                 && !observed.service.spec.paused
                 && super::legacy::old_sidecar(observed).is_none(),
-            is_busy: has_failed || found.values().any(Found::awaits_admission),
+            is_busy: has_failed || found.values().any(ReplicaState::awaits_admission),
         }
     }
 

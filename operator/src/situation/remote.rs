@@ -12,7 +12,7 @@ use crate::render;
 
 /// Why the first membership cannot be written yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Unfounded {
+pub(crate) enum GenesisBlocker {
     /// These local replicas have not enrolled, or report no fingerprint.
     Local(Vec<u32>),
     /// The spec lacks usable keys with a matching fingerprint for these remote replicas.
@@ -112,10 +112,10 @@ impl<'a> Situation<'a> {
     }
 
     /// The first membership, from the local pins and the spec.
-    pub(crate) fn founding(&self) -> Result<Membership, Unfounded> {
+    pub(crate) fn first_membership(&self) -> Result<Membership, GenesisBlocker> {
         let (pins, fingerprints) = (&self.pinned.pins, Fingerprints::new(self));
         if pins.has_vouchers() {
-            return Err(Unfounded::Returning);
+            return Err(GenesisBlocker::Returning);
         }
         let keys = |ordinal: u32| match self.spec().remote(ordinal) {
             Some(_) => self.offered_keys(ordinal),
@@ -126,14 +126,14 @@ impl<'a> Situation<'a> {
         let missing = (0..self.replicas()).filter(|it| keys(*it).is_none());
         let (remote, local): (Vec<u32>, Vec<u32>) = missing.partition(|it| self.is_remote(*it));
         if !local.is_empty() {
-            return Err(Unfounded::Local(local));
+            return Err(GenesisBlocker::Local(local));
         }
         if !remote.is_empty() {
-            return Err(Unfounded::Remote(remote));
+            return Err(GenesisBlocker::Remote(remote));
         }
         let members = (0..self.replicas()).filter_map(keys).collect();
         let membership = first_membership(&self.observed.service, members);
-        membership.map_err(|refusal| Unfounded::Invalid(refusal.detail))
+        membership.map_err(|refusal| GenesisBlocker::Invalid(refusal.detail))
     }
 
     /// Whether a local replica has to restart to learn the address of a remote one.

@@ -71,7 +71,7 @@ pub(crate) fn course(situation: &Situation<'_>) -> Course {
     }
     match current {
         Some(turn) if is_done(situation, &turn) => next(situation),
-        Some(turn) => go_on(situation, turn),
+        Some(turn) => proceed(situation, turn),
         None => next(situation),
     }
 }
@@ -228,12 +228,12 @@ fn begin(situation: &Situation<'_>, ordinal: u32) -> Option<Replacement> {
         pods: Vec::new(),
         was_down: is_down(situation, ordinal),
     };
-    condemn(situation, &mut turn);
+    mark_for_deletion(situation, &mut turn);
     Some(turn)
 }
 
 /// Adds the pod that there is, if it is not the one wanted.
-fn condemn(situation: &Situation<'_>, turn: &mut Replacement) {
+fn mark_for_deletion(situation: &Situation<'_>, turn: &mut Replacement) {
     let pod = situation.pods.get(&turn.ordinal);
     let restarts = restart::is_requested(situation.observed, turn.ordinal);
     if let Some(pod) = pod.filter(|pod| (restarts || pod.revision != turn.revision) && !pod.going)
@@ -243,7 +243,7 @@ fn condemn(situation: &Situation<'_>, turn: &mut Replacement) {
     }
 }
 
-fn go_on(situation: &Situation<'_>, mut turn: Replacement) -> Course {
+fn proceed(situation: &Situation<'_>, mut turn: Replacement) -> Course {
     let ordinal = turn.ordinal;
     let wanted = target(situation, ordinal, &turn.revision);
     if wanted != turn.revision {
@@ -260,7 +260,7 @@ fn go_on(situation: &Situation<'_>, mut turn: Replacement) -> Course {
     } else if let Some((ordinal, reason)) = failure(situation) {
         course.step = Step::Failed { ordinal, reason };
     }
-    condemn(situation, &mut turn);
+    mark_for_deletion(situation, &mut turn);
     course.replacing = Some(turn);
     course
 }

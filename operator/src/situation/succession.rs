@@ -29,7 +29,7 @@ pub(crate) enum Intent {
 
 /// Why no successor can be approved yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Hindrance {
+pub(crate) enum Blocker {
     /// This replica's sidecar cannot reconfigure.
     OldSidecar(u32),
     /// Too few sidecars report the current configuration.
@@ -50,7 +50,7 @@ pub(crate) enum Hindrance {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Succession {
     /// What is being changed, and its successor. Absent if nothing differs.
-    pub(crate) next: Option<(Intent, Result<Configuration, Hindrance>)>,
+    pub(crate) next: Option<(Intent, Result<Configuration, Blocker>)>,
     /// Replicas that are to enrol the keys with which they join.
     pub(crate) awaited_keys: Vec<u32>,
     /// Members that are to generate and enrol their next keys.
@@ -67,10 +67,10 @@ impl Succession {
         let mut succession = Self::default();
         for attempt in &attempts {
             match attempt {
-                (Intent::Rotate(_), Err(Hindrance::Keys(missing))) => {
+                (Intent::Rotate(_), Err(Blocker::Keys(missing))) => {
                     succession.awaited_next_keys.extend(missing);
                 }
-                (_, Err(Hindrance::Keys(missing))) => succession.awaited_keys.extend(missing),
+                (_, Err(Blocker::Keys(missing))) => succession.awaited_keys.extend(missing),
                 _ => {}
             }
         }
@@ -139,7 +139,7 @@ fn successor(
     situation: &Situation<'_>,
     intent: Intent,
     written: Option<&str>,
-) -> Result<Configuration, Hindrance> {
+) -> Result<Configuration, Blocker> {
     let current = reconfigurable(situation)?;
     let spec = &situation.observed.service.spec;
     let draft = Draft::new(situation, current);
@@ -149,10 +149,10 @@ fn successor(
         Intent::Rotate(_) => draft.rotate(),
         Intent::Http => Ok(Change::Http(http_settings(&spec.http, current.http()))),
     };
-    let next = change.and_then(|change| current.successor(change).map_err(Hindrance::Invalid));
+    let next = change.and_then(|change| current.successor(change).map_err(Blocker::Invalid));
     match next {
         Ok(next) if written == Some(&next.to_text()) => Ok(next),
-        _ if spec.paused => Err(Hindrance::Paused),
+        _ if spec.paused => Err(Blocker::Paused),
         next => next,
     }
 }
@@ -160,14 +160,14 @@ fn successor(
 /// The current configuration, if the members can be given a successor of it.
 pub(super) fn reconfigurable<'a>(
     situation: &'a Situation<'_>,
-) -> Result<&'a Configuration, Hindrance> {
+) -> Result<&'a Configuration, Blocker> {
     if let Some(ordinal) = situation.old_sidecar() {
-        return Err(Hindrance::OldSidecar(ordinal));
+        return Err(Blocker::OldSidecar(ordinal));
     }
     match &situation.pinned.configuration {
-        None => Err(Hindrance::Unknown),
+        None => Err(Blocker::Unknown),
         Some(current) if current.switch().is_some() || situation.is_switching() => {
-            Err(Hindrance::Switching)
+            Err(Blocker::Switching)
         }
         Some(current) => Ok(current),
     }
@@ -193,11 +193,11 @@ impl<'a> Draft<'a> {
         }
     }
 
-    fn replace(mut self, ordinal: u32) -> Result<Change, Hindrance> {
+    fn replace(mut self, ordinal: u32) -> Result<Change, Blocker> {
         // Keys that it has enrolled on a volume that is gone would hold up every other change.
         let own = self.situation.incarnations().get(ordinal);
         if own.is_some_and(|it| it.waits) {
-            return Err(Hindrance::Keys(vec![ordinal]));
+            return Err(Blocker::Keys(vec![ordinal]));
         }
         for member in self.enrolled(Candidate::Joining, ordinal..ordinal + 1)? {
             let place = usize::from(member.id.0);
@@ -207,10 +207,10 @@ impl<'a> Draft<'a> {
         self.finish()
     }
 
-    fn resize(mut self, sizes: Sizes) -> Result<Change, Hindrance> {
+    fn resize(mut self, sizes: Sizes) -> Result<Change, Blocker> {
         let joining = self.sizes.replicas..sizes.replicas;
         if !joining.is_empty() && !self.situation.leaving.is_empty() {
-            return Err(Hindrance::Leaving);
+            return Err(Blocker::Leaving);
         }
         for member in self.enrolled(Candidate::Joining, joining)? {
             let address = render::peer_address(self.situation.subject(), member.id.0.into());
@@ -229,7 +229,7 @@ impl<'a> Draft<'a> {
         self.finish()
     }
 
-    fn rotate(mut self) -> Result<Change, Hindrance> {
+    fn rotate(mut self) -> Result<Change, Blocker> {
         self.members = self.enrolled(Candidate::Next, 0..self.sizes.replicas)?;
         self.finish()
     }
@@ -244,7 +244,7 @@ impl<'a> Draft<'a> {
         &self,
         candidate: Candidate,
         ordinals: std::ops::Range<u32>,
-    ) -> Result<Vec<Member>, Hindrance> {
+    ) -> Result<Vec<Member>, Blocker> {
         let (mut members, mut missing) = (Vec::new(), Vec::new());
         let pins = &self.situation.pinned.pins;
         for ordinal in ordinals {
@@ -262,17 +262,17 @@ impl<'a> Draft<'a> {
         if missing.is_empty() {
             Ok(members)
         } else {
-            Err(Hindrance::Keys(missing))
+            Err(Blocker::Keys(missing))
         }
     }
 
-    fn finish(self) -> Result<Change, Hindrance> {
+    fn finish(self) -> Result<Change, Blocker> {
         let small = |number: u32| u8::try_from(number).unwrap_or(u8::MAX);
         let (service, epoch) = (self.current.service().clone(), self.current.epoch() + 1);
         let (faults, quorum) = (small(self.sizes.faults), small(self.sizes.reply_quorum));
         match Membership::new(service, epoch, faults, quorum, self.members) {
             Ok(membership) => Ok(Change::Members(membership, self.seats)),
-            Err(error) => Err(Hindrance::Invalid(error.into())),
+            Err(error) => Err(Blocker::Invalid(error.into())),
         }
     }
 }

@@ -9,7 +9,7 @@ use byzantine_switch::{Attempt, Planner, Replica, Terms};
 use serde_json::json;
 
 use super::succession::reconfigurable;
-use super::{Course, Hindrance, Situation, Step, Succession};
+use super::{Course, Blocker, Situation, Step, Succession};
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::digest;
 use crate::pod::Trouble;
@@ -27,7 +27,7 @@ pub(crate) enum Hold {
     /// Some replicas run elsewhere, and operators do not coordinate a switch.
     Distributed,
     /// No reconfiguration is possible.
-    Hindrance(Hindrance),
+    Blocker(Blocker),
     /// A replica is unhealthy, or another change is under way.
     Busy,
     /// It was refused, and the spec has not changed since.
@@ -91,9 +91,9 @@ fn begin(
         return Err(Hold::Distributed);
     }
     terms(spec).handover().map_err(|_| Hold::Replay)?;
-    let current = reconfigurable(situation).map_err(Hold::Hindrance)?;
+    let current = reconfigurable(situation).map_err(Hold::Blocker)?;
     if spec.paused {
-        return Err(Hold::Hindrance(Hindrance::Paused));
+        return Err(Hold::Blocker(Blocker::Paused));
     }
     let replicas = replicas(situation, None);
     // The operator begins no change of any kind while a member is unwell or another is under way.

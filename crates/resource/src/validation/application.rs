@@ -39,7 +39,7 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     launcher(findings, app);
     directory(findings, &app.state);
     state(findings, &app.state);
-    secluded(findings, spec);
+    check_private_paths(findings, spec);
     overrides(findings, spec);
 }
 
@@ -174,7 +174,7 @@ fn keeps_some_data(findings: &mut Findings, exclude: &[String]) {
 }
 
 /// Whoever reaches the whole state may replace it.
-fn secluded(findings: &mut Findings, spec: &Spec) {
+fn check_private_paths(findings: &mut Findings, spec: &Spec) {
     let unordered = spec.http.unordered_paths.iter().enumerate();
     let snapshots = spec.app.state.snapshot_path.as_ref();
     for (i, path) in unordered.filter(|(_, path)| Some(*path) == snapshots) {

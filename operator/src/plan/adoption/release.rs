@@ -12,7 +12,7 @@ use kube::ResourceExt as _;
 use super::Adoption;
 use crate::action::{Action, Plan};
 use crate::adoption::{self, Route, Snapshot};
-use crate::assess::{self, News, Reason};
+use crate::assess::{self, Activity, Reason};
 use crate::crd::Status;
 use crate::crd::adoption::AdoptionStage as Stage;
 use crate::crd::switch::{self, RELEASE_PREFIX, SwitchStatus};
@@ -35,8 +35,8 @@ pub(super) fn released(observed: &Observed) -> Plan {
     let all = all.into_iter().flatten();
     let actions = all.filter_map(|(kind, name)| copying::delete(observed, kind, name));
     let message = "the Deployment has its data and its Services back. Next: delete this resource";
-    let news = News::Working(message.to_owned());
-    let status = assess::in_transit(observed, observed.status(), Stage::Released, news);
+    let activity = Activity::Working(message.to_owned());
+    let status = assess::in_transit(observed, observed.status(), Stage::Released, activity);
     finish(observed, actions.collect(), status, STEADY)
 }
 
@@ -45,12 +45,12 @@ impl Adoption<'_> {
         let mut status = self.observed.status();
         let current = status.current_configuration();
         let paused = current.as_ref().filter(|it| is_paused(it));
-        let news = match paused.map(|it| self.final_snapshot(&status, it)) {
+        let activity = match paused.map(|it| self.final_snapshot(&status, it)) {
             Some(Ok(snapshot)) => {
                 return self.advance(Stage::Copying, |it| it.snapshot = Some(snapshot));
             }
-            Some(Err(news)) => news,
-            None => News::Working(
+            Some(Err(activity)) => activity,
+            None => Activity::Working(
                 "waiting for the replicas to stop at one request. Next: if this persists, see \
                  status.members, and restore a quorum"
                     .to_owned(),
@@ -72,14 +72,18 @@ impl Adoption<'_> {
         plan.actions.extend(self.workload.hold());
         if let Some(statement) = &mut plan.statement {
             let status = std::mem::take(&mut statement.status);
-            statement.status = assess::in_transit(self.observed, status, Stage::Pausing, news);
+            statement.status = assess::in_transit(self.observed, status, Stage::Pausing, activity);
             statement.before.clone_from(&self.observed.service.status);
         }
         plan
     }
 
     /// The snapshot that f+1 replicas have, so that one of them is correct, or that of the chosen one.
-    fn final_snapshot(&self, status: &Status, paused: &Configuration) -> Result<Snapshot, News> {
+    fn final_snapshot(
+        &self,
+        status: &Status,
+        paused: &Configuration,
+    ) -> Result<Snapshot, Activity> {
         let mut holders: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
         let mut failure = String::new();
         for (ordinal, report) in self.observed.reports.range(..status.replicas) {
@@ -117,7 +121,7 @@ impl Adoption<'_> {
                 sources,
                 agree,
             }),
-            _ if has_waited && taken >= status.quorum as usize => Err(News::Stalled(
+            _ if has_waited && taken >= status.quorum as usize => Err(Activity::Stalled(
                 Reason::DirectoriesDiffer,
                 format!(
                     "the replicas have stopped, and no {agree} of them have equal files. Next: set \
@@ -128,7 +132,7 @@ impl Adoption<'_> {
                 let whose = self
                     .chosen
                     .map_or("the replicas".to_owned(), |it| format!("replica {it}"));
-                Err(News::Working(format!(
+                Err(Activity::Working(format!(
                     "waiting for the final snapshot of {whose}{failure}"
                 )))
             }
@@ -163,8 +167,8 @@ impl Adoption<'_> {
             let set = seed::exporter(self.subject(), *ordinal, ledger.unwrap_or(&first), export);
             actions.extend(copying::keep(observed, set));
         }
-        if let Some(news) = self.writer() {
-            return self.report(actions, news);
+        if let Some(activity) = self.writer() {
+            return self.report(actions, activity);
         }
         // It is created without a pod. A plan that is carried out after the release can then only
         // update a StatefulSet that is gone, and cannot overwrite the Deployment's newer data.
@@ -178,8 +182,8 @@ impl Adoption<'_> {
             let cause = copying::failure_in(observed, &names::replica(&name, *ordinal))?;
             Some(format!("; replica {ordinal} cannot serve them: {cause}"))
         });
-        let news = match outcome {
-            Outcome::Failed(cause) => News::Stalled(
+        let activity = match outcome {
+            Outcome::Failed(cause) => Activity::Stalled(
                 Reason::CopyFailed,
                 format!(
                     "the files cannot be copied to the claim {}: {cause}. Next: enlarge the claim, \
@@ -188,10 +192,10 @@ impl Adoption<'_> {
                 ),
             ),
             Outcome::Pending(cause) | Outcome::Done(cause) => {
-                News::Working(format!("copying the files back{}", failed.unwrap_or(cause)))
+                Activity::Working(format!("copying the files back{}", failed.unwrap_or(cause)))
             }
         };
-        self.report(actions, news)
+        self.report(actions, activity)
     }
 
     /// The Deployment starts only when no other pod has its volume.
@@ -202,7 +206,7 @@ impl Adoption<'_> {
         if remains || !removal.is_empty() {
             return self.report(
                 removal,
-                News::Working(format!("waiting for pod {pod} to end")),
+                Activity::Working(format!("waiting for pod {pod} to end")),
             );
         }
         let mut actions = Vec::from_iter(self.workload.restore(record.replicas));
@@ -215,7 +219,7 @@ impl Adoption<'_> {
             return self.advance(Stage::Released, |_| {});
         }
         let message = format!("waiting for the Deployment {} to start", record.deployment);
-        self.report(actions, News::Working(message))
+        self.report(actions, Activity::Working(message))
     }
 }
 
