@@ -4,6 +4,7 @@ mod characters;
 mod documents;
 mod location;
 mod node;
+mod places;
 mod shape;
 
 use crate::error::ResourceError;

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use super::location::{self, Step};
 use super::node::Node;
+use super::places::{self, plain};
 use crate::error::ResourceError;
 use crate::problem::{excerpt, printable};
 use crate::schema;
@@ -17,6 +18,8 @@ pub(super) struct Mismatch {
     path: Vec<Step>,
     why: String,
     next_step: String,
+    /// Whether the name is unknown here, and resembles none that is known.
+    may_be_misplaced: bool,
 }
 
 impl Mismatch {
@@ -25,6 +28,7 @@ impl Mismatch {
             path: Vec::new(),
             why: why.into(),
             next_step: next_step.into(),
+            may_be_misplaced: false,
         }
     }
 
@@ -54,6 +58,16 @@ impl Mismatch {
         self.below(Step::Key(name.to_owned()))
     }
 
+    /// Says where the field belongs. The path must be complete.
+    fn with_places(mut self) -> Self {
+        let places = self.may_be_misplaced.then(|| places::of(&self.path));
+        if let Some(places) = places.filter(|it| !it.is_empty()) {
+            self.why = format!("{}; it belongs at {}", self.why, places.join(" or "));
+            "move it there, or remove it".clone_into(&mut self.next_step);
+        }
+        self
+    }
+
     pub(super) fn path(&self) -> &[Step] {
         &self.path
     }
@@ -73,7 +87,7 @@ impl Mismatch {
 
 /// The resource that a tree describes. Its values are not validated yet.
 pub(super) fn service(node: &Node) -> Result<ByzantineService, Mismatch> {
-    let value = convert(node, schema::of_service())?;
+    let value = convert(node, schema::of_service()).map_err(Mismatch::with_places)?;
     serde_json::from_value(value)
         .map_err(|error| Mismatch::new(printable(&error.to_string()), "correct that value"))
 }
@@ -141,17 +155,20 @@ fn object(node: &Node, schema: &Value) -> Result<Value, Mismatch> {
 }
 
 fn unknown(name: &str, known: &Map<String, Value>) -> Mismatch {
-    let plain = |name: &str| name.to_lowercase().replace(['_', '-'], "");
     let is_similar =
         |other: &&String| strsim::osa_distance(&plain(&excerpt(name)), &plain(other)) <= 1;
-    let next_step = if let Some(similar) = known.keys().find(is_similar) {
+    let similar = known.keys().find(is_similar);
+    let next_step = if let Some(similar) = similar {
         format!("write `{similar}`")
     } else {
         let names: Vec<&str> = known.keys().map(String::as_str).collect();
         let names = names.join(", ");
         format!("check its spelling and indentation; the fields here are {names}")
     };
-    Mismatch::new("unknown field", next_step).in_field(name)
+    Mismatch {
+        may_be_misplaced: similar.is_none(),
+        ..Mismatch::new("unknown field", next_step).in_field(name)
+    }
 }
 
 fn list(node: &Node, schema: &Value) -> Result<Value, Mismatch> {
