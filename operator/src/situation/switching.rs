@@ -9,7 +9,7 @@ use byzantine_switch::{Attempt, Planner, Replica, Terms};
 use serde_json::json;
 
 use super::succession::reconfigurable;
-use super::{Course, Blocker, Situation, Step, Succession};
+use super::{Blocker, Course, Situation, Step, Succession};
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::digest;
 use crate::pod::Trouble;

@@ -1,12 +1,16 @@
 //! Generates `docs/reference/crd.md` from the CRD and fails on drift; `BYZANTINE_REWRITE=1`
 //! rewrites the page.
 
+mod changes;
+
 use std::fmt::Write as _;
 
 use byzantine_operator::crd::schema;
 use byzantine_resource::format::{DurationRange, Format};
 use byzantine_resource::{Application, MAX_FAULTS, Spec};
 use serde_json::Value;
+
+use changes::Restrictions;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/crd.md");
 
@@ -68,13 +72,18 @@ impl<'a> Field<'a> {
         }
     }
 
-    fn with_descendants(self) -> Vec<Self> {
+    /// What the paths of its children start with.
+    fn prefix(&self) -> String {
         let separator = if self.schema["type"] == "array" {
             "[]."
         } else {
             "."
         };
-        let children = self.children(&format!("{}{separator}", self.path));
+        format!("{}{separator}", self.path)
+    }
+
+    fn with_descendants(self) -> Vec<Self> {
+        let children = self.children(&self.prefix());
         let descendants = children.into_iter().flat_map(Self::with_descendants);
         std::iter::once(self).chain(descendants).collect()
     }
@@ -87,17 +96,6 @@ impl<'a> Field<'a> {
     fn is_required(&self) -> bool {
         let required = self.parent["required"].as_array();
         required.is_some_and(|names| names.contains(&self.name.into()))
-    }
-
-    fn is_immutable(&self) -> bool {
-        let unchanged = format!("self.{0} == oldSelf.{0}", self.name);
-        let refusal = format!(".{} is immutable", self.name);
-        let rules = self.parent["x-kubernetes-validations"].as_array();
-        let mut rules = rules.into_iter().flatten();
-        rules.any(|rule| {
-            rule["rule"].as_str().unwrap().contains(&unchanged)
-                || rule["message"].as_str().unwrap().contains(&refusal)
-        })
     }
 
     fn type_name(&self) -> String {
@@ -156,12 +154,18 @@ impl<'a> Field<'a> {
     }
 }
 
-fn spec_table<'a>(fields: impl IntoIterator<Item = Field<'a>>) -> String {
+/// The fields of one section, whose paths below `spec` start with `prefix`.
+fn spec_table<'a>(
+    prefix: &str,
+    fields: impl IntoIterator<Item = Field<'a>>,
+    restrictions: &Restrictions,
+) -> String {
     let mut table = "| Field | Type | Default | Allowed | Immutable | Description |\n\
                      |---|---|---|---|---|---|\n"
         .to_owned();
     for field in fields {
-        let immutable = if field.is_immutable() { "yes" } else { "" };
+        let is_immutable = restrictions.is_immutable(&format!("{prefix}{}", field.path));
+        let immutable = if is_immutable { "yes" } else { "" };
         let cells = [field.type_name(), field.default(), field.allowed()].join(" | ");
         let (path, description) = (&field.path, field.description());
         writeln!(
@@ -174,10 +178,10 @@ fn spec_table<'a>(fields: impl IntoIterator<Item = Field<'a>>) -> String {
 }
 
 /// A table of the scalar fields of `spec`, then a section for each of the others.
-fn spec(schema: &Value, source: &Value) -> String {
+fn spec(schema: &Value, source: &Value, restrictions: &Restrictions) -> String {
     let fields = Field::all_of("", schema, source).into_iter();
     let (scalars, sections): (Vec<_>, Vec<_>) = fields.partition(|it| it.children("").is_empty());
-    let mut text = spec_table(scalars);
+    let mut text = spec_table("", scalars, restrictions);
     for section in sections {
         let (name, description) = (section.name, section.description());
         let note = match section.allowed() {
@@ -186,7 +190,8 @@ fn spec(schema: &Value, source: &Value) -> String {
             limit => format!(" A list of {limit}, each with these fields."),
         };
         let fields = section.children("").into_iter();
-        let table = spec_table(fields.flat_map(Field::with_descendants));
+        let fields = fields.flat_map(Field::with_descendants);
+        let table = spec_table(&section.prefix(), fields, restrictions);
         write!(text, "\n### spec.{name}\n\n{description}{note}\n\n{table}").unwrap();
     }
     text
@@ -216,7 +221,8 @@ fn sizes() -> String {
 
 fn page() -> String {
     let definition = schema::definition();
-    let root = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"];
+    let root = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    let (restrictions, root) = (Restrictions::of(root), &root["properties"]);
     let settings = schemars::generate::SchemaSettings::default();
     let generator = settings
         .with(|it| it.inline_subschemas = true)
@@ -224,7 +230,8 @@ fn page() -> String {
     let source = generator.into_root_schema_for::<Spec>().to_value();
     let mut page = TEMPLATE
         .replace("{sizes}\n", &sizes())
-        .replace("{spec}\n", &spec(&root["spec"], &source))
+        .replace("{changes}\n", &restrictions.table(&root["spec"]))
+        .replace("{spec}\n", &spec(&root["spec"], &source, &restrictions))
         .replace("{status}\n", &status(&root["status"]));
     for name in [
         "address",
