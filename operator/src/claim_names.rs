@@ -1,7 +1,6 @@
 //! The names of a replica's claims. Each incarnation has its own, so that a new one is not tied to
 //! the node of the old, and the old one stays intact until the new one votes.
 
-use byzantine_proof::INITIAL_VERSION;
 use serde_json::Value;
 
 use crate::names;
@@ -47,11 +46,8 @@ impl ClaimNames {
 
     /// The claim of the app version with that label.
     pub(crate) fn app(&self, version: &str) -> String {
-        let first = names::app_claim(&self.service, self.ordinal) + &self.suffix();
-        match version {
-            INITIAL_VERSION => first,
-            _ => format!("{first}.{version}"),
-        }
+        let claim = names::app_claim(&self.service, self.ordinal) + &self.suffix();
+        names::with_version(claim, version)
     }
 
     fn suffix(&self) -> String {
@@ -71,6 +67,8 @@ pub(crate) fn mounted_ledger(pod: &Value) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_proof::INITIAL_VERSION;
+
     use super::*;
 
     #[test]

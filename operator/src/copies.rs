@@ -87,8 +87,9 @@ fn copy(observed: &Observed, name: &str, original: Option<&Existing>) -> Object 
         }
     }
     let digest = digest::short(&json!([name, body]));
-    body["metadata"] = Subject { service, settings }.metadata();
-    body["metadata"]["annotations"] = json!({ORIGINAL_ANNOTATION: name});
+    let mut metadata = Subject { service, settings }.metadata();
+    metadata.annotations = Some([(ORIGINAL_ANNOTATION.to_owned(), name.to_owned())].into());
+    body["metadata"] = json!(metadata);
     let name = format!("{}-config-{digest}", service.name_any());
     Object::new(Kind::ConfigMap, name, body)
 }

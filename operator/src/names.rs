@@ -109,12 +109,17 @@ pub fn app_claim(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-app")
 }
 
-/// The claim of one version of the replica's app. Labels have no dash, so the name of the replica
-/// still ends at the last one.
+/// The claim of one version of the app, in the replica's first incarnation.
 pub fn versioned_claim(service: &str, ordinal: u32, version: &str) -> String {
+    with_version(app_claim(service, ordinal), version)
+}
+
+/// The name of an app claim for one version. Labels have no dash, so the name of the replica still
+/// ends at the last one.
+pub(crate) fn with_version(claim: String, version: &str) -> String {
     match version {
-        byzantine_proof::INITIAL_VERSION => app_claim(service, ordinal),
-        _ => format!("{}.{version}", app_claim(service, ordinal)),
+        byzantine_proof::INITIAL_VERSION => claim,
+        _ => format!("{claim}.{version}"),
     }
 }
 

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, 
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::ApiResource;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::digest;
@@ -68,6 +69,29 @@ impl Kind {
     }
 }
 
+/// A `k8s-openapi` type that is applied as it is.
+pub(crate) trait Typed: Serialize {
+    const KIND: Kind;
+}
+
+macro_rules! typed {
+    ($($name:ident),+) => {
+        $(impl Typed for $name {
+            const KIND: Kind = Kind::$name;
+        })+
+    };
+}
+
+typed!(
+    ConfigMap,
+    ControllerRevision,
+    NetworkPolicy,
+    PersistentVolumeClaim,
+    PodDisruptionBudget,
+    Secret,
+    Service
+);
+
 impl fmt::Display for Kind {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, formatter)
@@ -95,6 +119,11 @@ impl Object {
         let digest = digest::short(&body);
         body["metadata"]["annotations"][APPLIED_ANNOTATION] = json!(digest);
         Self { kind, name, body }
+    }
+
+    /// The same from a typed object.
+    pub(crate) fn of<T: Typed>(name: impl Into<String>, object: &T) -> Self {
+        Self::new(T::KIND, name, json!(object))
     }
 
     /// Whether the API server already has exactly this, besides what others added to it.

@@ -2,29 +2,41 @@
 //!
 //! Everything here is pure. What a replica runs is one [`Revision`]; the other objects follow from
 //! the spec alone.
+//!
+//! What the operator decides is built from `k8s-openapi` types. What a user wrote in Kubernetes' own
+//! types, and a stored revision, stay JSON. The JSON of every object is hashed, so even an empty list
+//! in place of an absent one is a change, and in a pod template it replaces the pods.
 
 mod additions;
+mod app_version;
 mod claim;
 mod config;
 mod epoch;
 mod hints;
 mod launcher;
+mod origins;
 mod parts;
 mod peer_service;
 mod placement;
 mod pod;
 mod policy;
-mod pull_secrets;
 mod references;
 mod remote;
 mod revision;
 mod secret;
 pub(crate) mod seed;
+pub(crate) mod seed_pods;
 mod service;
+mod specs;
 mod state_directory;
+mod verbatim;
 mod workload;
 mod writable;
 
+use std::collections::BTreeMap;
+
+use byzantine_resource::Retention;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::{Resource as _, ResourceExt as _};
 use serde_json::{Value, json};
 
@@ -32,12 +44,14 @@ use crate::crd::ByzantineService;
 use crate::names;
 use crate::settings::Settings;
 
+pub use app_version::AppVersion;
 pub(crate) use claim::named_claim;
 pub use claim::{Volume, claim, size_of};
 pub(crate) use config::peer_address;
 pub use config::{config_map, sidecar_config};
 pub(crate) use epoch::enrolment_config_map;
 pub use epoch::epoch_config_map;
+pub(crate) use origins::Origins;
 pub use parts::Extras;
 pub(crate) use parts::Parts;
 pub use peer_service::peer_service;
@@ -46,8 +60,8 @@ pub(crate) use policy::budget_for;
 pub use policy::{disruption_budget, network_policy};
 pub(crate) use references::config_maps;
 pub(crate) use remote::{external_peer_service, open_peer_port, peer_in};
-pub use revision::{AppVersion, Revision};
-pub(crate) use revision::{Origins, agreed};
+pub use revision::Revision;
+pub(crate) use revision::agreed;
 pub use secret::{KEY, secret};
 pub(crate) use secret::{created, secret_owner, secret_warning};
 pub use service::client_service;
@@ -75,20 +89,36 @@ impl Subject<'_> {
     }
 
     /// Metadata of an owned object.
-    pub(crate) fn metadata(&self) -> Value {
-        json!({"labels": names::labels(&self.name()), "ownerReferences": [self.owner()]})
+    pub(crate) fn metadata(&self) -> ObjectMeta {
+        ObjectMeta {
+            labels: Some(names::labels(&self.name())),
+            owner_references: Some(Vec::from_iter(self.owner())),
+            ..ObjectMeta::default()
+        }
     }
 
     /// Metadata of an owned object of one replica.
-    fn replica_metadata(&self, ordinal: u32) -> Value {
-        let labels = names::replica_labels(&self.name(), ordinal);
-        json!({"labels": labels, "ownerReferences": [self.owner()]})
+    fn replica_metadata(&self, ordinal: u32) -> ObjectMeta {
+        ObjectMeta {
+            labels: Some(names::replica_labels(&self.name(), ordinal)),
+            ..self.metadata()
+        }
     }
 
-    /// The reference by which the garbage collector knows what goes with the resource.
-    pub(crate) fn owner(&self) -> Value {
-        let reference = self.service.controller_owner_ref(&());
-        serde_json::to_value(reference).expect("a reference is plain data")
+    /// Metadata of an object that has no owner, and so outlives the resource, under `Retain`.
+    fn retained_metadata(&self, labels: BTreeMap<String, String>) -> ObjectMeta {
+        let is_owned = self.service.spec.storage.retention != Retention::Retain;
+        ObjectMeta {
+            labels: Some(labels),
+            owner_references: Some(Vec::from_iter(self.owner().filter(|_| is_owned))),
+            ..ObjectMeta::default()
+        }
+    }
+
+    /// The reference by which the garbage collector knows what goes with the resource. Every stored
+    /// resource has one.
+    pub(crate) fn owner(&self) -> Option<OwnerReference> {
+        self.service.controller_owner_ref(&())
     }
 }
 

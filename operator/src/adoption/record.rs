@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use byzantine_resource::Problem;
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt as _;
+use kube::core::ObjectMeta;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -86,8 +88,15 @@ impl Record {
     /// Writes it, unless the stored one has changed since it was observed.
     pub(crate) fn write(&self, observed: &Observed) -> Action {
         let labels = names::lasting_labels(&observed.service.name_any());
-        let body = json!({"metadata": {"labels": labels}, "data": {KEY: json!(self).to_string()}});
-        let mut object = Object::new(Kind::ConfigMap, Self::name(observed), body);
+        let map = ConfigMap {
+            metadata: ObjectMeta {
+                labels: Some(labels),
+                ..ObjectMeta::default()
+            },
+            data: Some([(KEY.to_owned(), json!(self).to_string())].into()),
+            ..ConfigMap::default()
+        };
+        let mut object = Object::of(Self::name(observed), &map);
         let stored = Self::object(observed);
         if let Some(version) = stored.and_then(|it| it.body["metadata"].get("resourceVersion")) {
             object.body["metadata"]["resourceVersion"] = version.clone();

@@ -16,7 +16,7 @@ use crate::crd::adoption::AdoptionStage as Stage;
 use crate::names;
 use crate::object::Kind;
 use crate::observed::Observed;
-use crate::render::{Subject, seed};
+use crate::render::{Subject, seed, seed_pods};
 use crate::resolve::{Resolved, resolve};
 
 const GO_BACK: &str = "set spec.workloadRef.release to true to start the Deployment again";
@@ -233,9 +233,9 @@ impl Adoption<'_> {
         )))
     }
 
-    fn origin(&self) -> Option<seed::Origin<'_>> {
+    fn origin(&self) -> Option<seed_pods::Origin<'_>> {
         let volume = self.record.volume.as_ref()?;
-        Some(seed::Origin {
+        Some(seed_pods::Origin {
             claim: &volume.claim,
             sub_path: volume.sub_path.as_deref(),
             security: &self.workload.pod()["securityContext"],
@@ -249,7 +249,7 @@ impl Adoption<'_> {
         }
         let set = self
             .origin()
-            .map(|it| seed::reader(self.subject(), it, runs));
+            .map(|it| seed_pods::reader(self.subject(), it, runs));
         set.map_or_else(Vec::new, |it| copying::keep(self.observed, it))
     }
 

@@ -9,7 +9,7 @@ use crate::adoption::Record;
 use crate::object::{Existing, Kind, Object};
 use crate::observed::Observed;
 use crate::pod::PodView;
-use crate::render::{Subject, seed};
+use crate::render::{Subject, seed, seed_pods};
 use crate::report::quoted;
 use crate::template::items;
 
@@ -34,7 +34,7 @@ pub(super) fn network(observed: &Observed, record: &Record) -> Vec<Action> {
     let wanted = record
         .volume
         .as_ref()
-        .map(|_| seed::network(Subject { service, settings }));
+        .map(|_| seed_pods::network(Subject { service, settings }));
     let wanted = wanted.unwrap_or_default();
     let mut actions = Vec::new();
     if wanted.iter().all(|it| it.kind != Kind::NetworkPolicy) {
@@ -48,9 +48,9 @@ pub(super) fn network(observed: &Observed, record: &Record) -> Vec<Action> {
 /// Applies a `StatefulSet`, and then replaces its pod if that is from another template.
 pub(super) fn keep(observed: &Observed, set: Object) -> Vec<Action> {
     let annotations = &set.body["spec"]["template"]["metadata"]["annotations"];
-    let wanted = annotations[seed::TEMPLATE_ANNOTATION].as_str();
+    let wanted = annotations[seed_pods::TEMPLATE_ANNOTATION].as_str();
     let pod = pod_of(observed, &set.name).filter(|it| !it.is_going());
-    let stale = pod.filter(|it| it.annotation(seed::TEMPLATE_ANNOTATION) != wanted);
+    let stale = pod.filter(|it| it.annotation(seed_pods::TEMPLATE_ANNOTATION) != wanted);
     let stale = stale.map(|pod| objects::delete(Kind::Pod, pod));
     apply(observed, set).into_iter().chain(stale).collect()
 }
@@ -85,7 +85,7 @@ pub(super) fn outcome(observed: &Observed, command: &str) -> Outcome {
 /// Why the first container of a `StatefulSet`'s pod has failed.
 pub(super) fn failure_in(observed: &Observed, set: &str) -> Option<String> {
     let pod = pod_of(observed, set)?;
-    pod.annotation(seed::TEMPLATE_ANNOTATION)?;
+    pod.annotation(seed_pods::TEMPLATE_ANNOTATION)?;
     let container = items(&pod.body["status"]["containerStatuses"]).first()?;
     failure(container).filter(|_| container["ready"] != true)
 }

@@ -88,7 +88,7 @@ fn adopt(observed: &Observed, kind: Kind, existing: &Existing) -> Action {
         .cloned()
         .unwrap_or_default();
     owners.retain(|owner| owner["controller"] != true);
-    owners.push(observed.subject().owner());
+    owners.push(json!(observed.subject().owner()));
     body["metadata"] = compact(json!({
         "name": old["name"], "labels": old["labels"], "annotations": old["annotations"],
         "resourceVersion": old["resourceVersion"], "ownerReferences": owners,

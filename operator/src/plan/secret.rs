@@ -4,6 +4,7 @@
 //! is created with two: the resource, and a `ConfigMap` whose own owner the operator can change.
 
 use byzantine_resource::Retention;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt as _;
 use serde_json::json;
 
@@ -35,8 +36,13 @@ pub(super) fn creation(observed: &Observed) -> Action {
     let owners = secret.body["metadata"]["ownerReferences"].as_array_mut();
     let second = owner(observed).filter(|_| !is_retained(observed));
     if let Some((owners, map)) = owners.zip(second) {
-        let (name, uid) = (map.name(), map.uid());
-        owners.push(json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": uid}));
+        owners.push(json!(OwnerReference {
+            api_version: "v1".to_owned(),
+            kind: "ConfigMap".to_owned(),
+            name: map.name().to_owned(),
+            uid: map.uid().to_owned(),
+            ..OwnerReference::default()
+        }));
         secret = Object::new(secret.kind, secret.name, secret.body);
     }
     Action::Conceal(secret)

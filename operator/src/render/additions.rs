@@ -3,7 +3,7 @@
 use byzantine_resource::{Application, StateType};
 use serde_json::json;
 
-use super::{Revision, Subject, append};
+use super::{Revision, Subject, append, placement, specs};
 
 const APP_VOLUME: &str = "/var/lib/byzantine-app";
 
@@ -12,9 +12,9 @@ impl Revision {
     pub(crate) fn with_additions(mut self, subject: Subject<'_>) -> Self {
         // The status of the resource quotes the last error of an app that keeps failing.
         let app = &mut self.template["spec"]["containers"][0];
-        app["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
+        app["terminationMessagePolicy"] = json!(specs::QUOTE_LOG);
+        placement::prefer_own_node(&mut self.template["spec"], subject);
         self.watching_volume_of(&subject.service.spec.app)
-            .preferring_own_node(subject)
     }
 
     /// Lets the sidecar of a `Durable` app see how full the app's volume is. Sidecars of earlier
@@ -22,9 +22,9 @@ impl Revision {
     fn watching_volume_of(mut self, app: &Application) -> Self {
         if app.state.kind == StateType::Durable {
             let sidecar = &mut self.template["spec"]["initContainers"][0];
-            let mount = json!({"name": "app", "mountPath": APP_VOLUME, "readOnly": true});
+            let mount = json!(specs::read_only_mount("app", APP_VOLUME));
             append(&mut sidecar["volumeMounts"], mount);
-            let variable = json!({"name": "BYZANTINE_APP_VOLUME", "value": APP_VOLUME});
+            let variable = json!(specs::variable("BYZANTINE_APP_VOLUME", APP_VOLUME));
             append(&mut sidecar["env"], variable);
         }
         self

@@ -1,12 +1,16 @@
 //! Volumes. They are plain claims: claim templates would silently recreate a lost one, and could
 //! not grow.
 
-use byzantine_resource::{Quantity, Retention};
-use serde_json::{Value, json};
+use byzantine_resource::Quantity;
+use k8s_openapi::api::core::v1::{
+    PersistentVolumeClaim, PersistentVolumeClaimSpec, VolumeResourceRequirements,
+};
+use k8s_openapi::apimachinery::pkg::api::resource;
+use serde_json::Value;
 
-use super::Subject;
+use super::{Subject, specs};
 use crate::names;
-use crate::object::{Kind, Object, compact};
+use crate::object::Object;
 
 /// Which of a replica's volumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,14 +52,25 @@ pub(crate) fn named_claim(
             &storage.app.access_mode,
         ),
     };
-    let spec = compact(json!({
-        "accessModes": [mode],
-        "storageClassName": class,
-        "resources": {"requests": {"storage": in_whole_bytes(size)}},
-    }));
-    let metadata = metadata(subject, ordinal, incarnation);
-    let body = json!({"metadata": metadata, "spec": spec});
-    Object::new(Kind::PersistentVolumeClaim, name, body)
+    let request = resource::Quantity(in_whole_bytes(size));
+    let spec = PersistentVolumeClaimSpec {
+        access_modes: Some(vec![mode.clone()]),
+        storage_class_name: class.clone(),
+        resources: Some(VolumeResourceRequirements {
+            requests: Some([("storage".to_owned(), request)].into()),
+            limits: None,
+        }),
+        ..PersistentVolumeClaimSpec::default()
+    };
+    let mut metadata = subject.retained_metadata(names::volume_labels(&subject.name(), ordinal));
+    let incarnation = incarnation.to_string();
+    metadata.annotations = Some(specs::entry(names::INCARNATION_ANNOTATION, &incarnation));
+    let claim = PersistentVolumeClaim {
+        metadata,
+        spec: Some(spec),
+        status: None,
+    };
+    Object::of(name, &claim)
 }
 
 /// The API server would store a fraction such as `0.1Gi` in thousandths of a byte, and warn.
@@ -65,16 +80,6 @@ fn in_whole_bytes(size: &Quantity) -> String {
         Some(bytes) if number.contains(|it: char| !it.is_ascii_digit()) => bytes.to_string(),
         _ => size.to_string(),
     }
-}
-
-fn metadata(subject: Subject<'_>, ordinal: u32, incarnation: u64) -> Value {
-    let mut metadata = subject.replica_metadata(ordinal);
-    metadata["labels"] = json!(names::volume_labels(&subject.name(), ordinal));
-    metadata["annotations"] = json!({names::INCARNATION_ANNOTATION: incarnation.to_string()});
-    if subject.service.spec.storage.retention == Retention::Retain {
-        metadata["ownerReferences"] = json!([]);
-    }
-    metadata
 }
 
 /// The size that a claim asks for, as text.

@@ -4,22 +4,27 @@
 use std::collections::BTreeMap;
 
 use byzantine_proof::{Membership, Policy};
-use serde_json::json;
+use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::Subject;
 use crate::enrolment::{MEMBERSHIP_KEY, POLICY_KEY};
 use crate::names;
-use crate::object::{Kind, Object};
+use crate::object::Object;
 
 /// The membership of an epoch, and the policy that verifies its proofs.
 pub fn epoch_config_map(subject: Subject<'_>, membership: &Membership) -> Object {
-    let data = json!({
-        MEMBERSHIP_KEY: membership.to_text(),
-        POLICY_KEY: Policy::of(membership).to_string(),
-    });
-    let body = json!({"metadata": subject.metadata(), "immutable": true, "data": data});
+    let data = [
+        (MEMBERSHIP_KEY.to_owned(), membership.to_text()),
+        (POLICY_KEY.to_owned(), Policy::of(membership).to_string()),
+    ];
+    let map = ConfigMap {
+        metadata: subject.metadata(),
+        immutable: Some(true),
+        data: Some(data.into()),
+        ..ConfigMap::default()
+    };
     let name = names::epoch_config_map(&subject.name(), membership.epoch());
-    Object::new(Kind::ConfigMap, name, body)
+    Object::of(name, &map)
 }
 
 /// The pins of the enrolment server.
@@ -27,10 +32,10 @@ pub(crate) fn enrolment_config_map(
     subject: Subject<'_>,
     pins: &BTreeMap<String, String>,
 ) -> Object {
-    let body = json!({"metadata": subject.metadata(), "data": pins});
-    Object::new(
-        Kind::ConfigMap,
-        names::enrolment_config_map(&subject.name()),
-        body,
-    )
+    let map = ConfigMap {
+        metadata: subject.metadata(),
+        data: Some(pins.clone()),
+        ..ConfigMap::default()
+    };
+    Object::of(names::enrolment_config_map(&subject.name()), &map)
 }

@@ -4,9 +4,8 @@
 //! replace it nor redirect what the sidecar writes there.
 
 use byzantine_resource::{Application, StateType};
-use serde_json::{Value, json};
 
-use super::append;
+use super::specs::{self, ReplicaPod, mount, push, read_only_mount};
 
 const VOLUME: &str = "launcher";
 const DIRECTORY: &str = "/byzantine/launcher";
@@ -18,23 +17,20 @@ pub(super) const PROGRAM: &str = "/byzantine/launcher/byz-launch";
 pub(super) const CONTROL: &str = "/byzantine/launcher/control.sock";
 
 /// Changes a pod so that the launcher starts the app's command.
-pub(super) fn add(pod: &mut Value, app: &Application, command: &[String]) {
-    let source = json!({"medium": "Memory", "sizeLimit": "8Mi"});
-    let volume = json!({"name": VOLUME, "emptyDir": source});
-    append(&mut pod["volumes"], volume);
-    let mut mount = json!({"name": VOLUME, "mountPath": DIRECTORY});
-    append(&mut pod["initContainers"][0]["volumeMounts"], mount.clone());
-
-    let container = &mut pod["containers"][0];
-    mount["readOnly"] = json!(true);
-    append(&mut container["volumeMounts"], mount);
+pub(super) fn add(pod: &mut ReplicaPod, app: &Application, command: &[String]) {
+    pod.volumes.push(specs::memory_volume(VOLUME, "8Mi"));
+    push(&mut pod.sidecar.volume_mounts, mount(VOLUME, DIRECTORY));
+    push(
+        &mut pod.app.volume_mounts,
+        read_only_mount(VOLUME, DIRECTORY),
+    );
     let mut words = vec![PROGRAM];
     if app.state.kind == StateType::Directory {
         words.extend(["--control", CONTROL]);
     }
     words.push("--");
     words.extend(command.iter().map(String::as_str));
-    container["command"] = json!(words);
+    pod.app.command = Some(specs::strings(&words));
     // The status of the resource quotes why the launcher gave up.
-    container["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
+    pod.app.termination_message_policy = Some(specs::QUOTE_LOG.to_owned());
 }

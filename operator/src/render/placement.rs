@@ -1,48 +1,43 @@
 //! On which nodes a replica may run, and next to whom.
 
+use std::collections::BTreeMap;
+
+use byzantine_resource::Spec;
+use k8s_openapi::api::core::v1::{
+    NodeSelectorRequirement, NodeSelectorTerm, PodAffinityTerm, PodAntiAffinity,
+    TopologySpreadConstraint, WeightedPodAffinityTerm,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::{Value, json};
 
-use super::{Revision, Subject, append};
+use super::{Subject, append, specs};
 use crate::names;
 use crate::object::is_empty;
 
 const HOST: &str = "kubernetes.io/hostname";
 
-/// Adds what the spec says to a replica's pod spec.
-pub(super) fn add(pod: &mut Value, subject: Subject<'_>, ordinal: u32) {
-    let wanted = &subject.service.spec;
-    let template = &wanted.template;
-    let mut nodes = template.node_selector.clone();
-    let own = wanted.override_of(ordinal);
+/// The service's node selector, with the replica's own entries.
+pub(super) fn node_selector(spec: &Spec, ordinal: u32) -> Option<BTreeMap<String, String>> {
+    let mut nodes = spec.template.node_selector.clone();
+    let own = spec.override_of(ordinal);
     nodes.extend(own.map(|own| own.node_selector.clone()).unwrap_or_default());
-    let fields = [
-        ("nodeSelector", json!(nodes)),
-        ("tolerations", json!(template.tolerations)),
-        ("imagePullSecrets", json!(template.image_pull_secrets)),
-        ("priorityClassName", json!(template.priority_class_name)),
-        ("runtimeClassName", json!(template.runtime_class_name)),
-        ("topologySpreadConstraints", spread(subject)),
-        ("affinity", json!(template.affinity)),
-    ];
-    for (key, value) in fields {
-        if !is_empty(&value) {
-            pod[key] = value;
-        }
-    }
+    Some(nodes).filter(|it| !it.is_empty())
 }
 
-fn replicas(subject: Subject<'_>) -> Value {
-    json!({"matchLabels": names::selector(&subject.name())})
+/// One replica a node, spread over zones as far as there are any, unless the user spreads them.
+pub(super) fn default_spread(subject: Subject<'_>) -> Option<Vec<TopologySpreadConstraint>> {
+    let over = |key: &str| TopologySpreadConstraint {
+        max_skew: 1,
+        topology_key: key.to_owned(),
+        when_unsatisfiable: "ScheduleAnyway".to_owned(),
+        label_selector: Some(replicas(subject)),
+        ..TopologySpreadConstraint::default()
+    };
+    (!is_spread_by_user(subject)).then(|| vec![over(HOST), over("topology.kubernetes.io/zone")])
 }
 
-fn is_spread_by_user(subject: Subject<'_>) -> bool {
-    let template = &subject.service.spec.template;
-    !template.topology_spread_constraints.is_empty()
-        || template.affinity.contains_key("podAntiAffinity")
-}
-
-/// What the user wrote, else one replica a node and spread over zones as far as there are any.
-fn spread(subject: Subject<'_>) -> Value {
+/// The user's spread constraints.
+pub(super) fn own_spread(subject: Subject<'_>) -> Value {
     let template = &subject.service.spec.template;
     let mut own = template.topology_spread_constraints.clone();
     // Without a selector, a constraint counts no pods. A strict one stays so: it could otherwise
@@ -53,50 +48,56 @@ fn spread(subject: Subject<'_>) -> Value {
     for constraint in lenient.filter_map(Value::as_object_mut) {
         constraint
             .entry("labelSelector")
-            .or_insert(replicas(subject));
+            .or_insert(json!(replicas(subject)));
     }
-    if is_spread_by_user(subject) {
-        return json!(own);
-    }
-    let over = |key: &str| {
-        json!({
-            "maxSkew": 1,
-            "topologyKey": key,
-            "whenUnsatisfiable": "ScheduleAnyway",
-            "labelSelector": replicas(subject),
-        })
-    };
-    json!([over(HOST), over("topology.kubernetes.io/zone")])
+    own.into()
 }
 
-impl Revision {
-    /// The same with a preference for a node without another replica. The spread constraints do not
-    /// suffice: the scheduler applies neither to a node that has no zone label.
-    pub(super) fn preferring_own_node(mut self, subject: Subject<'_>) -> Self {
-        if !is_spread_by_user(subject) {
-            let term = json!({"labelSelector": replicas(subject), "topologyKey": HOST});
-            self.template["spec"]["affinity"]["podAntiAffinity"] = json!({
-                "preferredDuringSchedulingIgnoredDuringExecution": [
-                    {"weight": 100, "podAffinityTerm": term},
-                ],
-            });
-        }
-        self
+/// Makes a pod prefer a node without another replica. The spread constraints do not suffice: the
+/// scheduler applies neither to a node that has no zone label.
+pub(super) fn prefer_own_node(pod: &mut Value, subject: Subject<'_>) {
+    if is_spread_by_user(subject) {
+        return;
     }
+    let term = WeightedPodAffinityTerm {
+        weight: 100,
+        pod_affinity_term: PodAffinityTerm {
+            label_selector: Some(replicas(subject)),
+            topology_key: HOST.to_owned(),
+            ..PodAffinityTerm::default()
+        },
+    };
+    pod["affinity"]["podAntiAffinity"] = json!(PodAntiAffinity {
+        preferred_during_scheduling_ignored_during_execution: Some(vec![term]),
+        ..PodAntiAffinity::default()
+    });
+}
 
-    /// The same on any node but that one.
-    pub(crate) fn avoiding(mut self, node: &str) -> Self {
-        let away = json!({"key": "metadata.name", "operator": "NotIn", "values": [node]});
-        let affinity = &mut self.template["spec"]["affinity"]["nodeAffinity"];
-        let required = &mut affinity["requiredDuringSchedulingIgnoredDuringExecution"];
-        let terms = &mut required["nodeSelectorTerms"];
-        if is_empty(terms) {
-            *terms = json!([{}]);
-        }
-        // A node needs to match only one of the terms.
-        for term in terms.as_array_mut().into_iter().flatten() {
-            append(&mut term["matchFields"], away.clone());
-        }
-        self
+/// Keeps a pod away from a node.
+pub(super) fn avoid(pod: &mut Value, node: &str) {
+    let away = NodeSelectorRequirement {
+        key: "metadata.name".to_owned(),
+        operator: "NotIn".to_owned(),
+        values: Some(specs::strings(&[node])),
+    };
+    let affinity = &mut pod["affinity"]["nodeAffinity"];
+    let required = &mut affinity["requiredDuringSchedulingIgnoredDuringExecution"];
+    let terms = &mut required["nodeSelectorTerms"];
+    if is_empty(terms) {
+        *terms = json!([NodeSelectorTerm::default()]);
     }
+    // A node needs to match only one of the terms.
+    for term in terms.as_array_mut().into_iter().flatten() {
+        append(&mut term["matchFields"], json!(away));
+    }
+}
+
+fn replicas(subject: Subject<'_>) -> LabelSelector {
+    specs::matching(names::selector(&subject.name()))
+}
+
+fn is_spread_by_user(subject: Subject<'_>) -> bool {
+    let template = &subject.service.spec.template;
+    !template.topology_spread_constraints.is_empty()
+        || template.affinity.contains_key("podAntiAffinity")
 }

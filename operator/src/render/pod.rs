@@ -6,70 +6,108 @@
 use std::collections::BTreeMap;
 
 use byzantine_resource::{Determinism, EnvironmentVariable, FileMount, Spec, StateType};
+use k8s_openapi::api::core::v1::{
+    Capabilities, ConfigMapVolumeSource, Container, ContainerPort, EnvVar, HTTPGetAction,
+    KeyToPath, Lifecycle, LifecycleHandler, PodSecurityContext, PodSpec, PodTemplateSpec, Probe,
+    ProjectedVolumeSource, SecretVolumeSource, SecurityContext, ServiceAccountTokenProjection,
+    Volume, VolumeMount, VolumeProjection,
+};
+use kube::core::ObjectMeta;
 use serde_json::{Value, json};
 
-use super::revision::AppVersion;
-use super::{Parts, Subject, config, launcher, placement, secret, seed, state_directory, writable};
+use super::specs::{self, ReplicaPod, mount, read_only_mount};
+use super::{
+    AppVersion, Parts, Subject, launcher, placement, secret, seed, state_directory, verbatim,
+    writable,
+};
 use crate::names;
-use crate::object::{compact, is_empty};
+use crate::object::compact;
 
 /// The user, group and group of volumes in the containers.
 pub(crate) const USER: u32 = 65532;
 
 /// Seconds for which a token for enrolment is valid: the shortest that Kubernetes makes.
-const TOKEN_SECONDS: u32 = 600;
+const TOKEN_SECONDS: i64 = 600;
 
 /// Seconds that an app may take to listen.
-const APP_START_SECONDS: u32 = 300;
+const APP_START_SECONDS: i32 = 300;
 
 /// Where the sidecar tells an unmodified app time and randomness.
 const INPUTS: &str = "/byzantine";
 pub(super) const LIBRARY: &str = "/byzantine/libbyzantine.so";
 pub(super) const PAGE: &str = "/byzantine/page";
 
+/// The names of what one revision of a replica mounts.
+pub(super) struct Sources {
+    /// The key of its configuration in the service's `ConfigMap`.
+    pub(super) config_key: String,
+    pub(super) ledger_claim: String,
+    pub(super) app_claim: String,
+}
+
 /// The pod template of a replica.
 pub(super) fn template(
     subject: Subject<'_>,
     ordinal: u32,
     app: &AppVersion,
-    version: &str,
-    config: &str,
+    sources: &Sources,
 ) -> Value {
-    let template = &subject.service.spec.template;
-    let mut spec = json!({
-        "automountServiceAccountToken": false,
-        "enableServiceLinks": false,
-        "serviceAccountName": template.service_account_name,
-        "securityContext": pod_security(template.cluster_assigns_user),
-        "terminationGracePeriodSeconds": template.termination_grace_period_seconds,
-        "initContainers": [sidecar(subject, ordinal)],
-        "containers": [application(&subject.service.spec, ordinal, app)],
-        "volumes": volumes(subject, ordinal, app, version, config),
+    let spec = &subject.service.spec;
+    let mut template = json!(PodTemplateSpec {
+        metadata: Some(metadata(subject, ordinal)),
+        spec: Some(pod_spec(subject, ordinal, app, sources)),
     });
-    let wanted = &subject.service.spec.app;
-    if wanted.uses_launcher() {
-        launcher::add(&mut spec, wanted, &app.command);
-    }
-    if wanted.state.kind == StateType::Directory {
-        state_directory::add(&mut spec, wanted);
-    }
-    writable::add_paths(&mut spec, subject);
-    writable::allow_root(&mut spec, wanted);
-    placement::add(&mut spec, subject, ordinal);
-    super::pull_secrets::add(&mut spec, subject.settings);
-    let parts = Parts::of(&subject.service.spec);
-    app.extras.add_to(&mut spec);
-    parts.add_settings(&mut spec);
-    let mut labels = template.labels.clone();
-    labels.extend(names::replica_labels(&subject.name(), ordinal));
-    let mut template = compact(json!({
-        "metadata": {"labels": labels, "annotations": annotations(&template.annotations)},
-        "spec": spec,
-    }));
+    let parts = Parts::of(spec);
+    verbatim::add(&mut template["spec"], subject, app, &parts);
+    let mut template = compact(template);
     if let Some(seed) = &parts.seed {
         seed::add(&mut template, subject, seed);
     }
     template
+}
+
+fn pod_spec(subject: Subject<'_>, ordinal: u32, app: &AppVersion, sources: &Sources) -> PodSpec {
+    let spec = &subject.service.spec;
+    let mut pod = ReplicaPod {
+        sidecar: sidecar(subject, ordinal),
+        app: application(spec, ordinal, app),
+        volumes: volumes(subject, app, sources),
+    };
+    if spec.app.uses_launcher() {
+        launcher::add(&mut pod, &spec.app, &app.command);
+    }
+    if spec.app.state.kind == StateType::Directory {
+        state_directory::add(&mut pod, &spec.app);
+    }
+    writable::add_paths(&mut pod, subject);
+    writable::allow_root(&mut pod, &spec.app);
+    let template = &spec.template;
+    PodSpec {
+        automount_service_account_token: Some(false),
+        enable_service_links: Some(false),
+        service_account_name: template.service_account_name.clone(),
+        security_context: Some(pod_security(template.cluster_assigns_user)),
+        termination_grace_period_seconds: Some(template.termination_grace_period_seconds.into()),
+        init_containers: Some(vec![pod.sidecar]),
+        containers: vec![pod.app],
+        volumes: Some(pod.volumes),
+        node_selector: placement::node_selector(spec, ordinal),
+        topology_spread_constraints: placement::default_spread(subject),
+        priority_class_name: template.priority_class_name.clone(),
+        runtime_class_name: template.runtime_class_name.clone(),
+        ..PodSpec::default()
+    }
+}
+
+fn metadata(subject: Subject<'_>, ordinal: u32) -> ObjectMeta {
+    let template = &subject.service.spec.template;
+    let mut labels = template.labels.clone();
+    labels.extend(names::replica_labels(&subject.name(), ordinal));
+    ObjectMeta {
+        labels: Some(labels),
+        annotations: Some(annotations(&template.annotations)),
+        ..ObjectMeta::default()
+    }
 }
 
 fn annotations(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
@@ -85,107 +123,136 @@ fn annotations(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
 }
 
 /// A cluster that assigns the IDs refuses a pod that names others.
-fn pod_security(is_assigned: bool) -> Value {
-    let id = (!is_assigned).then_some(USER);
-    json!({
-        "runAsNonRoot": true,
-        "runAsUser": id,
-        "runAsGroup": id,
-        "fsGroup": id,
-        "fsGroupChangePolicy": "OnRootMismatch",
-        "seccompProfile": {"type": "RuntimeDefault"},
-    })
+fn pod_security(is_assigned: bool) -> PodSecurityContext {
+    let id = (!is_assigned).then_some(USER.into());
+    PodSecurityContext {
+        run_as_non_root: Some(true),
+        run_as_user: id,
+        run_as_group: id,
+        fs_group: id,
+        fs_group_change_policy: Some("OnRootMismatch".to_owned()),
+        seccomp_profile: Some(specs::default_seccomp()),
+        ..PodSecurityContext::default()
+    }
 }
 
-fn container_security() -> Value {
-    json!({
-        "allowPrivilegeEscalation": false,
-        "readOnlyRootFilesystem": true,
-        "capabilities": {"drop": ["ALL"]},
-    })
+fn container_security() -> SecurityContext {
+    SecurityContext {
+        allow_privilege_escalation: Some(false),
+        read_only_root_filesystem: Some(true),
+        capabilities: Some(Capabilities {
+            add: None,
+            drop: Some(specs::strings(&["ALL"])),
+        }),
+        ..SecurityContext::default()
+    }
 }
 
-fn sidecar(subject: Subject<'_>, ordinal: u32) -> Value {
-    let sidecar = &subject.service.spec.sidecar;
-    let image = sidecar.image.as_ref();
-    let port =
-        |name: &str, port: u16| json!({"name": name, "containerPort": port, "protocol": "TCP"});
-    json!({
-        "name": "sidecar",
-        "image": image.unwrap_or(&subject.settings.sidecar_image),
-        "restartPolicy": "Always",
-        "args": ["--config", "/etc/byzantine/sidecar.yaml", "--replica", ordinal.to_string()],
-        "ports": [
-            port("http", names::HTTP_PORT),
-            port("peer", names::PEER_PORT),
-            port("admin", names::ADMIN_PORT),
-        ],
-        "resources": sidecar.resources,
-        "securityContext": container_security(),
-        "startupProbe": probe("/livez", 1, 120),
-        "livenessProbe": probe("/livez", 10, 6),
-        "readinessProbe": probe("/readyz", 2, 3),
-        "volumeMounts": [
-            {"name": "config", "mountPath": "/etc/byzantine", "readOnly": true},
-            {"name": "ledger", "mountPath": "/var/lib/byzantine"},
-            {"name": "token", "mountPath": "/var/run/secrets/byzantine", "readOnly": true},
-            {"name": "randomness", "mountPath": secret::DIRECTORY, "readOnly": true},
-            {"name": "inputs", "mountPath": INPUTS},
-        ],
-    })
+fn container_port(name: &str, port: u32) -> ContainerPort {
+    ContainerPort {
+        name: Some(name.to_owned()),
+        container_port: specs::int32(port),
+        protocol: Some("TCP".to_owned()),
+        ..ContainerPort::default()
+    }
+}
+
+fn sidecar(subject: Subject<'_>, ordinal: u32) -> Container {
+    let image = subject.service.spec.sidecar.image.as_ref();
+    let ordinal = ordinal.to_string();
+    let args = [
+        "--config",
+        "/etc/byzantine/sidecar.yaml",
+        "--replica",
+        &ordinal,
+    ];
+    Container {
+        name: "sidecar".to_owned(),
+        image: Some(image.unwrap_or(&subject.settings.sidecar_image).clone()),
+        restart_policy: Some("Always".to_owned()),
+        args: Some(specs::strings(&args)),
+        ports: Some(vec![
+            container_port("http", names::HTTP_PORT.into()),
+            container_port("peer", names::PEER_PORT.into()),
+            container_port("admin", names::ADMIN_PORT.into()),
+        ]),
+        security_context: Some(container_security()),
+        startup_probe: Some(probe("/livez", 1, 120)),
+        liveness_probe: Some(probe("/livez", 10, 6)),
+        readiness_probe: Some(probe("/readyz", 2, 3)),
+        volume_mounts: Some(vec![
+            read_only_mount("config", "/etc/byzantine"),
+            mount("ledger", "/var/lib/byzantine"),
+            read_only_mount("token", "/var/run/secrets/byzantine"),
+            secret::mount(),
+            mount("inputs", INPUTS),
+        ]),
+        ..Container::default()
+    }
+}
+
+fn admin_request(path: &str) -> HTTPGetAction {
+    HTTPGetAction {
+        path: Some(path.to_owned()),
+        port: specs::port_number(names::ADMIN_PORT),
+        ..HTTPGetAction::default()
+    }
 }
 
 /// Asks the sidecar.
-fn probe(path: &str, period: u32, failures: u32) -> Value {
-    json!({
-        "httpGet": {"path": path, "port": names::ADMIN_PORT},
-        "periodSeconds": period,
-        "timeoutSeconds": 5,
-        "failureThreshold": failures,
-    })
+fn probe(path: &str, period: i32, failures: i32) -> Probe {
+    Probe {
+        http_get: Some(admin_request(path)),
+        period_seconds: Some(period),
+        timeout_seconds: Some(5),
+        failure_threshold: Some(failures),
+        ..Probe::default()
+    }
 }
 
 /// Asks the sidecar alone, so that the app may listen on loopback alone. Whether the app has ever
 /// answered is in the sidecar's `/readyz`, without which the pod is not ready.
-fn app_probe() -> Value {
-    let mut probe = probe("/livez/app", 5, 3);
-    // Until a new app listens, the sidecar speaks of the one before, which had to go.
-    probe["initialDelaySeconds"] = json!(APP_START_SECONDS);
-    probe
+fn app_probe() -> Probe {
+    Probe {
+        // Until a new app listens, the sidecar speaks of the one before, which had to go.
+        initial_delay_seconds: Some(APP_START_SECONDS),
+        ..probe("/livez/app", 5, 3)
+    }
 }
 
-fn application(spec: &Spec, ordinal: u32, version: &AppVersion) -> Value {
-    let app = &spec.app;
-    let mut security = container_security();
-    let own = json!(app.security_context);
-    for (key, value) in own.as_object().into_iter().flatten() {
-        security[key] = value.clone();
+fn application(spec: &Spec, ordinal: u32, version: &AppVersion) -> Container {
+    let own = &spec.app.security_context;
+    let security = SecurityContext {
+        run_as_user: own.run_as_user.map(i64::from),
+        run_as_group: own.run_as_group.map(i64::from),
+        read_only_root_filesystem: Some(own.read_only_root_filesystem.unwrap_or(true)),
+        ..container_security()
+    };
+    let drain = LifecycleHandler {
+        http_get: Some(admin_request("/wait-for-drain")),
+        ..LifecycleHandler::default()
+    };
+    Container {
+        name: "app".to_owned(),
+        image: Some(version.image.clone()),
+        command: specs::non_empty(&version.command),
+        args: specs::non_empty(&version.args),
+        env: Some(environment(spec, &version.env, ordinal)),
+        ports: Some(vec![container_port("app", spec.app.port)]),
+        security_context: Some(security),
+        liveness_probe: Some(app_probe()),
+        lifecycle: Some(Lifecycle {
+            pre_stop: Some(drain),
+            ..Lifecycle::default()
+        }),
+        volume_mounts: Some(mounts(spec, &version.files)),
+        ..Container::default()
     }
-    let drain = json!({"httpGet": {"path": "/wait-for-drain", "port": names::ADMIN_PORT}});
-    let mut container = json!({
-        "name": "app",
-        "image": version.image,
-        "env": environment(spec, &version.env, ordinal),
-        "ports": [{"name": "app", "containerPort": app.port, "protocol": "TCP"}],
-        "securityContext": security,
-        "livenessProbe": app_probe(),
-        "lifecycle": {"preStop": drain},
-        "volumeMounts": mounts(spec, &version.files),
-    });
-    let optional = [
-        ("command", json!(version.command)),
-        ("args", json!(version.args)),
-        ("resources", json!(app.resources)),
-    ];
-    for (key, value) in optional {
-        if !is_empty(&value) {
-            container[key] = value;
-        }
-    }
-    container
 }
 
-fn environment(spec: &Spec, given: &[EnvironmentVariable], ordinal: u32) -> Vec<Value> {
+/// The operator's variables. One that the user has `given` replaces its namesake, except that
+/// `LD_PRELOAD` is extended.
+fn environment(spec: &Spec, given: &[EnvironmentVariable], ordinal: u32) -> Vec<EnvVar> {
     let mut own = vec![
         ("PORT", spec.app.port.to_string()),
         ("BYZANTINE_REPLICA", ordinal.to_string()),
@@ -203,66 +270,37 @@ fn environment(spec: &Spec, given: &[EnvironmentVariable], ordinal: u32) -> Vec<
     own.extend(scratch.map(|directory| ("BYZANTINE_SCRATCH", directory.to_owned())));
     let named = |name: &str| given.iter().any(|variable| variable.name == name);
     own.retain(|(name, _)| !named(name) || *name == "LD_PRELOAD");
-    let is_own = |name: &str| own.iter().any(|(own, _)| *own == name);
-    let given = given.iter().filter(|variable| !is_own(&variable.name));
-    let given = given.map(|variable| {
-        compact(json!({
-            "name": variable.name,
-            "value": variable.value,
-            "valueFrom": variable.value_from,
-        }))
-    });
-    let own = own
-        .iter()
-        .map(|(name, value)| json!({"name": name, "value": value}));
-    own.chain(given).collect()
+    let variable = |(name, value): (&str, String)| specs::variable(name, &value);
+    own.into_iter().map(variable).collect()
 }
 
-fn mounts(spec: &Spec, files: &[FileMount]) -> Vec<Value> {
-    let mut mounts = vec![json!({"name": "tmp", "mountPath": "/tmp"})];
+fn mounts(spec: &Spec, files: &[FileMount]) -> Vec<VolumeMount> {
+    let mut mounts = vec![mount("tmp", "/tmp")];
     if spec.app.determinism() == Determinism::Provided {
-        mounts.push(json!({"name": "inputs", "mountPath": INPUTS}));
+        mounts.push(mount("inputs", INPUTS));
     }
     let state = &spec.app.state;
-    if let Some(path) = state
-        .mount_path
-        .as_ref()
-        .filter(|_| state.kind == StateType::Durable)
-    {
-        mounts.push(json!({"name": "app", "mountPath": path}));
+    if let (StateType::Durable, Some(path)) = (state.kind, &state.mount_path) {
+        mounts.push(mount("app", path));
     }
     for (i, file) in files.iter().enumerate() {
-        let name = format!("files-{i}");
-        mounts.push(json!({"name": name, "mountPath": file.mount_path, "readOnly": true}));
+        mounts.push(read_only_mount(&format!("files-{i}"), &file.mount_path));
     }
     mounts
 }
 
-fn volumes(
-    subject: Subject<'_>,
-    ordinal: u32,
-    app: &AppVersion,
-    version: &str,
-    config: &str,
-) -> Vec<Value> {
+fn volumes(subject: Subject<'_>, app: &AppVersion, sources: &Sources) -> Vec<Volume> {
     let name = subject.name();
-    let claim = |volume: &str, claim: String| {
-        let source = json!({"claimName": claim});
-        json!({"name": volume, "persistentVolumeClaim": source})
-    };
     let mut volumes = vec![
-        config_volume(&name, config),
-        claim("ledger", names::ledger_claim(&name, ordinal)),
+        config_volume(&name, &sources.config_key),
+        specs::claim_volume("ledger", &sources.ledger_claim, false),
         token_volume(),
         secret::volume(&name),
-        json!({"name": "inputs", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}),
-        json!({"name": "tmp", "emptyDir": {}}),
+        specs::memory_volume("inputs", "1Mi"),
+        specs::empty_volume("tmp"),
     ];
     if subject.service.spec.app.state.kind.has_volume() {
-        volumes.push(claim(
-            "app",
-            names::versioned_claim(&name, ordinal, version),
-        ));
+        volumes.push(specs::claim_volume("app", &sources.app_claim, false));
     }
     for (i, file) in app.files.iter().enumerate() {
         volumes.push(file_volume(&format!("files-{i}"), file));
@@ -271,27 +309,54 @@ fn volumes(
 }
 
 /// The configuration of this revision and no other.
-fn config_volume(service: &str, config: &str) -> Value {
-    let items = json!([
-        {"key": config::key(config), "path": "sidecar.yaml"},
-        {"key": "ca.crt", "path": "ca.crt"},
-    ]);
-    let source = json!({"name": names::config_map(service), "items": items});
-    json!({"name": "config", "configMap": source})
-}
-
-fn token_volume() -> Value {
-    let token = json!({
-        "audience": names::TOKEN_AUDIENCE,
-        "expirationSeconds": TOKEN_SECONDS,
-        "path": "token",
-    });
-    json!({"name": "token", "projected": {"sources": [{"serviceAccountToken": token}]}})
-}
-
-fn file_volume(name: &str, file: &FileMount) -> Value {
-    match (&file.config_map, &file.secret) {
-        (Some(map), _) => json!({"name": name, "configMap": {"name": map}}),
-        (None, secret) => json!({"name": name, "secret": {"secretName": secret}}),
+fn config_volume(service: &str, key: &str) -> Volume {
+    let item = |key: &str, path: &str| KeyToPath {
+        key: key.to_owned(),
+        path: path.to_owned(),
+        ..KeyToPath::default()
+    };
+    let source = ConfigMapVolumeSource {
+        name: names::config_map(service),
+        items: Some(vec![item(key, "sidecar.yaml"), item("ca.crt", "ca.crt")]),
+        ..ConfigMapVolumeSource::default()
+    };
+    Volume {
+        config_map: Some(source),
+        ..specs::volume("config")
     }
+}
+
+fn token_volume() -> Volume {
+    let token = VolumeProjection {
+        service_account_token: Some(ServiceAccountTokenProjection {
+            audience: Some(names::TOKEN_AUDIENCE.to_owned()),
+            expiration_seconds: Some(TOKEN_SECONDS),
+            path: "token".to_owned(),
+            ..ServiceAccountTokenProjection::default()
+        }),
+        ..VolumeProjection::default()
+    };
+    Volume {
+        projected: Some(ProjectedVolumeSource {
+            sources: Some(vec![token]),
+            ..ProjectedVolumeSource::default()
+        }),
+        ..specs::volume("token")
+    }
+}
+
+fn file_volume(name: &str, file: &FileMount) -> Volume {
+    let mut volume = specs::volume(name);
+    if let Some(map) = &file.config_map {
+        volume.config_map = Some(ConfigMapVolumeSource {
+            name: map.clone(),
+            ..ConfigMapVolumeSource::default()
+        });
+    } else {
+        volume.secret = Some(SecretVolumeSource {
+            secret_name: file.secret.clone(),
+            ..SecretVolumeSource::default()
+        });
+    }
+    volume
 }

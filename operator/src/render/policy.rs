@@ -1,10 +1,17 @@
 //! Limits: how many pods an eviction may take, and who may talk to whom.
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::networking::v1::{
+    NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicySpec,
+};
+use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::Subject;
+use super::specs::{self, entry, ingress, matching};
 use crate::names;
-use crate::object::{Kind, Object};
+use crate::object::Object;
 
 /// One pod at a time may be evicted, and none while another is unwell.
 pub fn disruption_budget(subject: Subject<'_>) -> Object {
@@ -18,42 +25,61 @@ pub(crate) fn budget_for(subject: Subject<'_>, replicas: u32) -> Object {
         1 => "AlwaysAllow",
         _ => "IfHealthyBudget",
     };
-    let spec = json!({
-        "minAvailable": replicas.saturating_sub(1),
-        "unhealthyPodEvictionPolicy": unhealthy,
-        "selector": {"matchLabels": names::selector(&subject.name())},
-    });
-    let body = json!({"metadata": subject.metadata(), "spec": spec});
-    Object::new(Kind::PodDisruptionBudget, subject.name(), body)
+    let spec = PodDisruptionBudgetSpec {
+        min_available: Some(IntOrString::Int(specs::int32(replicas.saturating_sub(1)))),
+        unhealthy_pod_eviction_policy: Some(unhealthy.to_owned()),
+        selector: Some(matching(names::selector(&subject.name()))),
+        ..PodDisruptionBudgetSpec::default()
+    };
+    let budget = PodDisruptionBudget {
+        metadata: subject.metadata(),
+        spec: Some(spec),
+        status: None,
+    };
+    Object::of(subject.name(), &budget)
 }
 
 /// The gateway for anyone, peers for members, the administration for the operator and for namespaces
 /// that are marked for it, the app for nobody. An ambient mesh authorizes its own tunnel.
 pub fn network_policy(subject: Subject<'_>) -> Object {
     let members = names::selector(&subject.name());
-    let port = |port: u16| json!([{"protocol": "TCP", "port": port}]);
-    let member = json!({"podSelector": {"matchLabels": members}});
-    let monitoring =
-        json!({"namespaceSelector": {"matchLabels": {names::MONITORING_LABEL: "true"}}});
-    let spec = json!({
-        "podSelector": {"matchLabels": members},
-        "policyTypes": ["Ingress"],
-        "ingress": [
-            {"ports": port(names::HTTP_PORT)},
-            {"ports": port(names::MESH_TUNNEL_PORT)},
-            {"from": [member], "ports": port(names::PEER_PORT)},
-            {"from": [operator(subject), monitoring], "ports": port(names::ADMIN_PORT)},
-        ],
-    });
-    let body = json!({"metadata": subject.metadata(), "spec": spec});
-    Object::new(Kind::NetworkPolicy, subject.name(), body)
+    let monitoring = NetworkPolicyPeer {
+        namespace_selector: Some(matching(entry(names::MONITORING_LABEL, "true"))),
+        ..NetworkPolicyPeer::default()
+    };
+    let rules = vec![
+        ingress(names::HTTP_PORT, None),
+        ingress(names::MESH_TUNNEL_PORT, None),
+        ingress(names::PEER_PORT, Some(vec![specs::pods(members.clone())])),
+        ingress(names::ADMIN_PORT, Some(vec![operator(subject), monitoring])),
+    ];
+    ingress_policy(subject, subject.name(), members, rules)
+}
+
+/// A policy that admits to the pods with those labels only what the rules allow.
+pub(super) fn ingress_policy(
+    subject: Subject<'_>,
+    name: String,
+    pods: BTreeMap<String, String>,
+    rules: Vec<NetworkPolicyIngressRule>,
+) -> Object {
+    let policy = NetworkPolicy {
+        metadata: subject.metadata(),
+        spec: Some(NetworkPolicySpec {
+            pod_selector: Some(matching(pods)),
+            policy_types: Some(specs::strings(&["Ingress"])),
+            ingress: Some(rules),
+            egress: None,
+        }),
+    };
+    Object::of(name, &policy)
 }
 
 /// The operator's pod, by the labels that its chart gives it.
-fn operator(subject: Subject<'_>) -> Value {
+fn operator(subject: Subject<'_>) -> NetworkPolicyPeer {
     let (name, namespace) = (&subject.settings.operator, &subject.settings.namespace);
-    json!({
-        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
-        "podSelector": {"matchLabels": {"app.kubernetes.io/name": name}},
-    })
+    NetworkPolicyPeer {
+        namespace_selector: Some(matching(entry("kubernetes.io/metadata.name", namespace))),
+        ..specs::pods(entry("app.kubernetes.io/name", name))
+    }
 }

@@ -1,31 +1,31 @@
 //! What lets replicas that run elsewhere reach the local ones.
 
+use k8s_openapi::api::core::v1::ServiceSpec;
 use serde_json::json;
 
-use super::{Subject, append};
+use super::{Subject, append, service, specs};
 use crate::names;
-use crate::object::{Kind, Object};
+use crate::object::Object;
 
 /// The Service with only the peer port of a replica. It also routes to a pod that is not ready.
 pub(crate) fn external_peer_service(subject: Subject<'_>, ordinal: u32) -> Object {
     let (name, exposure) = (subject.name(), &subject.service.spec.peer_service);
     let mut metadata = subject.replica_metadata(ordinal);
-    metadata["annotations"] = json!(exposure.annotations);
-    let port = names::PEER_PORT;
-    let spec = json!({
-        "type": exposure.kind,
-        "publishNotReadyAddresses": true,
-        "selector": names::replica_selector(&name, ordinal),
-        "ports": [{"name": "peer", "protocol": "TCP", "port": port, "targetPort": port}],
-    });
-    let body = json!({"metadata": metadata, "spec": spec});
-    Object::new(Kind::Service, names::external_peer(&name, ordinal), body)
+    metadata.annotations = Some(exposure.annotations.clone());
+    let spec = ServiceSpec {
+        type_: Some(specs::service_type(exposure.kind)),
+        publish_not_ready_addresses: Some(true),
+        selector: Some(names::replica_selector(&name, ordinal)),
+        ports: Some(vec![specs::service_port("peer", names::PEER_PORT)]),
+        ..ServiceSpec::default()
+    };
+    service::object(names::external_peer(&name, ordinal), metadata, spec)
 }
 
 /// Opens the peer port of a network policy to every source. Load balancers rewrite source
 /// addresses, and the sidecar admits only pinned keys.
 pub(crate) fn open_peer_port(policy: &mut Object) {
-    let rule = json!({"ports": [{"protocol": "TCP", "port": names::PEER_PORT}]});
+    let rule = json!(specs::ingress(names::PEER_PORT, None));
     append(&mut policy.body["spec"]["ingress"], rule);
 }
 

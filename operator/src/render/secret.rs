@@ -5,47 +5,58 @@
 //! Secret is created again for retained volumes, what each replica has pinned on its
 //! volume takes precedence.
 
-use byzantine_resource::{Retention, Spec};
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
-use super::Subject;
+use byzantine_resource::Spec;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret, SecretVolumeSource, Volume, VolumeMount};
+use kube::core::ObjectMeta;
+
+use super::{Subject, specs};
 use crate::names;
-use crate::object::{Kind, Object};
+use crate::object::Object;
 
 /// All of it but the secret, which chance gives it when it is made. It lasts as long as the
 /// ledgers: with another one, an app that is fed its history would answer otherwise.
 pub fn secret(subject: Subject<'_>) -> Object {
-    let metadata = lasting_metadata(subject);
-    let mut body = json!({
-        "metadata": metadata,
-        "type": "Opaque",
-        "immutable": true,
-        "stringData": {
-            BEHAVIOR_KEY: format!("{}\n", behavior(&subject.service.spec)),
-            START_KEY: format!("{}\n", created(subject)),
-        },
-    });
-    if subject.service.spec.http.public_ledger {
+    let spec = &subject.service.spec;
+    let mut data = BTreeMap::from([
+        (BEHAVIOR_KEY.to_owned(), format!("{}\n", behavior(spec))),
+        (START_KEY.to_owned(), format!("{}\n", created(subject))),
+    ]);
+    if spec.http.public_ledger {
         // Auditors must draw the app's random numbers again.
-        body["stringData"][KEY] = json!("0".repeat(64));
+        data.insert(KEY.to_owned(), "0".repeat(64));
     }
-    Object::new(Kind::Secret, names::secret(&subject.name()), body)
+    let secret = Secret {
+        metadata: lasting_metadata(subject),
+        type_: Some("Opaque".to_owned()),
+        immutable: Some(true),
+        string_data: Some(data),
+        data: None,
+    };
+    Object::of(names::secret(&subject.name()), &secret)
 }
 
 /// The second owner of a Secret that is created under `Delete`. Its own owner follows the retention.
 pub(crate) fn secret_owner(subject: Subject<'_>) -> Object {
-    let body = json!({"metadata": lasting_metadata(subject)});
-    Object::new(Kind::ConfigMap, names::secret_owner(&subject.name()), body)
+    marker(
+        names::secret_owner(&subject.name()),
+        lasting_metadata(subject),
+    )
 }
 
 /// Remembers that the Secret has no second owner, and was not retained with the claims.
 pub(crate) fn secret_warning(subject: Subject<'_>) -> Object {
-    let body = json!({"metadata": subject.metadata()});
-    Object::new(
-        Kind::ConfigMap,
-        names::secret_warning(&subject.name()),
-        body,
-    )
+    marker(names::secret_warning(&subject.name()), subject.metadata())
+}
+
+/// A `ConfigMap` without data.
+fn marker(name: String, metadata: ObjectMeta) -> Object {
+    let map = ConfigMap {
+        metadata,
+        ..ConfigMap::default()
+    };
+    Object::of(name, &map)
 }
 
 /// A service's own sidecar image may be of an earlier release, which refuses a later version.
@@ -56,13 +67,8 @@ fn behavior(spec: &Spec) -> u32 {
     })
 }
 
-fn lasting_metadata(subject: Subject<'_>) -> Value {
-    let mut metadata = subject.metadata();
-    metadata["labels"] = json!(names::lasting_labels(&subject.name()));
-    if subject.service.spec.storage.retention == Retention::Retain {
-        metadata["ownerReferences"] = json!([]);
-    }
-    metadata
+fn lasting_metadata(subject: Subject<'_>) -> ObjectMeta {
+    subject.retained_metadata(names::lasting_labels(&subject.name()))
 }
 
 /// When the resource was created, in milliseconds since 1970.
@@ -89,7 +95,19 @@ const LATEST_BEHAVIOR: u32 = 3;
 /// The latest version that every sidecar with behavior versions knows.
 const COMMON_BEHAVIOR: u32 = 2;
 
+const VOLUME: &str = "randomness";
+
 /// For the sidecar alone.
-pub(super) fn volume(service: &str) -> Value {
-    json!({"name": "randomness", "secret": {"secretName": names::secret(service)}})
+pub(super) fn volume(service: &str) -> Volume {
+    Volume {
+        secret: Some(SecretVolumeSource {
+            secret_name: Some(names::secret(service)),
+            ..SecretVolumeSource::default()
+        }),
+        ..specs::volume(VOLUME)
+    }
+}
+
+pub(super) fn mount() -> VolumeMount {
+    specs::read_only_mount(VOLUME, DIRECTORY)
 }

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use byzantine_config::{StateDirectory, StateRoot};
 use byzantine_resource::Application;
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::VolumeMount;
 
-use super::{append, launcher};
+use super::launcher;
+use super::specs::{ReplicaPod, mount, push};
 
 /// Where the sidecar mounts the whole volume.
 const MOUNT: &str = "/var/lib/byzantine-app";
@@ -26,28 +27,20 @@ pub(super) fn configure(directory: &mut StateDirectory, base: Option<PathBuf>) {
 }
 
 /// Changes a pod so that both containers share the app's directory.
-pub(super) fn add(pod: &mut Value, app: &Application) {
-    let sidecar = &mut pod["initContainers"][0];
-    let mount = json!({"name": "app", "mountPath": MOUNT});
-    append(&mut sidecar["volumeMounts"], mount);
+pub(super) fn add(pod: &mut ReplicaPod, app: &Application) {
+    push(&mut pod.sidecar.volume_mounts, mount("app", MOUNT));
     // Without capabilities, only a file's owner can read it whatever its mode, and recreate it with
     // that mode and its times. The containers share no process namespace, so the common user gives
     // the app no access to the sidecar's mounts.
-    let identity = &app.security_context;
-    for (key, id) in [
-        ("runAsUser", identity.run_as_user),
-        ("runAsGroup", identity.run_as_group),
-    ] {
-        if let Some(id) = id {
-            sidecar["securityContext"][key] = json!(id);
-        }
-    }
+    let security = pod.sidecar.security_context.get_or_insert_default();
+    security.run_as_user = app.security_context.run_as_user.map(i64::from);
+    security.run_as_group = app.security_context.run_as_group.map(i64::from);
 
-    let container = &mut pod["containers"][0];
-    let mount = json!({"name": "app", "mountPath": app.state.path, "subPath": STATE});
-    append(&mut container["volumeMounts"], mount);
+    let state = VolumeMount {
+        sub_path: Some(STATE.to_owned()),
+        ..mount("app", app.state.path.as_deref().unwrap_or_default())
+    };
+    push(&mut pod.app.volume_mounts, state);
     // The sidecar restarts this app itself, through the launcher.
-    if let Some(container) = container.as_object_mut() {
-        container.remove("livenessProbe");
-    }
+    pod.app.liveness_probe = None;
 }

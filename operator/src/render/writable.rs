@@ -2,9 +2,9 @@
 
 use byzantine_resource::{Application, StateType, writable_paths};
 use kube::ResourceExt as _;
-use serde_json::{Value, json};
 
-use super::{Subject, append};
+use super::Subject;
+use super::specs::{self, ReplicaPod, mount, push};
 
 /// Where the launcher finds the volumes that it empties. At the app's own path, a symbolic link of
 /// the image could lead it into the state directory.
@@ -23,41 +23,35 @@ const USER_CAPABILITIES: [&str; 7] = [
 ];
 
 /// Makes the listed paths writable, so that a replay finds nothing there that it is about to write.
-pub(super) fn add_paths(pod: &mut Value, subject: Subject<'_>) {
+pub(super) fn add_paths(pod: &mut ReplicaPod, subject: Subject<'_>) {
     let app = &subject.service.spec.app;
     let paths = writable_paths(subject.service.annotations());
     let is_emptied = app.scratch_directory().is_some();
     if !is_emptied && app.state.kind != StateType::None {
         // An `emptyDir` would survive a restart of the container. Its own files do not.
         if !paths.is_empty() {
-            pod["containers"][0]["securityContext"]["readOnlyRootFilesystem"] = json!(false);
+            let security = pod.app.security_context.get_or_insert_default();
+            security.read_only_root_filesystem = Some(false);
         }
         return;
     }
     for (index, path) in paths.into_iter().enumerate() {
         let name = format!("writable-{index}");
-        append(&mut pod["volumes"], json!({"name": name, "emptyDir": {}}));
-        let container = &mut pod["containers"][0];
-        append(
-            &mut container["volumeMounts"],
-            json!({"name": name, "mountPath": path}),
-        );
+        pod.volumes.push(specs::empty_volume(&name));
+        push(&mut pod.app.volume_mounts, mount(&name, path));
         if is_emptied {
             let second = format!("{EMPTIED}/{index}");
-            append(
-                &mut container["volumeMounts"],
-                json!({"name": name, "mountPath": second}),
-            );
+            push(&mut pod.app.volume_mounts, mount(&name, &second));
             // A launcher of an earlier release refuses the option, where it would ignore a variable.
-            if let Some(command) = container["command"].as_array_mut() {
-                command.splice(1..1, [json!("--empty"), json!(second)]);
+            if let Some(command) = &mut pod.app.command {
+                command.splice(1..1, ["--empty".to_owned(), second]);
             }
         }
     }
 }
 
 /// Lets an app whose user is 0 start, with the capabilities that common entrypoints need.
-pub(super) fn allow_root(pod: &mut Value, app: &Application) {
+pub(super) fn allow_root(pod: &mut ReplicaPod, app: &Application) {
     if app.security_context.run_as_user != Some(0) {
         return;
     }
@@ -66,11 +60,12 @@ pub(super) fn allow_root(pod: &mut Value, app: &Application) {
     if !app.state.kind.has_volume() {
         capabilities.extend(USER_CAPABILITIES);
     }
-    let security = &mut pod["containers"][0]["securityContext"];
-    security["runAsNonRoot"] = json!(false);
-    security["runAsGroup"] = json!(app.security_context.run_as_group.unwrap_or(0));
-    security["capabilities"]["add"] = json!(capabilities);
+    let security = pod.app.security_context.get_or_insert_default();
+    security.run_as_non_root = Some(false);
+    security.run_as_group = Some(app.security_context.run_as_group.unwrap_or(0).into());
+    security.capabilities.get_or_insert_default().add = Some(specs::strings(&capabilities));
     if app.state.kind == StateType::Directory {
-        pod["initContainers"][0]["securityContext"]["runAsNonRoot"] = json!(false);
+        let security = pod.sidecar.security_context.get_or_insert_default();
+        security.run_as_non_root = Some(false);
     }
 }

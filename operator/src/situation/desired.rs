@@ -11,6 +11,7 @@ use kube::ResourceExt as _;
 
 use super::incarnations::Incarnations;
 use super::legacy;
+use crate::claim_names::ClaimNames;
 use crate::membership::Pinned;
 use crate::names;
 use crate::observed::Observed;
@@ -97,8 +98,8 @@ impl Desired {
                 version,
                 start: record.map_or_else(|| render::created(subject), |it| it.start),
             };
-            let revision = Revision::of(subject, ordinal, kept.unwrap_or(app), origins);
-            let mut revision = placed(revision, observed, ordinal, &incarnations);
+            let app = kept.unwrap_or(app);
+            let mut revision = placed(observed, ordinal, app, origins, &incarnations);
             if revisions.named(ordinal, &revision.digest()).is_none() {
                 revision = revision.with_additions(subject);
             }
@@ -143,18 +144,19 @@ impl Desired {
 
 /// The revision on the replica's current claims, and away from the node that it is to avoid.
 fn placed(
-    revision: Revision,
     observed: &Observed,
     ordinal: u32,
+    app: AppVersion,
+    origins: Origins<'_>,
     incarnations: &Incarnations,
 ) -> Revision {
+    let subject = observed.subject();
     let Some(incarnation) = incarnations.get(ordinal) else {
-        return revision;
+        let first = ClaimNames::new(&subject.name(), ordinal, 1);
+        return Revision::of(subject, ordinal, app, origins, &first);
     };
-    let (revision, annotations) = (
-        revision.on(&incarnation.claims),
-        observed.service.annotations(),
-    );
+    let revision = Revision::of(subject, ordinal, app, origins, &incarnation.claims);
+    let annotations = observed.service.annotations();
     match annotations.get(&names::avoid_node_annotation(ordinal)) {
         // The claims that it is waiting to leave may be on that node.
         Some(node) if !incarnation.waits && !node.is_empty() => revision.avoiding(node),

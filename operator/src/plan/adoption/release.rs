@@ -21,7 +21,7 @@ use crate::object::Kind;
 use crate::observed::Observed;
 use crate::plan::copying::{self, Outcome};
 use crate::plan::{STEADY, finish, follow};
-use crate::render::seed;
+use crate::render::{seed, seed_pods};
 use crate::report::{VersionPhase, quoted};
 use crate::revisions::Revisions;
 
@@ -152,7 +152,7 @@ impl Adoption<'_> {
         if let Outcome::Done(_) = outcome {
             return self.advance(Stage::Returning, |_| {});
         }
-        let export = seed::Export {
+        let export = seed_pods::Export {
             seed,
             snapshot: &snapshot.digest,
             label: &snapshot.label,
@@ -164,7 +164,8 @@ impl Adoption<'_> {
             let first = names::ledger_claim(&observed.service.name_any(), *ordinal);
             let assigned = revisions.assigned(*ordinal);
             let ledger = assigned.and_then(|it| it.revision.ledger());
-            let set = seed::exporter(self.subject(), *ordinal, ledger.unwrap_or(&first), export);
+            let set =
+                seed_pods::exporter(self.subject(), *ordinal, ledger.unwrap_or(&first), export);
             actions.extend(copying::keep(observed, set));
         }
         if let Some(activity) = self.writer() {
@@ -176,7 +177,7 @@ impl Adoption<'_> {
         let exists = observed
             .object(Kind::StatefulSet, &seed::name(&name))
             .is_some();
-        let set = seed::writer(self.subject(), origin, export, exists);
+        let set = seed_pods::writer(self.subject(), origin, export, exists);
         actions.extend(copying::keep(observed, set));
         let failed = snapshot.sources.iter().find_map(|ordinal| {
             let cause = copying::failure_in(observed, &names::replica(&name, *ordinal))?;
