@@ -57,6 +57,17 @@ pub fn upgrade(settings: &[&str]) -> String {
     helm("upgrade", &options, settings)
 }
 
+/// Restores the chart's default settings when it is dropped.
+#[derive(Debug)]
+pub struct DefaultChart;
+
+impl Drop for DefaultChart {
+    fn drop(&mut self) {
+        let restored = std::thread::spawn(|| upgrade(&[])).join();
+        assert!(restored.is_ok() || std::thread::panicking());
+    }
+}
+
 /// Stops the operator, or starts it again, and waits until that is done.
 pub fn scale(replicas: u8) {
     let (cluster, deployment) = (Cluster::find(), format!("deployment/{RELEASE}"));

@@ -1,5 +1,6 @@
 //! `cargo xtask e2e`: the tests of `e2e/` on a real cluster.
 
+use std::path::PathBuf;
 use std::thread;
 
 use crate::checksum::files_below;
@@ -7,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::command::{command, output, target};
 use crate::release::Release;
 use crate::scratch::Scratch;
-use crate::{Done, images, legacy, suite};
+use crate::{Done, images, legacy, releases, suite};
 
 /// As for all other tests: another selection of crates would compile what they share anew.
 const TEST: &str = "cargo test --locked --workspace --test e2e --";
@@ -24,7 +25,10 @@ const REQUESTS: &str = "BYZANTINE_REQUESTS";
 /// The module of the tests that need four nodes. They run only with `--nodes`.
 const ON_NODES: &str = "nodes::";
 
-/// Images that those tests do without.
+/// The module of the tests that need an earlier operator.
+const OPERATOR_UPGRADE: &str = "operator_upgrade::";
+
+/// Images that the tests on four nodes do without.
 const NOT_ON_NODES: [&str; 2] = ["sidecar-test", "e2e"];
 
 /// Images that only some tests need, and parts of those tests' names. All other images of the
@@ -49,6 +53,7 @@ const NEEDED_BY: &[(&str, &[&str])] = &[
 pub(crate) fn run(arguments: &[String]) -> Done {
     images::require_linux("e2e")?;
     let (context, arguments) = crate::options::take(arguments, "--context")?;
+    let (earlier, arguments) = crate::options::take(&arguments, "--earlier-operator")?;
     let (nodes, arguments): (Vec<_>, Vec<_>) =
         arguments.into_iter().partition(|it| it == "--nodes");
     let nodes = !nodes.is_empty();
@@ -78,6 +83,9 @@ pub(crate) fn run(arguments: &[String]) -> Done {
     }
     let only_long = names.iter().all(|name| long.iter().any(|it| it == name));
     let tested = prepare(&mut cluster, &names).and_then(|()| {
+        if names.iter().any(|it| it.starts_with(OPERATOR_UPGRADE)) {
+            load_earlier_operator(&cluster, earlier)?;
+        }
         let readme = if readme { run_readme(&cluster) } else { Ok(()) };
         run_tests(&cluster, &names, only_long).and(readme)
     });
@@ -122,6 +130,22 @@ fn prepare(cluster: &mut Cluster, tests: &[&str]) -> Done {
          --selector app.kubernetes.io/component=operator",
     );
     output(cluster.environment(&mut restart)).map(drop)
+}
+
+/// Loads the given program, or the last release's, as the operator's image with the tag `earlier`.
+fn load_earlier_operator(cluster: &Cluster, program: Option<String>) -> Done {
+    let program = program.map_or_else(releases::last_operator, |it| Ok(PathBuf::from(it)))?;
+    let scratch = Scratch::new("earlier-operator")?;
+    let directory = scratch.path();
+    std::fs::copy(&program, directory.join("byzantine-operator")).map_err(|error| {
+        format!(
+            "cannot copy {}: {error}\nLeave out --earlier-operator to build the last release here.",
+            program.display()
+        )
+    })?;
+    let reference = format!("{}/operator:earlier", images::LOCAL);
+    images::named("operator", directory, &reference, directory)?;
+    cluster.load(&directory.join("operator.tar"))
 }
 
 /// Writes a release outside the checkout, and runs the README's Kubernetes commands in it.

@@ -67,6 +67,7 @@ Usage: cargo xtask TASK
     compare [OLD_BYZ]            latency and throughput of two builds
   e2e [--context NAME] [WORD]    the e2e tests on a Kubernetes cluster
   e2e --ignored [WORD]           the long ones
+  e2e --earlier-operator FILE    the operator that operator_upgrade:: starts from
   e2e --nodes [WORD]             those that need kind with four nodes
   helm-test --in-container       `helm test` on kind, with images from the Dockerfile's compile stage
   helm-test --release [FOLDER]   `helm test` on kind, with a new release or the one in FOLDER

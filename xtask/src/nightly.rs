@@ -68,6 +68,7 @@ const STEPS: &[Step] = &[
     step("e2e-operators", 60, "cargo xtask e2e --ignored several_operators::"),
     step("e2e-pull-secrets", 60, "cargo xtask e2e --ignored release::"),
     step("e2e-operations", 60, "cargo xtask e2e --ignored operations::"),
+    step("e2e-operator-upgrade", 60, "cargo xtask e2e --ignored operator_upgrade::"),
     step("e2e-recovery", 90, "cargo xtask e2e --ignored recovery::"),
     step("e2e-adoption", 60, "cargo xtask e2e --ignored adoption::"),
     step("e2e-convictions", 60, "cargo xtask e2e --ignored accountability::"),

@@ -18,6 +18,8 @@ const RELEASES: [&str; 2] = [OLDEST, LAST];
 
 const BUILD: &str = "cargo build --locked --package byz --package wallet";
 
+const BUILD_OPERATOR: &str = "cargo build --locked --package byzantine-operator";
+
 /// One at a time: each test runs a service of its own.
 const TEST: &str =
     "cargo test --locked --workspace --test releases -- --test-threads 1 --nocapture";
@@ -45,10 +47,20 @@ pub(crate) fn run(arguments: &[String]) -> Done {
 
 /// Builds `byz` and `wallet` of a release with a cargo profile, and returns their directory.
 pub(crate) fn programs(release: &str, profile: &str) -> Result<PathBuf, String> {
+    build(release, profile, BUILD)
+}
+
+/// Builds the operator of the last release, and returns the program.
+pub(crate) fn last_operator() -> Result<PathBuf, String> {
+    let directory = build(LAST, "dev", BUILD_OPERATOR)?;
+    Ok(directory.join("byzantine-operator"))
+}
+
+fn build(release: &str, profile: &str, cargo: &str) -> Result<PathBuf, String> {
     let source = export(release)?;
     println!("Building release {release} (the first time this takes a few minutes)");
     let target = source.join("target");
-    let mut build = command(BUILD);
+    let mut build = command(cargo);
     build.args(["--profile", profile, "--target-dir"]);
     run_command(build.arg(&target).current_dir(source))?;
     Ok(target.join(match profile {

@@ -18,6 +18,7 @@ mod installation;
 mod launcher;
 mod nodes;
 mod operations;
+mod operator_upgrade;
 mod ownership;
 mod prometheus;
 mod reconfiguration;

@@ -51,7 +51,7 @@ async fn a_chart_upgrade_takes_one_service_at_a_time() {
     });
     services.iter().for_each(Service::full_strength);
     let customer = Customer::start(services[0].endpoint(), services[0].policy(), "shopper");
-    let _chart = DefaultChart;
+    let _chart = chart::DefaultChart;
     let (repository, _) = TEST_SIDECAR.rsplit_once(':').expect("it has a tag");
     let image = format!("sidecar.image.repository={repository}");
     let before = services.each_ref().map(pods);
@@ -243,14 +243,4 @@ fn upgrade_stages(namespace: &Namespace) -> Vec<String> {
         (stages == "Current Current").then_some(()).ok_or(stages)
     });
     seen
-}
-
-/// Restores the chart's default values when it is dropped.
-struct DefaultChart;
-
-impl Drop for DefaultChart {
-    fn drop(&mut self) {
-        let restored = std::thread::spawn(|| chart::upgrade(&[])).join();
-        assert!(restored.is_ok() || std::thread::panicking());
-    }
 }

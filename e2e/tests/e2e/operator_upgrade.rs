@@ -1,0 +1,121 @@
+//! An upgrade from an earlier build of the operator, with the same sidecar image.
+//!
+//! `cargo xtask e2e` loads that build: the last release, or the program of `--earlier-operator`.
+
+use std::collections::BTreeMap;
+
+use byzantine_e2e::chart::{self, DefaultChart};
+use byzantine_e2e::cluster::eventually;
+use byzantine_e2e::service::{LIMIT, wallet};
+use byzantine_e2e::{Cluster, Namespace, Service};
+use serde_json::{Value, json};
+
+const EARLIER_TAG: &str = "earlier";
+
+const WALLET: &str = "registry.invalid/byzantine/wallet:dev";
+
+#[test]
+#[ignore = "long"]
+fn no_replica_is_replaced_or_restarted() {
+    let namespace = Namespace::new("e2e-operator-upgrade");
+    let _chart = DefaultChart;
+    chart::upgrade(&[&format!("image.tag={EARLIER_TAG}")]);
+    wait_for_operator(|tag| tag == EARLIER_TAG);
+    let services = [durable, memory, directory].map(|manifest| {
+        let service = Service::apply(namespace.cluster(), &manifest(namespace.name()));
+        service.full_strength();
+        service.comes_to("Progressing", "UpToDate");
+        service
+    });
+    let before = services.each_ref().map(replicas);
+
+    chart::upgrade(&[]);
+    wait_for_operator(|tag| tag != EARLIER_TAG);
+    // The operator renews this time about once a minute, after it has carried out a plan.
+    let checked = |service: &Service| service.object()["status"]["checkedAt"].take();
+    for (service, earlier) in services.iter().zip(services.each_ref().map(checked)) {
+        eventually("a reconcile by the new operator", LIMIT, || {
+            let now = checked(service);
+            (now != earlier).then_some(()).ok_or(now.to_string())
+        });
+    }
+    for (service, before) in services.iter().zip(before) {
+        // A rollout that the upgrade began or queued has to end first.
+        service.comes_to("Progressing", "UpToDate");
+        service.full_strength();
+        assert_eq!(replicas(service), before, "{}", service.name());
+        println!("    {}: {} pods kept", service.name(), before.len());
+    }
+}
+
+/// With a pod template that has a helper container, a volume and a quantity that is a number.
+fn durable(namespace: &str) -> Value {
+    let mut manifest = base(namespace, "durable");
+    let app = json!({
+        "name": "app",
+        "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+        "resources": {"requests": {"cpu": "10m"}, "limits": {"cpu": 1}},
+        "volumeMounts": [{"name": "cache", "mountPath": "/cache"}],
+    });
+    let helper = json!({"name": "version", "image": WALLET, "args": ["--version"]});
+    manifest["spec"]["template"]["spec"] = json!({
+        "containers": [app],
+        "initContainers": [helper],
+        "volumes": [{"name": "cache", "emptyDir": {}}],
+        "tolerations": [{"key": "example.org/reserved", "operator": "Exists"}],
+    });
+    manifest
+}
+
+fn memory(namespace: &str) -> Value {
+    let mut manifest = base(namespace, "memory");
+    let app = &mut manifest["spec"]["app"];
+    app["args"] = json!(["--data", "/tmp"]);
+    app["state"] = json!({"type": "Memory"});
+    manifest
+}
+
+/// Such an app always runs under the launcher.
+fn directory(namespace: &str) -> Value {
+    let mut manifest = base(namespace, "directory");
+    let app = &mut manifest["spec"]["app"];
+    app["command"] = json!(["/wallet"]);
+    app["state"] = json!({"type": "Directory", "path": "/data"});
+    manifest
+}
+
+/// The wallet with the chart's sidecar image.
+fn base(namespace: &str, name: &str) -> Value {
+    let mut manifest = wallet(namespace, name);
+    manifest["spec"]["sidecar"] = json!({});
+    manifest
+}
+
+/// Waits until the operator has one pod, whose image has such a tag.
+fn wait_for_operator(is_wanted: impl Fn(&str) -> bool) {
+    let selector = "--selector=app.kubernetes.io/component=operator";
+    eventually("the operator's pod", LIMIT, || {
+        let list = Cluster::find().json(&["pods", "-n", chart::NAMESPACE, selector]);
+        let pods = list["items"].as_array().into_iter().flatten();
+        let images = pods.filter_map(|pod| pod["spec"]["containers"][0]["image"].as_str());
+        let tags: Vec<_> = images.filter_map(|it| it.rsplit(':').next()).collect();
+        match tags[..] {
+            [only] if is_wanted(only) => Ok(()),
+            _ => Err(format!("{tags:?}")),
+        }
+    });
+}
+
+/// What changes when a replica's pod is replaced, or one of its containers restarts.
+fn replicas(service: &Service) -> BTreeMap<String, Value> {
+    let identity = |replica| {
+        let pod = service.find_pod(replica).expect("the replica has a pod");
+        let identity = json!({
+            "uid": pod["metadata"]["uid"],
+            "deleted": pod["metadata"]["deletionTimestamp"],
+            "restarts": (["sidecar", "app"].map(|it| service.restarts(replica, it))),
+        });
+        (service.pod(replica), identity)
+    };
+    (0..4).map(identity).collect()
+}
