@@ -84,7 +84,7 @@ mod tests {
                 "state": {"type": "Directory", "appliedPath": null, "snapshotPath": null},
             },
             "http": {
-                "maxBodyBytes": 1_048_576, "keyRetention": "1h", "dropRequestHeaders": [],
+                "maxBodyBytes": 134_217_728, "keyRetention": "1h", "dropRequestHeaders": [],
                 "dropResponseHeaders": [], "unorderedPaths": [], "corsAllowOrigins": [],
             },
             "consensus": {"requestTimeout": "2s", "checkpointInterval": 128, "clockBound": "1s"},
