@@ -1,6 +1,6 @@
 //! Taking over a Deployment: what is carried over, what is refused, and the record of the progress.
 //!
-//! The steps are planned in `plan/adoption.rs` and `plan/release.rs`.
+//! The steps are planned in `plan/adoption.rs` and `plan/adoption/release.rs`.
 
 mod checks;
 mod record;
