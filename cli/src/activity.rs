@@ -3,11 +3,7 @@
 use std::fs::{File, TryLockError};
 use std::path::Path;
 
-/// Held while a run uses the directory.
-pub(crate) const LOCK_FILE: &str = "LOCK";
-
-/// Describes the version that a switch leads to, until that has ended.
-pub(crate) const NEXT_VERSION_FILE: &str = "versions/next.json";
+use crate::paths::{LOCK_FILE, NEXT_VERSION_FILE};
 
 /// Whether a `byz run` holds the directory.
 pub(crate) fn is_running(directory: &Path) -> bool {

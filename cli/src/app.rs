@@ -2,6 +2,7 @@
 
 pub(crate) mod command;
 pub(crate) mod control;
+mod error;
 pub(crate) mod guard;
 pub(crate) mod instance;
 pub(crate) mod launch;
@@ -13,3 +14,5 @@ pub(crate) mod shared_files;
 pub(crate) mod transcript;
 mod wrappers;
 mod write_log;
+
+pub(crate) use error::AppError;

@@ -9,14 +9,11 @@ mod restore;
 mod save;
 mod source;
 
-use crate::kubectl::{RESOURCE, SERVICE_LABEL, failure};
+use crate::kubectl::{RESOURCE, SERVICE_LABEL, STOPPED, failure};
 use crate::signals::Interruptions;
 
 pub(crate) use restore::{RestoreArguments, restore};
 pub(crate) use save::{BackupArguments, backup};
-
-/// The operator stops a service that has this annotation.
-pub(crate) const STOPPED: &str = "byzantine.dev/stopped";
 
 /// The `ConfigMap` through which the operator makes the Secret follow `spec.storage.retention`.
 fn secret_owner(service: &str) -> String {

@@ -1,5 +1,6 @@
 //! `byz bench`: latency and throughput of a running service, beside the bare app.
 
+mod bare;
 mod load;
 mod machine;
 mod sample;
@@ -16,11 +17,11 @@ use http::HeaderMap;
 use serde_json::json;
 
 use crate::data::{self, ServiceRecord};
-use crate::doctor::Exchange;
 use crate::error::CliError;
+use crate::exchange::Exchange;
 use crate::output::{self, OutputFormat};
 use crate::request::parse_headers;
-use crate::run::BareApp;
+use bare::BareApp;
 use load::{Target, Throughput};
 use machine::Machine;
 use sample::Sample;

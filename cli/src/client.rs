@@ -16,6 +16,7 @@ mod refusal;
 mod signing;
 mod size;
 mod standby;
+mod traffic;
 
 use std::fmt::Display;
 use std::path::PathBuf;

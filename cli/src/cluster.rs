@@ -142,7 +142,7 @@ async fn fetch(
 fn policy_in(map: &Value) -> Result<Policy, CliError> {
     let text = map["data"]["policy"].as_str().unwrap_or_default();
     Policy::parse(text).map_err(|source| CliError::Policy {
-        place: format!("the key `policy` of the ConfigMap {}", name_of(map)),
+        location: format!("the key `policy` of the ConfigMap {}", name_of(map)),
         source,
     })
 }

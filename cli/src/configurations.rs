@@ -5,7 +5,7 @@ use std::path::Path;
 use byzantine_proof::{Chain, HttpSettings, Membership};
 use byzantine_sidecar::storage::configurations::Configurations;
 
-use crate::data::ReplicaDirectory;
+use crate::paths::ReplicaDirectory;
 
 /// The longest verified chain. Every other must be a prefix of it.
 pub(crate) fn longest(

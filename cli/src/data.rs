@@ -1,5 +1,7 @@
 //! What `byz run` records about a service, and finding it again.
 
+mod legacy;
+
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Membership;
@@ -9,12 +11,9 @@ use serde_json::{Value, json};
 
 use crate::error::CliError;
 use crate::files;
-
-/// The record's file name.
-pub(crate) const SERVICE_FILE: &str = "service.json";
-
-/// Where `byz run` keeps services unless told otherwise.
-pub(crate) const DEFAULT_PLACE: &str = ".byzantine";
+use crate::files::FileError;
+use crate::paths::{DEFAULT_PARENT, SERVICE_FILE};
+pub(crate) use legacy::is_old_record;
 
 /// Ports between two replicas' gateways.
 pub(crate) const PORT_STEP: u16 = 10;
@@ -140,16 +139,19 @@ impl ServiceRecord {
             let directory = directory.to_owned();
             return Err(CliError::NotMigrated { directory });
         }
-        let damaged = |error: serde_json::Error| CliError::DamagedData {
+        let damaged = |error: serde_json::Error| FileError::DamagedData {
             path: path.clone(),
             why: error.to_string(),
         };
-        serde_json::from_str(&text).map_err(damaged)
+        Ok(serde_json::from_str(&text).map_err(damaged)?)
     }
 
     pub(crate) fn write(&self, directory: &Path) -> Result<(), CliError> {
         let text = serde_json::to_string_pretty(self).expect("text and numbers always serialise");
-        files::write_atomically(&directory.join(SERVICE_FILE), text.as_bytes())
+        Ok(files::write_atomically(
+            &directory.join(SERVICE_FILE),
+            text.as_bytes(),
+        )?)
     }
 
     /// Records the service's size, and the one that the options ask for.
@@ -173,50 +175,6 @@ impl ServiceRecord {
         (0..self.identity.replicas)
             .map(|i| format!("http://127.0.0.1:{}", port(i)))
             .collect()
-    }
-}
-
-/// Whether the text of a `service.json` is from release `ab6b100`, which lacked two fields.
-pub(crate) fn is_old_record(text: &str) -> bool {
-    let record: Value = serde_json::from_str(text).unwrap_or_default();
-    let identity = &record["identity"];
-    identity.is_object() && identity["determinism"].is_null() && record["created"].is_null()
-}
-
-/// `DIR/replica-I`.
-#[derive(Debug, Clone)]
-pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);
-
-impl ReplicaDirectory {
-    pub(crate) fn of(service: &Path, replica: usize) -> Self {
-        Self(service.join(format!("replica-{replica}")))
-    }
-
-    pub(crate) fn keys(&self) -> PathBuf {
-        self.0.join("keys")
-    }
-
-    pub(crate) fn ledger(&self) -> PathBuf {
-        self.0.join("ledger")
-    }
-
-    /// The app's own directory.
-    pub(crate) fn app(&self) -> PathBuf {
-        self.0.join("app")
-    }
-
-    pub(crate) fn configuration(&self) -> PathBuf {
-        self.0.join("sidecar.json")
-    }
-
-    /// Tells the app time and randomness.
-    pub(crate) fn page(&self) -> PathBuf {
-        self.0.join("page")
-    }
-
-    /// Changes with every start of the app.
-    pub(crate) fn instance(&self) -> PathBuf {
-        self.0.join("instance")
     }
 }
 
@@ -259,8 +217,8 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
             ))
         };
     }
-    let place = Path::new(DEFAULT_PLACE);
-    let entries = std::fs::read_dir(place).into_iter().flatten().flatten();
+    let parent = Path::new(DEFAULT_PARENT);
+    let entries = std::fs::read_dir(parent).into_iter().flatten().flatten();
     let mut found: Vec<PathBuf> = entries
         .map(|entry| entry.path())
         .filter(|path| is_data(path))
@@ -273,7 +231,7 @@ pub(crate) fn find(named: Option<&Path>) -> Result<PathBuf, CliError> {
             Err(CliError::SeveralServices { directories: found })
         }
         (None, _) => Err(absent(
-            place,
+            parent,
             "start a service with `byz run`, or use --data DIR",
         )),
     }

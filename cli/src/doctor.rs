@@ -9,13 +9,13 @@ mod call;
 mod comparison;
 mod diagnosis;
 mod examination;
-mod exchange;
 mod finding;
 mod first_bytes;
 mod host;
 mod instances;
 mod linkage;
 mod outside;
+mod rejection;
 mod report;
 mod settings;
 mod warning;
@@ -27,13 +27,12 @@ use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use clap::Args;
 
 use crate::error::CliError;
+use crate::exchange;
+use crate::files::remove_all;
 use crate::output::{self, OutputFormat};
 use crate::project::{Base, ProjectArguments};
-use crate::removal::remove;
 use diagnosis::Diagnosis;
 use settings::Settings;
-
-pub(crate) use exchange::Exchange;
 
 /// The exit code of a process that was interrupted, as a shell reports it.
 const INTERRUPTED: i32 = 130;
@@ -119,7 +118,7 @@ pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliE
         examined = examining => Some(examined),
     };
     // A view can contain read-only directories, which `TempDir` would leave behind.
-    if let Err(error) = remove(directory.path()) {
+    if let Err(error) = remove_all(directory.path()) {
         output::warn(error);
     }
     let Some(examination) = examined.transpose()? else {

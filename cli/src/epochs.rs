@@ -10,6 +10,7 @@ use http::Uri;
 
 use crate::error::CliError;
 use crate::http_client::HttpClient;
+use crate::input;
 use crate::{files, output};
 
 /// A trusted policy and its successors. Tasks and processes may share them.
@@ -37,7 +38,7 @@ impl KnownEpochs {
         let beside = policy.filter(|path| path.is_file());
         let beside = beside.map(|path| path.with_added_extension("epochs"));
         Self::of(
-            files::read_policy(policy)?,
+            input::read_policy(policy)?,
             file.map(Path::to_owned).or(beside),
         )
     }
@@ -147,6 +148,7 @@ fn load(epochs: &mut Epochs, path: &Path) -> Result<(), CliError> {
 }
 
 /// Each process has a temporary file of its own, since several may write at once.
+/// Several clients may write at once, so each needs a temporary file of its own.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     if path.exists() && !path.is_file() {
         return Err(io::Error::other("it is not a regular file"));

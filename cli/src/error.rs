@@ -12,6 +12,11 @@ use byzantine_sidecar::storage::keystore::KeystoreError;
 #[cfg(target_os = "linux")]
 use byzantine_sidecar::storage::ledger::LedgerError;
 
+#[cfg(target_os = "linux")]
+use crate::app::AppError;
+use crate::files::FileError;
+#[cfg(target_os = "linux")]
+use crate::project::ProjectError;
 use crate::spool::SpoolError;
 
 /// A command that failed.
@@ -21,26 +26,20 @@ pub(crate) enum CliError {
         "cannot start: {source}\n  next: raise the limits on processes and open files (ulimit)"
     )]
     Runtime { source: io::Error },
-    #[error(
-        "cannot read {}: {source}\n  next: check the path and its permissions",
-        .path.display()
-    )]
-    Read { path: PathBuf, source: io::Error },
-    #[error("cannot write {}: {source}\n  next: check the permissions and the free disk space", .path.display())]
-    Write { path: PathBuf, source: io::Error },
-    #[error(
-        "{} is larger than {limit} bytes\n  next: check that it is the right file",
-        .path.display()
-    )]
-    InputTooLong { path: PathBuf, limit: u64 },
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[cfg(target_os = "linux")]
+    #[error(transparent)]
+    Project(#[from] ProjectError),
+    #[cfg(target_os = "linux")]
+    #[error(transparent)]
+    App(#[from] AppError),
     #[error("{why}\n  next: {next}")]
     Cluster { why: String, next: String },
     #[error("{why}\n  next: {next}")]
     Evidence { why: String, next: &'static str },
     #[error("{0}\n  next: {next}", next = .0.next_step())]
     Spool(#[from] SpoolError),
-    #[error("{} is not text\n  next: check that it is the right file", .path.display())]
-    NotText { path: PathBuf },
     #[error("{}: {source}", .path.display())]
     Manifest {
         path: PathBuf,
@@ -53,10 +52,13 @@ pub(crate) enum CliError {
     )]
     PolicyNotNamed,
     #[error(
-        "{place} is not a policy: {source}\n  next: write it with `byz policy` where the service \
+        "{location} is not a policy: {source}\n  next: write it with `byz policy` where the service \
          is operated"
     )]
-    Policy { place: String, source: ProofError },
+    Policy {
+        location: String,
+        source: ProofError,
+    },
     #[error(
         "cannot use {}: {why}\n  next: undo the edit, or restore the file from a backup; as a last \
          resort, `byz run --fresh` deletes all data and creates a new service", .path.display()
@@ -130,40 +132,11 @@ pub(crate) enum CliError {
     #[error("{problem}\n  next: {next}")]
     Usage { problem: String, next: &'static str },
     #[error(
-        "nothing to run\n  next: give a manifest (`byz run -f byzantineservice.yaml`) or a \
-         command (`byz run -- ./my-service --port {{port}}`)"
-    )]
-    NothingToRun,
-    #[error(
         "{} has no command to run locally\n  next: put the command after --, or in the annotation `byzantine.dev/local-command`", .path.display()
     )]
     NoLocalCommand { path: PathBuf },
     #[error("the command `{command}` has an unclosed quote\n  next: close it")]
     OpenQuote { command: String },
-    #[error("command `{program}` not found: it is neither in {} nor on PATH\n  \
-             next: {next}", .beside.display())]
-    NoProgram {
-        program: String,
-        beside: PathBuf,
-        next: String,
-    },
-    #[error("`{word}` is {why}, not a program\n  next: {next}")]
-    ShellSyntax {
-        word: String,
-        why: &'static str,
-        next: &'static str,
-    },
-    #[error("{} cannot be executed: {why}\n  next: {next}", .path.display())]
-    NotExecutable {
-        path: PathBuf,
-        why: String,
-        next: String,
-    },
-    #[error(
-        "the command contains the unknown placeholder `{{{name}}}`\n  next: use {{port}}, \
-             {{replica}} or {{data}}; write {{{{ and }}}} for literal braces"
-    )]
-    Placeholder { name: String },
     #[error("{option} {given}: {why}\n  next: {next}")]
     Option {
         option: &'static str,
@@ -249,29 +222,10 @@ pub(crate) enum CliError {
     #[error("found several services\n  next: choose one with{}", data_options(.directories))]
     SeveralServices { directories: Vec<PathBuf> },
     #[error(
-        "{} is corrupt: {why}\n  next: restore it from a backup, or delete all data with --fresh",
-        .path.display()
-    )]
-    DamagedData { path: PathBuf, why: String },
-    #[error(
         "{shown} was written by release ab6b100\n  next: convert it with `byz migrate --data {shown}`",
         shown = .directory.display()
     )]
     NotMigrated { directory: PathBuf },
-    #[error(
-        "{} has more than {limit} to copy for each replica; the largest part is {}\n  next: {next}",
-        .directory.display(), .largest.display()
-    )]
-    TooLargeToCopy {
-        directory: PathBuf,
-        limit: String,
-        largest: PathBuf,
-        next: &'static str,
-    },
-    #[error("cannot mount the replica's view of the project: {source}\n  next: use --view copy")]
-    Mount { source: io::Error },
-    #[error("cannot start {what}: {source}\n  next: check the limits on processes and memory")]
-    Spawn { what: String, source: io::Error },
     #[cfg(target_os = "linux")]
     #[error(
         "{what} crashed {count} times within a minute; the last time, it {how}\n{output}  log: \
@@ -283,24 +237,6 @@ pub(crate) enum CliError {
         how: String,
         output: String,
         log: PathBuf,
-        next: &'static str,
-    },
-    #[error("{what} {how}\n{stderr}  next: {next}")]
-    Ended {
-        what: String,
-        how: String,
-        stderr: String,
-        next: &'static str,
-    },
-    #[error(
-        "{what} did not listen on port {port} within {}\n{stderr}  next: {next}",
-        humantime::format_duration(*.waited)
-    )]
-    Unhealthy {
-        what: String,
-        port: u16,
-        waited: std::time::Duration,
-        stderr: String,
         next: &'static str,
     },
     #[error(
@@ -356,6 +292,11 @@ impl CliError {
     /// 1 failed, 2 wrong use, 3 cannot decide.
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
+            Self::File(error) => error.exit_code(),
+            #[cfg(target_os = "linux")]
+            Self::Project(error) => error.exit_code(),
+            #[cfg(target_os = "linux")]
+            Self::App(error) => error.exit_code(),
             Self::Header { .. }
             | Self::Url { .. }
             | Self::NoUrl
@@ -366,24 +307,15 @@ impl CliError {
             | Self::Key { .. }
             | Self::Lacks { .. }
             | Self::Usage { .. }
-            | Self::NothingToRun
             | Self::NoLocalCommand { .. }
             | Self::OpenQuote { .. }
-            | Self::NoProgram { .. }
-            | Self::ShellSyntax { .. }
-            | Self::NotExecutable { .. }
-            | Self::Placeholder { .. }
             | Self::Option { .. }
             | Self::Manifest { .. }
             | Self::ForeignData { .. }
             | Self::ChangedService { .. }
             | Self::NotOurs { .. }
-            | Self::TooLargeToCopy { .. }
             | Self::RequestText { .. } => 2,
-            Self::Read { .. }
-            | Self::InputTooLong { .. }
-            | Self::Spool(_)
-            | Self::NotText { .. }
+            Self::Spool(_)
             | Self::Policy { .. }
             | Self::Identity { .. }
             | Self::Checkpoint { .. }

@@ -2,13 +2,14 @@
 
 use std::fmt::Write as _;
 
-use byzantine_proof::{FieldNames, Freshness, Policy, ReplicaId, VerifyError};
+use byzantine_proof::{Freshness, Policy, ReplicaId, VerifyError};
 use serde_json::{Value, json};
 
 use crate::instant::rfc3339;
 pub(crate) use facts::Facts;
 
 mod facts;
+mod legacy;
 
 /// What was proved, for people.
 pub(crate) fn proved(verified: &Facts<'_>, policy: &Policy) -> String {
@@ -136,24 +137,8 @@ fn limits(verified: &Facts<'_>, policy: &Policy) -> Vec<String> {
     let limits = limits.into_iter().map(str::to_owned);
     let first = verified
         .legacy_covered
-        .map_or_else(|| unchecked.into_iter().collect(), legacy_limits);
+        .map_or_else(|| unchecked.into_iter().collect(), legacy::limits);
     first.into_iter().chain(limits).collect()
-}
-
-fn legacy_limits(covered: &FieldNames) -> Vec<String> {
-    let except = covered
-        .iter()
-        .next()
-        .map(|_| format!(" other than{covered}"));
-    vec![
-        format!(
-            "the request's header fields{}: a legacy proof does not show whether a gateway added, \
-             changed or removed them",
-            except.unwrap_or_default()
-        ),
-        "how long the key was remembered: a legacy proof has no request id and no expiry"
-            .to_owned(),
-    ]
 }
 
 /// `0, 1 and 3`.

@@ -1,22 +1,56 @@
-//! Files that commands read, with limits and with errors that name them.
+//! File operations with limits, and with errors that name the path.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
-use std::path::Path;
+use std::io::{self, ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
 
-use byzantine_proof::Policy;
+use serde::de::DeserializeOwned;
 
-use crate::error::CliError;
-use crate::spool::{Body, MEMORY_BYTES, Quota, Spool, SpoolError};
+/// The mode of a file that only its owner can read.
+pub(crate) const PRIVATE: u32 = 0o600;
 
 /// The longest file that is read into memory.
 const MAX_INPUT_BYTES: u64 = 64 << 20;
 
+/// A file that cannot be read, written or understood.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FileError {
+    #[error(
+        "cannot read {}: {source}\n  next: check the path and its permissions",
+        .path.display()
+    )]
+    Read { path: PathBuf, source: io::Error },
+    #[error("cannot write {}: {source}\n  next: check the permissions and the free disk space", .path.display())]
+    Write { path: PathBuf, source: io::Error },
+    #[error(
+        "{} is larger than {limit} bytes\n  next: check that it is the right file",
+        .path.display()
+    )]
+    InputTooLong { path: PathBuf, limit: u64 },
+    #[error("{} is not text\n  next: check that it is the right file", .path.display())]
+    NotText { path: PathBuf },
+    #[error(
+        "{} is corrupt: {why}\n  next: restore it from a backup, or delete all data with --fresh",
+        .path.display()
+    )]
+    DamagedData { path: PathBuf, why: String },
+}
+
+impl FileError {
+    /// 3 if an input is unavailable, so that nothing can be decided; otherwise 1.
+    pub(crate) const fn exit_code(&self) -> u8 {
+        match self {
+            Self::Read { .. } | Self::InputTooLong { .. } | Self::NotText { .. } => 3,
+            Self::Write { .. } | Self::DamagedData { .. } => 1,
+        }
+    }
+}
+
 /// Reads a file, or standard input for `-`.
-pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, FileError> {
     let bytes = read_start(path, MAX_INPUT_BYTES + 1)?;
     if bytes.len() as u64 > MAX_INPUT_BYTES {
-        return Err(CliError::InputTooLong {
+        return Err(FileError::InputTooLong {
             path: path.to_owned(),
             limit: MAX_INPUT_BYTES,
         });
@@ -25,7 +59,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
 }
 
 /// Reads no more than the first `limit` bytes of a file, or of standard input for `-`.
-pub(crate) fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, CliError> {
+pub(crate) fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, FileError> {
     let mut bytes = Vec::new();
     let read = if path == Path::new("-") {
         io::stdin().lock().take(limit).read_to_end(&mut bytes)
@@ -35,120 +69,76 @@ pub(crate) fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, CliError> {
     read.map(|_| bytes).map_err(read_error(path))
 }
 
-/// Opens a body of at most `limit` bytes in a file, or on standard input for `-`.
-pub(crate) fn open_body(path: &Path, limit: u64) -> Result<Body, CliError> {
-    let too_long = || CliError::InputTooLong {
-        path: path.to_owned(),
-        limit,
-    };
-    // The size of a short file may be nominal, as under /proc.
-    let is_long = |it: fs::Metadata| it.is_file() && it.len() > MEMORY_BYTES as u64;
-    if path != Path::new("-") && path.metadata().is_ok_and(is_long) {
-        let body = File::open(path).and_then(|file| Body::of_file(file, path));
-        let body = body.map_err(read_error(path))?;
-        return (body.len() <= limit).then_some(body).ok_or_else(too_long);
-    }
-    let mut spool = Spool::new(limit, &Quota::unlimited());
-    match read_chunks(path, |chunk| spool.push(chunk)) {
-        Err(CliError::Spool(SpoolError::TooLong { .. })) => Err(too_long()),
-        read => read.and_then(|()| Ok(spool.finish()?)),
-    }
-}
-
-/// Passes a file, or standard input for `-`, to `each` in chunks.
-pub(crate) fn read_chunks(
-    path: &Path,
-    mut each: impl FnMut(&[u8]) -> Result<(), SpoolError>,
-) -> Result<(), CliError> {
-    let mut input: Box<dyn io::Read> = if path == Path::new("-") {
-        Box::new(io::stdin().lock())
-    } else {
-        Box::new(File::open(path).map_err(read_error(path))?)
-    };
-    let mut buffer = vec![0; MEMORY_BYTES];
-    loop {
-        match input.read(&mut buffer) {
-            Ok(0) => return Ok(()),
-            Ok(count) => each(&buffer[..count])?,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(read_error(path)(error)),
-        }
-    }
-}
-
-fn read_error(path: &Path) -> impl FnOnce(io::Error) -> CliError {
-    let path = path.to_owned();
-    |source| CliError::Read { path, source }
-}
-
-pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
-    String::from_utf8(read(path)?).map_err(|_| CliError::NotText {
+pub(crate) fn read_text(path: &Path) -> Result<String, FileError> {
+    String::from_utf8(read(path)?).map_err(|_| FileError::NotText {
         path: path.to_owned(),
     })
 }
 
-/// Reads the trusted policy that the user names.
-pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
-    let path = path.ok_or(CliError::PolicyNotNamed)?;
-    Policy::from_bytes(&read(path)?).map_err(|source| CliError::Policy {
-        place: path.display().to_string(),
-        source,
+/// Reads a JSON file, if it exists.
+pub(crate) fn read_record<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, FileError> {
+    let bytes = match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(read_error(path))?,
+    };
+    serde_json::from_slice(&bytes).map_err(|error| FileError::DamagedData {
+        path: path.to_owned(),
+        why: error.to_string(),
     })
+}
+
+/// Whether a directory is missing or has no entries.
+pub(crate) fn is_empty(directory: &Path) -> bool {
+    match fs::read_dir(directory) {
+        Ok(mut entries) => entries.next().is_none(),
+        Err(error) => error.kind() == ErrorKind::NotFound,
+    }
 }
 
 /// Writes a file whole or not at all.
-pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), CliError> {
-    replace(path, bytes).map_err(|source| CliError::Write {
-        path: path.to_owned(),
-        source,
-    })
+pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
+    byzantine_files::write_atomically(path, bytes).map_err(write_error(path))
 }
 
-/// Creates a file that only its owner can read. On Windows it has the rights of its directory.
-pub(crate) fn create_private(path: &Path) -> io::Result<File> {
-    let mut options = File::options();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.write(true).create_new(true).open(path)
+/// Writes and syncs a file that only its owner can read, in place of one that a crash left behind.
+pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
+    remove(path)?;
+    byzantine_files::write_new(path, bytes, PRIVATE).map_err(write_error(path))
 }
 
 /// Removes a file, if it exists.
-pub(crate) fn remove(path: &Path) -> Result<(), CliError> {
-    match fs::remove_file(path) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(CliError::Write {
-            path: path.to_owned(),
-            source,
-        }),
-        _ => Ok(()),
-    }
+pub(crate) fn remove(path: &Path) -> Result<(), FileError> {
+    byzantine_files::ignore_missing(fs::remove_file(path)).map_err(write_error(path))
+}
+
+/// Removes a file or a whole directory, if it exists, including read-only subdirectories.
+#[cfg(target_os = "linux")]
+pub(crate) fn remove_all(path: &Path) -> Result<(), FileError> {
+    byzantine_files::remove_all(path).map_err(write_error(path))
 }
 
 /// Durably moves a file or directory, if it exists, in place of whatever is at `to`.
 #[cfg(target_os = "linux")]
-pub(crate) fn move_over(from: &Path, to: &Path) -> Result<(), CliError> {
+pub(crate) fn move_over(from: &Path, to: &Path) -> Result<(), FileError> {
     if !from.exists() {
         return Ok(());
     }
-    crate::removal::remove(to)?;
-    let parents = [from, to].map(|path| path.with_file_name("."));
-    let moved = fs::create_dir_all(to.with_file_name(""))
-        .and_then(|()| fs::rename(from, to))
-        .and_then(|()| parents.iter().try_for_each(|it| File::open(it)?.sync_all()));
-    moved.map_err(|source| CliError::Write {
-        path: to.to_owned(),
-        source,
-    })
+    remove_all(to)?;
+    fs::create_dir_all(to.with_file_name(""))
+        .and_then(|()| byzantine_files::move_durably(from, to))
+        .map_err(write_error(to))
 }
 
-fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let temporary = path.with_added_extension("new");
-    let mut file = File::create(&temporary)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    // Windows cannot open a directory as a file.
-    if cfg!(unix) {
-        File::open(path.with_file_name("."))?.sync_all()?;
+pub(crate) fn read_error(path: &Path) -> impl Fn(io::Error) -> FileError {
+    move |source| FileError::Read {
+        path: path.to_owned(),
+        source,
     }
-    Ok(())
+}
+
+pub(crate) fn write_error(path: &Path) -> impl Fn(io::Error) -> FileError {
+    move |source| FileError::Write {
+        path: path.to_owned(),
+        source,
+    }
 }

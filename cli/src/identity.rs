@@ -7,6 +7,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use crate::error::CliError;
+use crate::files::FileError;
 use crate::{files, pasted};
 
 /// What precedes the seed: a sequence of 46 bytes, version 0, the algorithm Ed25519, and the heads
@@ -25,7 +26,7 @@ pub(crate) fn read(path: &Path) -> Result<SecretKey, CliError> {
 
 /// Generates a key, and writes it to a new file that only its owner can read.
 pub(crate) fn generate(path: &Path) -> Result<SecretKey, CliError> {
-    use std::io::{ErrorKind, Write as _};
+    use std::io::ErrorKind;
 
     use base64::prelude::{BASE64_STANDARD, Engine as _};
 
@@ -33,17 +34,17 @@ pub(crate) fn generate(path: &Path) -> Result<SecretKey, CliError> {
     getrandom::fill(&mut seed).expect("every supported system has random bytes");
     let encoded = BASE64_STANDARD.encode([&BEFORE_SEED[..], &seed].concat());
     let text = format!("-----BEGIN PRIVATE KEY-----\n{encoded}\n-----END PRIVATE KEY-----\n");
-    let file = files::create_private(path);
-    let written = file.and_then(|mut it| it.write_all(text.as_bytes()).and(it.sync_all()));
+    let written = byzantine_files::write_new(path, text.as_bytes(), files::PRIVATE);
     written.map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => CliError::Usage {
             problem: format!("{} exists, and a key is never overwritten", path.display()),
             next: "name a new file, or add --show to print the public key of this one",
         },
-        _ => CliError::Write {
+        _ => FileError::Write {
             path: path.to_owned(),
             source,
-        },
+        }
+        .into(),
     })?;
     Ok(SecretKey::from_seed(&seed))
 }

@@ -12,8 +12,6 @@ use serde_json::json;
 use crate::error::CliError;
 use crate::identity;
 use crate::output::{self, OutputFormat};
-#[cfg(target_os = "linux")]
-pub(crate) use replica::{load_or_generate, next_keys};
 
 /// Arguments of `byz keygen`.
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 
 mod forward;
 mod process;
+pub(crate) mod resource;
 mod scope;
 
 use std::ffi::OsString;
@@ -31,6 +32,9 @@ pub(crate) const SERVICE_LABEL: &str = "byzantine.dev/service";
 
 /// The label that has the ordinal of an object's replica.
 pub(crate) const REPLICA_LABEL: &str = "byzantine.dev/replica";
+
+/// The operator stops a service that has this annotation.
+pub(crate) const STOPPED: &str = "byzantine.dev/stopped";
 
 /// The first process of a container, whatever its image calls it.
 pub(crate) const CONTAINER_PROGRAM: &str = "/proc/1/exe";

@@ -11,6 +11,7 @@
 )]
 
 mod activity;
+mod admin;
 #[cfg(target_os = "linux")]
 mod app;
 mod arguments;
@@ -34,30 +35,40 @@ mod epochs;
 mod error;
 mod evidence;
 #[cfg(target_os = "linux")]
+mod exchange;
+#[cfg(target_os = "linux")]
 mod executable;
 mod explanation;
 mod files;
 mod http_client;
 mod identity;
+mod input;
 mod instant;
 mod keygen;
 mod kubectl;
+#[cfg(target_os = "linux")]
+mod legacy;
+#[cfg(target_os = "linux")]
+mod manifest;
 mod membership;
 #[cfg(target_os = "linux")]
 mod migrate;
 mod output;
 mod pace;
 mod pasted;
+mod paths;
 mod policy;
 #[cfg(target_os = "linux")]
 mod project;
 mod prompt;
 mod proxy;
 #[cfg(target_os = "linux")]
-mod reconfigure;
+mod reconfiguration;
 #[cfg(target_os = "linux")]
-mod removal;
+mod reconfigure;
 mod replace;
+#[cfg(target_os = "linux")]
+mod replica_keys;
 mod request;
 #[cfg(target_os = "linux")]
 mod run;
@@ -68,6 +79,8 @@ mod target;
 #[cfg(not(target_os = "linux"))]
 mod unsupported;
 mod verify;
+#[cfg(target_os = "linux")]
+mod versions;
 mod void;
 
 use std::process::ExitCode;
@@ -128,7 +141,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Sidecar(arguments) => block_on(run::sidecar(arguments)),
         #[cfg(target_os = "linux")]
-        Command::Guard(arguments) => app::guard::execute(&arguments),
+        Command::Guard(arguments) => Ok(app::guard::execute(&arguments)?),
         #[cfg(not(target_os = "linux"))]
         _ => Err(CliError::NeedsLinux),
     }

@@ -1,21 +1,16 @@
 //! `byz migrate`: converts the data of release `ab6b100`.
 
-mod service;
-
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_migration::{
-    KEPT, Migrated, ReplicaPaths, Settings, Volume, VolumeState, migrate_volume,
-};
+use byzantine_migration::{KEPT, ReplicaPaths, Settings, Volume, VolumeState, migrate_volume};
 use byzantine_proof::FieldNames;
 use clap::Args;
 
 use crate::error::CliError;
+use crate::legacy::{migrate_if_old, summary};
 use crate::{data, output};
-
-pub(crate) use service::{adopt_defaults, migrate_if_old};
 
 /// The exit code of a volume that waits for more offers.
 const WAITING: u8 = 3;
@@ -131,15 +126,4 @@ fn print_state(volume: &Volume, state: &VolumeState) -> ExitCode {
         }
     }
     ExitCode::SUCCESS
-}
-
-fn summary(result: &Migrated, paths: [&std::path::Path; 3]) -> String {
-    let [policy, old_policy, originals] = paths.map(std::path::Path::display);
-    format!(
-        "migrated {} sequences with {} app calls from release ab6b100\n  \
-         new policy  {policy} (give it to every client)\n  \
-         old policy  {old_policy} (verifies the proofs that were saved before)\n  \
-         originals   {originals}",
-        result.sequences, result.calls
-    )
 }

@@ -12,8 +12,8 @@ use http::Uri;
 use crate::data;
 use crate::epochs::KnownEpochs;
 use crate::error::CliError;
-use crate::files;
 use crate::http_client::{HttpClient, parse_url};
+use crate::input;
 use crate::output;
 
 mod recorded;
@@ -63,7 +63,7 @@ pub(crate) async fn execute(arguments: PolicyArguments) -> Result<ExitCode, CliE
     let recorded = recorded::epochs(&data::find(arguments.data.as_deref())?)?;
     let policy = chosen(&recorded, arguments.epoch)?;
     if let Some(pinned) = pinned {
-        let mut known = Epochs::new(files::read_policy(Some(pinned))?);
+        let mut known = Epochs::new(input::read_policy(Some(pinned))?);
         let failure = known.load(recorded.as_text()).err();
         return Ok(compare(policy, &known, failure));
     }
@@ -125,7 +125,7 @@ async fn fetched(address: &str) -> Result<Policy, CliError> {
     }
     let text = String::from_utf8_lossy(answer.body());
     Policy::parse(&text).map_err(|source| CliError::Policy {
-        place: url.to_string(),
+        location: url.to_string(),
         source,
     })
 }

@@ -7,7 +7,7 @@
 
 mod arguments;
 mod base;
-mod disk;
+mod error;
 mod mounts;
 mod progress;
 mod relocation;
@@ -23,9 +23,8 @@ use std::sync::Arc;
 
 use byzantine_config::StateRoot;
 
-use crate::error::CliError;
 use crate::files;
-use disk::{is_empty, remove, write_error};
+use crate::files::{is_empty, remove_all, write_error};
 use mounts::Layer;
 use relocation::Relocation;
 use store::Placement;
@@ -34,7 +33,7 @@ use tree::{Content, Tree};
 pub(crate) use arguments::ProjectArguments;
 pub(crate) use base::{AuditBase, Base, RecordedBase};
 pub(crate) use base::{Layout, Scan, Stage};
-pub(crate) use disk::read_record;
+pub(crate) use error::ProjectError;
 pub(crate) use mounts::Mounts;
 pub(crate) use store::digest_of;
 
@@ -76,8 +75,8 @@ impl ProjectCopy {
     /// kept as `NAME.first` and `NAME.latest`.
     ///
     /// # Errors
-    /// [`CliError::Write`], or [`CliError::DamagedData`] if a copy does not match its digest.
-    pub(crate) fn reset(&self) -> Result<(), CliError> {
+    /// [`FileError::Write`], or [`FileError::DamagedData`] if a copy does not match its digest.
+    pub(crate) fn reset(&self) -> Result<(), ProjectError> {
         self.discard_layers()?;
         self.displace(DATA)?;
         self.displace(PROJECT)?;
@@ -85,14 +84,14 @@ impl ProjectCopy {
     }
 
     /// Removes what the app wrote to linked directories, such as `node_modules`.
-    pub(crate) fn discard_layers(&self) -> Result<(), CliError> {
-        remove(&self.directory.join(LAYERS))
+    pub(crate) fn discard_layers(&self) -> Result<(), ProjectError> {
+        Ok(remove_all(&self.directory.join(LAYERS))?)
     }
 
     /// Writes the base beside each of the app's directories, which the sidecar restores from it.
-    pub(crate) fn prepare_roots(&self) -> Result<Vec<StateRoot>, CliError> {
+    pub(crate) fn prepare_roots(&self) -> Result<Vec<StateRoot>, ProjectError> {
         let pristine = self.directory.join(PRISTINE);
-        remove(&pristine)?;
+        remove_all(&pristine)?;
         let root = |(name, tree): (&'static str, &Tree)| {
             let (path, base) = (self.directory.join(name), pristine.join(name));
             fs::create_dir_all(&path).map_err(write_error(&path))?;
@@ -109,11 +108,11 @@ impl ProjectCopy {
     ///
     /// # Errors
     /// As [`ProjectCopy::reset`].
-    pub(crate) fn update(&self) -> Result<Vec<PathBuf>, CliError> {
+    pub(crate) fn update(&self) -> Result<Vec<PathBuf>, ProjectError> {
         let (working, record) = (self.working_directory(), self.directory.join(APPLIED));
         let (wanted, mut conflicts) = (self.base.working_tree(), Vec::new());
         if !is_empty(&working) {
-            let applied: Tree = disk::read_record(&record)?.unwrap_or_default();
+            let applied: Tree = files::read_record(&record)?.unwrap_or_default();
             let placement = self.placement(&working);
             conflicts = update::apply(self.base.store(), &applied, wanted, &placement)?;
         }
@@ -212,7 +211,7 @@ impl ProjectCopy {
         }
     }
 
-    fn fill_empty_directories(&self) -> Result<(), CliError> {
+    fn fill_empty_directories(&self) -> Result<(), ProjectError> {
         for (name, tree) in self.trees() {
             let root = self.directory.join(name);
             if is_empty(&root) {
@@ -231,7 +230,7 @@ impl ProjectCopy {
         std::iter::once((working, self.base.working_tree())).chain(data)
     }
 
-    fn displace(&self, name: &str) -> Result<(), CliError> {
+    fn displace(&self, name: &str) -> Result<(), ProjectError> {
         let current = self.directory.join(name);
         if is_empty(&current) {
             return Ok(());
@@ -239,9 +238,9 @@ impl ProjectCopy {
         let mut aside = current.with_extension("first");
         if aside.exists() {
             aside = current.with_extension("latest");
-            remove(&aside)?;
+            remove_all(&aside)?;
         }
-        fs::rename(&current, &aside).map_err(write_error(&aside))
+        Ok(fs::rename(&current, &aside).map_err(write_error(&aside))?)
     }
 }
 

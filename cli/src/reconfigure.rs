@@ -1,8 +1,6 @@
 //! `byz reconfigure`: proposing, approving and withdrawing a change of a running service.
 
 mod change;
-mod difference;
-mod local;
 mod progress;
 mod target;
 
@@ -13,16 +11,11 @@ use byzantine_proof::Configuration;
 use clap::{Args, Subcommand};
 
 use crate::error::CliError;
+use crate::reconfiguration::{describe, fetch_configuration, refusal};
 use crate::target::TargetArguments;
 use crate::{files, output, prompt};
 use change::ChangeArguments;
 use target::Target;
-
-pub(crate) use change::resized;
-pub(crate) use difference::describe;
-pub(crate) use local::Local;
-pub(crate) use progress::approvals;
-pub(crate) use target::fetch_configuration;
 
 /// Arguments of `byz reconfigure`.
 #[derive(Debug, Args)]
@@ -208,11 +201,4 @@ fn withdraw(target: &Target) -> Result<(), CliError> {
 
 fn name(configuration: &Configuration) -> String {
     format!("configuration {}", configuration.number())
-}
-
-fn refusal(why: impl std::fmt::Display, next: impl Into<String>) -> CliError {
-    CliError::Reconfiguration {
-        why: why.to_string(),
-        next: next.into(),
-    }
 }

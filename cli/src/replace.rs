@@ -11,8 +11,8 @@ use clap::Args;
 use serde_json::Value;
 
 use crate::error::CliError;
+use crate::kubectl::resource::{resource_name, stale_for};
 use crate::kubectl::{Kubectl, REQUEST_TIMEOUT, RESOURCE, failure, items, name_of};
-use crate::status::kubernetes::{resource_name, stale_for};
 use crate::{output, prompt, signals};
 use request::{Replica, Request};
 

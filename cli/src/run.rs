@@ -4,9 +4,7 @@
 //! guard. All of them end with this process, however it ends: sidecars and guards stop when
 //! their standard input, a pipe from here, ends. See [`crate::app::guard`] for what an app can do about that.
 
-mod audited;
 mod backoff;
-mod bare;
 mod changes;
 mod configuration;
 mod creation;
@@ -14,6 +12,7 @@ mod directory;
 mod flags;
 mod isolation;
 mod launch;
+mod legacy;
 mod monitor;
 mod plan;
 mod ports;
@@ -37,8 +36,8 @@ use tokio::sync::watch;
 
 use crate::console::Console;
 use crate::error::CliError;
+use crate::output;
 use crate::project::{Base, ProjectArguments};
-use crate::{migrate, output};
 use directory::{Claim, Established};
 use plan::{Consent, Plan};
 use reconciler::Reconciler;
@@ -46,8 +45,6 @@ use shared::{Phase, Shared};
 use supervisor::Supervisor;
 use version::{Intent, Version};
 
-pub(crate) use audited::{AuditedApp, AuditedVersion, command_of_manifest};
-pub(crate) use bare::BareApp;
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
 
 /// Arguments of `byz run`.
@@ -283,7 +280,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     }
     let current = changes.as_ref().map_or_else(
         || {
-            let behavior = creation::first_behavior(&plan).number();
+            let behavior = creation::first_behavior(&plan.service.spec.http).number();
             let http = changes::settings(&plan.service.spec.http, behavior);
             Configuration::initial(run.membership().clone(), http)
         },
@@ -329,10 +326,10 @@ fn migrated_plan(arguments: &RunArguments) -> Result<Plan, CliError> {
     if plan.fresh {
         return Ok(plan);
     }
-    if migrate::migrate_if_old(&plan.directory, |summary| output::note(summary))? {
+    if crate::legacy::migrate_if_old(&plan.directory, |summary| output::note(summary))? {
         // A plan takes settings from the service's record, which can only be read now.
         plan = Plan::new(arguments)?;
     }
-    migrate::adopt_defaults(&plan.directory, &plan.service.spec)?;
+    crate::legacy::adopt_defaults(&plan.directory, &plan.service.spec)?;
     Ok(plan)
 }

@@ -2,7 +2,7 @@
 
 mod configuration;
 mod convictions;
-pub(crate) mod kubernetes;
+mod kubernetes;
 mod table;
 mod verdict;
 
@@ -17,17 +17,16 @@ use http::Uri;
 use serde_json::{Value, json};
 
 use crate::activity::has_no_sidecar;
-use crate::data::{self, ReplicaDirectory, ServiceRecord};
+use crate::admin::{ask, faults_left};
+use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
-use crate::http_client::{HttpClient, document, parse_url};
-use crate::kubectl::Kubectl;
+use crate::http_client::{HttpClient, parse_url};
+use crate::kubectl::{Kubectl, resource};
 use crate::output::{self, OutputFormat};
+use crate::paths::ReplicaDirectory;
 use crate::signals;
 use convictions::Conviction;
 use verdict::Verdict;
-
-#[cfg(target_os = "linux")]
-pub(crate) use configuration::approvals;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -93,19 +92,19 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
     signals::exit_with_kubectl()?;
     loop {
         let survey = arguments.target.survey(name).await?;
-        let (places, statuses) = (&survey.places, &survey.statuses);
+        let (pods, statuses) = (&survey.pods, &survey.statuses);
         let convictions = convictions::of(statuses, None);
-        let stale = kubernetes::stale_for(survey.checked_at.as_deref());
+        let stale = resource::stale_for(survey.checked_at.as_deref());
         if arguments.output == OutputFormat::Json {
-            let mut document = as_json(places, statuses, &convictions);
+            let mut document = as_json(pods, statuses, &convictions);
             document["conditions"] = json!(survey.conditions);
             document["checkedAt"] = json!(survey.checked_at);
             document["stale"] = json!(stale.is_some());
             output::print_json(&document);
         } else {
-            print_table(arguments, places, statuses, &convictions);
+            print_table(arguments, pods, statuses, &convictions);
             let conditions = survey.conditions.iter();
-            let lines: Vec<_> = conditions.filter_map(kubernetes::Condition::line).collect();
+            let lines: Vec<_> = conditions.filter_map(resource::Condition::line).collect();
             if !lines.is_empty() {
                 let heading = match stale {
                     Some(age) => format!(
@@ -157,35 +156,6 @@ fn add_excerpts(directory: &Path, statuses: &mut [Option<Status>]) {
             status.divergences = excerpts;
         }
     }
-}
-
-/// Asks all at the same time; `None` where nothing readable came in time.
-pub(crate) async fn ask(
-    client: &HttpClient,
-    addresses: &[Uri],
-    timeout: Duration,
-) -> Vec<Option<Status>> {
-    let asked: Vec<_> = addresses
-        .iter()
-        .map(|address| {
-            let (client, address) = (client.clone(), address.clone());
-            tokio::spawn(async move {
-                let answer = client.get(&address, timeout).await.ok()?;
-                document(&answer)
-            })
-        })
-        .collect();
-    let mut statuses = Vec::with_capacity(asked.len());
-    for task in asked {
-        statuses.push(task.await.ok().flatten());
-    }
-    statuses
-}
-
-/// f less those that do not serve.
-pub(crate) fn faults_left(statuses: &[Option<Status>], tolerated: usize) -> usize {
-    let well = |status: &&Option<Status>| status.as_ref().is_some_and(|status| status.ready);
-    tolerated.saturating_sub(statuses.len() - statuses.iter().filter(well).count())
 }
 
 fn show(

@@ -15,7 +15,9 @@ use crate::epochs::KnownEpochs;
 use crate::error::CliError;
 use crate::explanation;
 use crate::files;
+use crate::files::FileError;
 use crate::http_client::parse_url;
+use crate::input;
 use crate::instant::max_age;
 use crate::output::{self, OutputFormat};
 use crate::pasted;
@@ -156,7 +158,7 @@ pub(crate) fn execute(arguments: &VerifyArguments) -> Result<ExitCode, CliError>
 
 /// A file, and as much of its start as is held in memory.
 fn open_examined(path: &Path) -> Result<(Body, Bytes), CliError> {
-    let whole = files::open_body(path, MAX_FILE_BYTES)?;
+    let whole = input::open_body(path, MAX_FILE_BYTES)?;
     let start = whole.prefix(EXAMINED_BYTES)?;
     Ok((whole, start))
 }
@@ -358,9 +360,10 @@ fn parse_key(text: &str) -> Result<IdempotencyKey, CliError> {
 fn read_proof(path: &Path) -> Result<String, CliError> {
     let bytes = files::read(path)?;
     if decode_text("proof", &bytes).is_err() && std::str::from_utf8(&bytes).is_err() {
-        return Err(CliError::NotText {
+        return Err(FileError::NotText {
             path: path.to_owned(),
-        });
+        }
+        .into());
     }
     Ok(pasted::paragraphs(&bytes))
 }

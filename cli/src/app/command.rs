@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::error::CliError;
+use super::AppError;
 use crate::project::Layout;
 
 /// What stands for `{port}`, `{replica}` and `{data}`.
@@ -26,9 +26,9 @@ impl Template {
     /// first, then on PATH.
     ///
     /// # Errors
-    /// [`CliError::NothingToRun`], [`CliError::Placeholder`], [`CliError::NoProgram`] or
-    /// [`CliError::NotExecutable`].
-    pub(crate) fn new(words: &[String], beside: &Path) -> Result<Self, CliError> {
+    /// [`AppError::NothingToRun`], [`AppError::Placeholder`], [`AppError::NoProgram`] or
+    /// [`AppError::NotExecutable`].
+    pub(crate) fn new(words: &[String], beside: &Path) -> Result<Self, AppError> {
         Self::in_project(words, beside, None)
     }
 
@@ -37,8 +37,8 @@ impl Template {
         words: &[String],
         beside: &Path,
         project: Option<&Path>,
-    ) -> Result<Self, CliError> {
-        let (program, _) = words.split_first().ok_or(CliError::NothingToRun)?;
+    ) -> Result<Self, AppError> {
+        let (program, _) = words.split_first().ok_or(AppError::NothingToRun)?;
         let project = project.and_then(|project| project.canonicalize().ok());
         let inside = project.map(|project| project.join(program));
         let inside = inside.filter(|path| program.contains('/') && path.exists());
@@ -92,7 +92,7 @@ impl Template {
     }
 
     /// The arguments for one replica.
-    pub(crate) fn arguments(&self, values: &Values<'_>) -> Result<Vec<String>, CliError> {
+    pub(crate) fn arguments(&self, values: &Values<'_>) -> Result<Vec<String>, AppError> {
         self.words[1..]
             .iter()
             .map(|word| fill(word, values))
@@ -101,7 +101,7 @@ impl Template {
 }
 
 /// Replaces placeholders; `{{` and `}}` are braces, as is a brace that begins no name.
-fn fill(word: &str, values: &Values<'_>) -> Result<String, CliError> {
+fn fill(word: &str, values: &Values<'_>) -> Result<String, AppError> {
     let (mut filled, mut rest) = (String::new(), word);
     while let Some(place) = rest.find(['{', '}']) {
         filled.push_str(&rest[..place]);
@@ -135,18 +135,18 @@ fn is_name(text: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-fn value(name: &str, values: &Values<'_>) -> Result<String, CliError> {
+fn value(name: &str, values: &Values<'_>) -> Result<String, AppError> {
     match name {
         "port" => Ok(values.port.to_string()),
         "replica" => Ok(values.replica.to_string()),
         "data" => Ok(values.data.display().to_string()),
-        name => Err(CliError::Placeholder {
+        name => Err(AppError::Placeholder {
             name: name.to_owned(),
         }),
     }
 }
 
-fn find(program: &str, beside: &Path) -> Result<PathBuf, CliError> {
+fn find(program: &str, beside: &Path) -> Result<PathBuf, AppError> {
     if program.contains('/') {
         let path = std::path::absolute(program).unwrap_or_else(|_| PathBuf::from(program));
         return executable(&path).map(|()| path);
@@ -160,7 +160,7 @@ fn find(program: &str, beside: &Path) -> Result<PathBuf, CliError> {
 }
 
 /// The error for a first word that only a shell would understand.
-fn shell_syntax(word: &str, beside: &Path) -> Option<CliError> {
+fn shell_syntax(word: &str, beside: &Path) -> Option<AppError> {
     let assigned = word.split_once('=').map(|(name, _)| name);
     let (why, next) = match assigned.filter(|name| is_name(name)) {
         Some("PORT") => (
@@ -181,11 +181,11 @@ fn shell_syntax(word: &str, beside: &Path) -> Option<CliError> {
         }
     };
     let word = word.to_owned();
-    Some(CliError::ShellSyntax { word, why, next })
+    Some(AppError::ShellSyntax { word, why, next })
 }
 
-fn executable(path: &Path) -> Result<(), CliError> {
-    let refused = |why: String, next: &str| CliError::NotExecutable {
+fn executable(path: &Path) -> Result<(), AppError> {
+    let refused = |why: String, next: &str| AppError::NotExecutable {
         path: path.to_owned(),
         why,
         next: next.to_owned(),
@@ -212,7 +212,7 @@ fn executable(path: &Path) -> Result<(), CliError> {
 }
 
 /// A program that is nowhere, with the one beside us that it may have meant.
-fn absent(program: &str, beside: &Path) -> CliError {
+fn absent(program: &str, beside: &Path) -> AppError {
     let names = std::fs::read_dir(beside).into_iter().flatten().flatten();
     let mut names = names
         .take(4096)
@@ -224,7 +224,7 @@ fn absent(program: &str, beside: &Path) -> CliError {
         Some(meant) => format!("did you mean `{meant}`?"),
         None => "build or install it, or give its path".to_owned(),
     };
-    CliError::NoProgram {
+    AppError::NoProgram {
         program: program.to_owned(),
         beside: beside.to_owned(),
         next,
@@ -254,7 +254,7 @@ mod tests {
         }
         assert!(matches!(
             fill("{host}", &values),
-            Err(CliError::Placeholder { .. })
+            Err(AppError::Placeholder { .. })
         ));
     }
 
@@ -282,6 +282,6 @@ mod tests {
             path
         );
         let absent = Template::new(&["no-such-program".to_owned()], directory.path());
-        assert!(matches!(absent, Err(CliError::NoProgram { .. })));
+        assert!(matches!(absent, Err(AppError::NoProgram { .. })));
     }
 }

@@ -19,7 +19,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::sleep;
 
-use crate::data::ReplicaDirectory;
+use crate::paths::ReplicaDirectory;
 
 /// The pause between attempts to reach the sidecar.
 const CONNECT_PAUSE: Duration = Duration::from_millis(50);

@@ -21,12 +21,13 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{Pid, getpgrp};
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::AppError;
 use super::control;
 use super::launcher;
 use super::process::is_orderly;
 use super::wrappers;
-use crate::error::CliError;
 use crate::files;
+use crate::files::FileError;
 use crate::output;
 use crate::project::Mounts;
 
@@ -61,7 +62,7 @@ enum Event {
     Abandoned,
 }
 
-pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> {
+pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, AppError> {
     let mounted = Mounts::parse(&arguments.mounts)
         .and_then(|mounts| mounts.map_or(Ok(()), |mounts| mounts.enter()));
     match mounted {
@@ -70,7 +71,7 @@ pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> 
             output::print(error);
             return Ok(ExitCode::FAILURE);
         }
-        mounted => mounted.map_err(|source| CliError::Mount { source })?,
+        mounted => mounted.map_err(|source| AppError::Mount { source })?,
     }
     let app = start(arguments)?;
     let id = Pid::from_raw(i32::try_from(app.id()).expect("process ids are positive"));
@@ -97,7 +98,7 @@ pub(crate) fn execute(arguments: &GuardArguments) -> Result<ExitCode, CliError> 
     }
 }
 
-fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
+fn start(arguments: &GuardArguments) -> Result<Child, AppError> {
     let program = &arguments.command[0];
     let mut variables = arguments.variables.iter();
     let path = variables.find_map(|one| one.strip_prefix(launcher::VARIABLE)?.strip_prefix('='));
@@ -107,12 +108,12 @@ fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
     };
     command.args(&arguments.command[1..]).stdin(Stdio::null());
     if let Some(lock) = &arguments.lock {
-        let input = control::locked_input(lock).map_err(|source| CliError::Write {
+        let input = control::locked_input(lock).map_err(|source| FileError::Write {
             path: lock.clone(),
             source,
         })?;
         command.stdin(input);
-        outlive_termination().map_err(|source| CliError::Runtime { source })?;
+        outlive_termination().map_err(|source| AppError::Runtime { source })?;
     }
     let variables = arguments.variables.iter();
     command.envs(variables.filter_map(|variable| variable.split_once('=')));
@@ -120,14 +121,14 @@ fn start(arguments: &GuardArguments) -> Result<Child, CliError> {
     let mut variables = arguments.variables.iter();
     if let Some(page) = variables.find_map(|variable| variable.strip_prefix("BYZANTINE_PAGE=")) {
         byzantine_determinism::expect_start(page.as_ref())
-            .map_err(|source| CliError::Runtime { source })?;
+            .map_err(|source| AppError::Runtime { source })?;
     }
     // Our allocator has turned huge pages off, which the app would inherit. It also runs without them.
     let _ = nix::sys::prctl::set_thp_disable(false);
     let what = arguments.command[0].to_string_lossy().into_owned();
     command
         .spawn()
-        .map_err(|source| CliError::Spawn { what, source })
+        .map_err(|source| AppError::Spawn { what, source })
 }
 
 /// At a restart point the whole group gets SIGTERM, and the guard must report how the app ended.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
+use super::AppError;
 use super::command::{Template, Values};
 use super::launch::guarded_in;
 use super::process::{Echo, Ending, Launch, Process, describe_exit};
 use crate::console::Console;
-use crate::error::CliError;
 use crate::project::ProjectCopy;
 
 /// How long an app may take to listen.
@@ -32,14 +32,14 @@ impl Instance {
     /// listens. The view must have been reset or updated.
     ///
     /// # Errors
-    /// [`CliError::Spawn`], [`CliError::Ended`] or [`CliError::Unhealthy`].
+    /// [`AppError::Spawn`], [`AppError::Ended`] or [`AppError::Unhealthy`].
     pub(crate) async fn start_in(
         template: &Template,
         number: usize,
         view: &ProjectCopy,
         provided: &[(String, String)],
-    ) -> Result<Self, CliError> {
-        let port = free_port().map_err(|source| CliError::Runtime { source })?;
+    ) -> Result<Self, AppError> {
+        let port = free_port().map_err(|source| AppError::Runtime { source })?;
         let values = Values {
             port,
             replica: number,
@@ -49,7 +49,7 @@ impl Instance {
     }
 
     /// Starts an app that will listen on `port`, and waits until it does.
-    pub(crate) async fn launch(launch: &Launch, port: u16) -> Result<Self, CliError> {
+    pub(crate) async fn launch(launch: &Launch, port: u16) -> Result<Self, AppError> {
         let process = Process::start(launch, &Console::start(true), Echo::Immediately)?;
         Self { port, process }.listening().await
     }
@@ -83,7 +83,7 @@ impl Instance {
             .await;
     }
 
-    async fn listening(mut self) -> Result<Self, CliError> {
+    async fn listening(mut self) -> Result<Self, AppError> {
         let until = Instant::now() + START;
         loop {
             if TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))
@@ -95,7 +95,7 @@ impl Instance {
             tokio::select! {
                 status = self.process.ended() => {
                     let (how, output) = (describe_exit(&status), self.process.reap().await);
-                    return Err(CliError::Ended {
+                    return Err(AppError::Ended {
                         what: "the app".to_owned(),
                         how,
                         stderr: output.to_string(),
@@ -106,7 +106,7 @@ impl Instance {
             }
             if Instant::now() > until {
                 let port = self.port;
-                return Err(CliError::Unhealthy {
+                return Err(AppError::Unhealthy {
                     what: "the app".to_owned(),
                     port,
                     waited: START,

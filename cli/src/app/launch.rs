@@ -4,13 +4,14 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use super::AppError;
 use super::command::{Template, Values};
 use super::process::Launch;
 use super::write_log;
 use crate::console::Label;
-use crate::error::CliError;
 use crate::executable;
 use crate::files;
+use crate::files::FileError;
 use crate::project::ProjectCopy;
 
 /// Where an app's temporary files are, beside its page.
@@ -46,7 +47,7 @@ pub(crate) fn guarded(
     values: &Values<'_>,
     directory: &Path,
     provided: &[(String, String)],
-) -> Result<Launch, CliError> {
+) -> Result<Launch, AppError> {
     let mut arguments: Vec<OsString> = vec!["guard".into(), "--pid-file".into()];
     arguments.push(directory.join("app.pid").into());
     for (name, value) in provided {
@@ -76,7 +77,7 @@ pub(crate) fn guarded_in(
     command: &Template,
     values: &Values<'_>,
     provided: &[(String, String)],
-) -> Result<Launch, CliError> {
+) -> Result<Launch, AppError> {
     let mut provided = provided.to_vec();
     provided.push(write_log::create(view.directory())?);
     let mut launch = guarded(command, values, view.directory(), &provided)?;
@@ -93,12 +94,12 @@ pub(crate) fn guarded_in(
 
 /// Tells the sidecar that the next app process is another one than the last, and lets that find no
 /// temporary files: it will choose the same names for its own.
-pub(crate) fn renew_instance(instance: &Path) -> Result<(), CliError> {
+pub(crate) fn renew_instance(instance: &Path) -> Result<(), AppError> {
     let temporary = instance.with_file_name(TEMPORARY);
     // The first has none to remove; what cannot be removed cannot be made anew either.
     let _ = std::fs::remove_dir_all(&temporary);
     let made = std::fs::create_dir(&temporary);
-    made.map_err(|source| CliError::Write {
+    made.map_err(|source| FileError::Write {
         path: temporary,
         source,
     })?;
@@ -106,5 +107,5 @@ pub(crate) fn renew_instance(instance: &Path) -> Result<(), CliError> {
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();
     let text = format!("{}-{}\n", std::process::id(), since.as_nanos());
-    files::write_atomically(instance, text.as_bytes())
+    Ok(files::write_atomically(instance, text.as_bytes())?)
 }

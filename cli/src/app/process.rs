@@ -14,10 +14,10 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::task::JoinHandle;
 
+use super::AppError;
 use super::log_file::LogFile;
 use super::transcript::Transcript;
 use crate::console::{Console, Label};
-use crate::error::CliError;
 
 /// The most lines that are withheld; a process that prints more is shown from then on.
 const MAX_WITHHELD: usize = 1000;
@@ -60,8 +60,8 @@ pub(crate) enum Echo {
 }
 
 impl Process {
-    pub(crate) fn start(launch: &Launch, console: &Console, echo: Echo) -> Result<Self, CliError> {
-        let failed = |source: io::Error| CliError::Spawn {
+    pub(crate) fn start(launch: &Launch, console: &Console, echo: Echo) -> Result<Self, AppError> {
+        let failed = |source: io::Error| AppError::Spawn {
             what: launch.what.clone(),
             source,
         };

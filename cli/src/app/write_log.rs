@@ -8,18 +8,19 @@ use std::fs::{self, File};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::error::CliError;
+use super::AppError;
+use crate::files::FileError;
 
 const FILE: &str = "write-log";
 
 const SLOT_BYTES: usize = 1024;
 
 /// Creates an empty table in `directory`, and returns the variable that names it to the library.
-pub(super) fn create(directory: &Path) -> Result<(String, String), CliError> {
+pub(super) fn create(directory: &Path) -> Result<(String, String), AppError> {
     let path = directory.join(FILE);
     match File::create(&path) {
         Ok(_) => Ok(("BYZANTINE_WRITE_LOG".to_owned(), path.display().to_string())),
-        Err(source) => Err(CliError::Write { path, source }),
+        Err(source) => Err(FileError::Write { path, source }.into()),
     }
 }
 

@@ -3,6 +3,7 @@
 //! `source` supplies the ledger, which is verified and judged as it is copied. `apps` prepares the
 //! app's versions, `rerun` makes the calls again, and `report` prints what `outcome` describes.
 
+mod app;
 mod apps;
 mod outcome;
 mod progress;
@@ -23,9 +24,9 @@ use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::CliError;
+use crate::files::remove_all;
 use crate::output::{self, OutputFormat};
 use crate::project::ProjectArguments;
-use crate::removal::remove;
 use apps::{Apps, Commands};
 use outcome::{Cause, Stop};
 use progress::Progress;
@@ -157,7 +158,7 @@ async fn interruptible(
         ended = &mut auditing => Ok(ended),
     };
     // A view can contain read-only directories, which `TempDir` would leave behind.
-    if let Err(error) = remove(place) {
+    if let Err(error) = remove_all(place) {
         output::warn(error);
     }
     // Dropping the audit would kill the guard and orphan the app. On exit the guard stops it.

@@ -10,9 +10,9 @@ use byzantine_proof::{Chain, Checkpoint, Membership, ReplicaId};
 use byzantine_sidecar::storage::ledger::{Kept, Ledger};
 use serde_json::{Value, json};
 
-use crate::data::ReplicaDirectory;
 use crate::error::CliError;
 use crate::output::counted;
+use crate::paths::ReplicaDirectory;
 
 /// Sequences read at a time.
 const STRIDE: usize = 256;

@@ -12,6 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::failure;
 use crate::error::CliError;
+use crate::files::FileError;
 use crate::{files, output};
 
 pub(super) const FORMAT: &str = "byzantine-backup/1";
@@ -163,7 +164,8 @@ impl Folder {
 
     pub(super) fn new_file(&self, name: &str) -> Result<File, CliError> {
         let path = self.path(name);
-        files::create_private(&path).map_err(|source| unwritable(&path, source))
+        byzantine_files::create_with_mode(&path, files::PRIVATE)
+            .map_err(|source| unwritable(&path, source))
     }
 
     pub(super) fn write(&self, name: &str, text: &str) -> Result<Checksum, CliError> {
@@ -178,11 +180,7 @@ impl Folder {
     /// Makes it a backup.
     pub(super) fn complete(&self, catalog: &Catalog) -> Result<(), CliError> {
         self.write(CATALOG, &format!("{:#}\n", serde_json::json!(catalog)))?;
-        // Windows cannot open a directory as a file.
-        if cfg!(windows) {
-            return Ok(());
-        }
-        let synced = File::open(&self.0).and_then(|it| it.sync_all());
+        let synced = byzantine_files::sync_directory(&self.0);
         synced.map_err(|source| unwritable(&self.0, source))
     }
 
@@ -214,5 +212,5 @@ impl Folder {
 
 pub(super) fn unwritable(path: &Path, source: io::Error) -> CliError {
     let path = path.to_owned();
-    CliError::Write { path, source }
+    FileError::Write { path, source }.into()
 }

@@ -12,8 +12,8 @@ use tokio::task::JoinSet;
 
 use super::sample::Sample;
 use super::statuses::Statuses;
-use crate::doctor::Exchange;
 use crate::error::CliError;
+use crate::exchange::Exchange;
 use crate::http_client::{HttpClient, header};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);

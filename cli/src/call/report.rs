@@ -11,6 +11,7 @@ use clap::Args;
 use crate::client::Certified;
 use crate::error::CliError;
 use crate::explanation;
+use crate::files::FileError;
 use crate::output::{self, OutputFormat};
 use crate::spool::{self, Body};
 
@@ -159,7 +160,7 @@ fn file(path: Option<&Path>) -> Option<&Path> {
 
 fn write_error(path: &Path) -> impl FnOnce(std::io::Error) -> CliError {
     let path = path.to_owned();
-    |source| CliError::Write { path, source }
+    |source| FileError::Write { path, source }.into()
 }
 
 /// Changes nothing. Pipes and devices are not opened, because a reader would see the end of input.

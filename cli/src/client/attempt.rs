@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::{
-    Client as Sender, Conditions, Digest, Headers, IdempotencyKey, OwnRequest, PROOF_HEADER,
-    Pending, Policy, READ_PROOF_HEADER, ReceivedResponse, VerifyError, encode_header, verify_head,
-    verify_read_head,
+    Client as Sender, Conditions, Digest, Headers, IdempotencyKey, LeafKind, OwnRequest,
+    PROOF_HEADER, Pending, Policy, READ_PROOF_HEADER, ReceivedResponse, VerifyError, encode_header,
+    verify_head, verify_read_head,
 };
 use futures_util::future::OptionFuture;
-use http::{Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 
 use super::refusal::{Refusal, is_refusal};
-use super::standby::Traffic;
+use super::traffic::Traffic;
 use super::{Certified, Client, Failure, Gateway, Hashed, Key, Proven};
 use crate::http_client::{Download, TransferError, document, header};
 use crate::instant::max_age;
@@ -26,10 +26,35 @@ const READ_AHEAD_BYTES: usize = 64 << 10;
 /// What a gateway's own error says at most in a report.
 const LONGEST_DETAIL: usize = 300;
 
+const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
+    altered copy of yours; check what it changed before you send yours with a new key";
+
 impl Client {
+    /// Where the key was taken, what asks for no change goes again under a new one.
+    pub(super) async fn attempt_under(
+        &self,
+        gateway: &Gateway,
+        request: &Hashed<'_>,
+        key: &mut Key,
+        traffic: &Traffic<'_>,
+    ) -> Result<Certified, Failure> {
+        // Nobody else can take the key of a signed request.
+        let fresh = key.is_fresh() && self.signer.is_none();
+        let taken = |answer: &Certified| fresh && answer.verified.leaf().kind == LeafKind::Reused;
+        let mut answer = self.attempt(gateway, request, key, traffic).await?;
+        if taken(&answer) && matches!(*request.request.method(), Method::GET | Method::HEAD) {
+            *key = Key::fresh();
+            answer = self.attempt(gateway, request, key, traffic).await?;
+        }
+        if taken(&answer) {
+            return Err(Failure::unverified(TAKEN));
+        }
+        Ok(answer)
+    }
+
     /// The proof is checked before a long body is read, so a gateway cannot make the client store
     /// more than the replicas certified.
-    pub(super) async fn attempt(
+    async fn attempt(
         &self,
         gateway: &Gateway,
         request: &Hashed<'_>,

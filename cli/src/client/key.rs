@@ -1,13 +1,7 @@
 //! The key of a call, which a lying gateway can take by having an altered request ordered under it.
 
-use byzantine_proof::{IdempotencyKey, LeafKind, ProofError, SIGNED_LIFETIME_MS};
-use http::{HeaderValue, Method};
-
-use super::standby::Traffic;
-use super::{Certified, Client, Failure, Gateway, Hashed};
-
-const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
-    altered copy of yours; check what it changed before you send yours with a new key";
+use byzantine_proof::{IdempotencyKey, ProofError, SIGNED_LIFETIME_MS};
+use http::HeaderValue;
 
 #[derive(Clone)]
 pub(crate) struct Key {
@@ -54,30 +48,6 @@ impl Key {
     pub(super) fn quote(&mut self) {
         let quoted = self.value.to_string().parse();
         self.spelling = quoted.expect("a key is printable ASCII");
-    }
-}
-
-impl Client {
-    /// Where the key was taken, what asks for no change goes again under a new one.
-    pub(super) async fn attempt_under(
-        &self,
-        gateway: &Gateway,
-        request: &Hashed<'_>,
-        key: &mut Key,
-        traffic: &Traffic<'_>,
-    ) -> Result<Certified, Failure> {
-        // Nobody else can take the key of a signed request.
-        let fresh = key.fresh && self.signer.is_none();
-        let taken = |answer: &Certified| fresh && answer.verified.leaf().kind == LeafKind::Reused;
-        let mut answer = self.attempt(gateway, request, key, traffic).await?;
-        if taken(&answer) && matches!(*request.request.method(), Method::GET | Method::HEAD) {
-            *key = Key::fresh();
-            answer = self.attempt(gateway, request, key, traffic).await?;
-        }
-        if taken(&answer) {
-            return Err(Failure::unverified(TAKEN));
-        }
-        Ok(answer)
     }
 }
 

@@ -11,6 +11,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::traffic::Traffic;
 use super::{Certified, Client, Failure, Gateway, Hashed, Key, SHORTEST_PAUSE};
 use crate::pace::STEP_BYTES;
 
@@ -22,25 +23,6 @@ const GRACE: Duration = Duration::from_millis(100);
 
 /// How many attempts a standby makes, if they fail.
 const TRIES: usize = 4;
-
-/// What an attempt tells those that run beside it.
-pub(super) struct Traffic<'a> {
-    /// Set while its response arrives.
-    pub(super) receiving: AtomicBool,
-    /// Held by the one attempt that stores a long body.
-    pub(super) storing: &'a Mutex<()>,
-}
-
-impl<'a> Traffic<'a> {
-    fn new(storing: &'a Mutex<()>) -> Self {
-        let receiving = AtomicBool::new(false);
-        Self { receiving, storing }
-    }
-
-    fn is_busy(&self) -> bool {
-        self.receiving.load(Relaxed) || self.storing.try_lock().is_err()
-    }
-}
 
 impl Client {
     /// An attempt at `gateways[place]`, with one standby for each gateway that may be faulty.

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use byzantine_determinism::{Behavior, Page, Secret, Start};
 
-use super::exchange::{seed, time};
 use crate::app::launch::{TEMPORARY, provided};
 use crate::app::launcher;
+use crate::exchange::{seed, time};
 
 /// The shared page of an instance, and the variables that make the instance use it.
 pub(super) struct Agreed {

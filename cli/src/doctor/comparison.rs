@@ -9,8 +9,8 @@ use byzantine_sidecar::message::response::{AppResponse, Place, Responder};
 use serde_json::Value;
 
 use super::call::Outcome;
-use super::exchange::Exchange;
 use super::finding::{Finding, Kind};
+use crate::exchange::Exchange;
 
 /// What a sidecar makes of a response.
 pub(super) struct Comparison(Responder);

@@ -13,10 +13,11 @@ use byzantine_resource::Determinism;
 
 use super::call::Outcome;
 use super::finding::Kind;
-use super::host::{self, Rejection};
+use super::host;
 use super::instances::{Pace, Series, Subject, differing};
 use super::linkage::Unreached;
 use super::outside::Outside;
+use super::rejection::Rejection;
 use super::settings::Settings;
 use crate::app::shared_files::SharedFiles;
 use crate::error::CliError;

@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::call::Outcome;
-use super::exchange::Exchange;
-use super::host::Rejection;
+use super::rejection::Rejection;
+use crate::exchange::Exchange;
 
 /// The classes of findings. Their names are part of the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

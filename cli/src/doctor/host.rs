@@ -1,14 +1,13 @@
 //! Recognises an app that rejects the `Host` of its requests.
 
-use std::fmt;
-
 use byzantine_sidecar::message::response::{AppBody, AppResponse};
 use http::{HeaderValue, StatusCode};
 
 use super::call::Outcome;
-use super::exchange::{Exchange, GATEWAY};
 use super::instances::Subject;
+use super::rejection::{Rejection, name};
 use crate::error::CliError;
+use crate::exchange::{Exchange, GATEWAY};
 
 /// What frameworks say, in lower case, when they reject a host.
 const PHRASES: [&str; 8] = [
@@ -21,37 +20,6 @@ const PHRASES: [&str; 8] = [
     "host is not allowed",
     "untrusted host",
 ];
-
-/// The app refuses a request because of its host.
-#[derive(Debug)]
-pub(super) struct Rejection {
-    pub(super) status: StatusCode,
-    host: String,
-    /// Another host with which the refusal went away.
-    accepted: Option<String>,
-}
-
-impl Rejection {
-    pub(super) fn advice(&self) -> String {
-        let name = name(&self.host);
-        format!(
-            "add {name} to the app's allowed hosts, with any port (Django: ALLOWED_HOSTS; \
-             Starlette and the MCP SDK: allowed_hosts; Rails: config.hosts). Or let clients use a \
-             host that the app accepts: pass it to --host, here and in `byz run`"
-        )
-    }
-}
-
-impl fmt::Display for Rejection {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (host, status) = (&self.host, self.status.as_u16());
-        write!(formatter, "the app rejects the host {host} with {status}")?;
-        match &self.accepted {
-            Some(other) => write!(formatter, ", but accepts {other}"),
-            None => Ok(()),
-        }
-    }
-}
 
 /// Decides whether the `outcomes` of one request are due to its `host`. May send further requests.
 pub(super) async fn rejection(
@@ -144,14 +112,6 @@ fn has_phrase(text: &str) -> bool {
         let mut ends = text.match_indices(phrase).map(|(at, _)| at + phrase.len());
         ends.any(|end| !text[end..].starts_with(['n', '_']))
     })
-}
-
-/// A host without its port.
-fn name(host: &str) -> &str {
-    match host.rsplit_once(':') {
-        Some((name, port)) if !port.ends_with(']') => name,
-        _ => host,
-    }
 }
 
 #[cfg(test)]

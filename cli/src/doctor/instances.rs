@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep};
 
 use super::agreed::Agreed;
 use super::call::{Outcome, call};
-use super::exchange::Exchange;
 use super::linkage::Unreached;
 use super::settings::Settings;
 use super::written::Listing;
 use crate::app::instance::Instance;
 use crate::error::CliError;
+use crate::exchange::Exchange;
 use crate::project::{ProjectCopy, digest_of};
 
 /// How reports name the app's data directory.

@@ -8,9 +8,9 @@ use http::{HeaderMap, HeaderValue, header};
 
 use super::DoctorArguments;
 use super::comparison::Comparison;
-use super::exchange::Exchange;
 use crate::app::command::Template;
 use crate::error::CliError;
+use crate::exchange::Exchange;
 use crate::executable;
 use crate::request::parse_headers;
 

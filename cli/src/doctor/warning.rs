@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::exchange::Exchange;
 use super::finding::FINISH_FIRST;
 use super::instances::Activity;
 use super::linkage::Unreached;
+use crate::exchange::Exchange;
 
 /// The advice for state outside the private directory.
 const KEEP_PRIVATE: &str = "give each replica its own files: use a path under the \

@@ -1,8 +1,8 @@
 //! What a proof certifies, in one shape for the current and the legacy format.
 
 use byzantine_proof::{
-    Checkpoint, Field, FieldNames, Freshness, LeafKind, LegacyKind, ReplicaId, ResponseLeaf,
-    Verified, VerifiedLegacy, VerifiedRead, VerifiedSaved,
+    Checkpoint, Field, FieldNames, Freshness, LeafKind, ReplicaId, ResponseLeaf, Verified,
+    VerifiedRead, VerifiedSaved,
 };
 
 /// The parts of a verification that are shown to the user.
@@ -67,27 +67,6 @@ impl<'a> From<&'a VerifiedRead> for Facts<'a> {
     }
 }
 
-impl<'a> From<&'a VerifiedLegacy> for Facts<'a> {
-    fn from(verified: &'a VerifiedLegacy) -> Self {
-        let leaf = &verified.leaf;
-        Self {
-            kind: leaf.kind.as_str(),
-            decided: decided_in_legacy(leaf.kind, leaf.status),
-            status: leaf.status,
-            sequence: leaf.sequence,
-            index: leaf.index,
-            time_ms: leaf.time_ms,
-            fields: &verified.fields,
-            body_bytes: leaf.content_length,
-            logged: Some((verified.position, &verified.checkpoint)),
-            signers: &verified.signers,
-            freshness: verified.freshness,
-            unchecked: &verified.unchecked,
-            legacy_covered: Some(&verified.covered),
-        }
-    }
-}
-
 impl<'a> From<&'a VerifiedSaved> for Facts<'a> {
     fn from(verified: &'a VerifiedSaved) -> Self {
         match verified {
@@ -97,7 +76,7 @@ impl<'a> From<&'a VerifiedSaved> for Facts<'a> {
     }
 }
 
-fn decided(kind: LeafKind, status: u16) -> String {
+pub(super) fn decided(kind: LeafKind, status: u16) -> String {
     match kind {
         LeafKind::App => format!("the app responded with {status}"),
         LeafKind::Verdict => {
@@ -107,14 +86,5 @@ fn decided(kind: LeafKind, status: u16) -> String {
             format!("the key belongs to another request, so this one did not run: {status}")
         }
         LeafKind::Late => format!("the request's key had expired, so it did not run: {status}"),
-    }
-}
-
-fn decided_in_legacy(kind: LegacyKind, status: u16) -> String {
-    match kind {
-        LegacyKind::App => decided(LeafKind::App, status),
-        LegacyKind::Verdict => decided(LeafKind::Verdict, status),
-        LegacyKind::Reused => decided(LeafKind::Reused, status),
-        LegacyKind::Limit => format!("a quota was exhausted, so the request did not run: {status}"),
     }
 }

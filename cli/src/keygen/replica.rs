@@ -1,6 +1,5 @@
 //! The three secret keys of a replica.
 
-use std::fs::File;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -11,7 +10,7 @@ use serde_json::json;
 use super::KeygenArguments;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
-use crate::{files, removal};
+use crate::replica_keys::next_keys;
 
 pub(super) fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<ExitCode, CliError> {
     let (keys, directory) = if arguments.next {
@@ -35,26 +34,4 @@ pub(super) fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<Ex
         )),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// The keys that a rotation gives to the replica whose keys are in `directory`.
-pub(crate) fn next_keys(directory: &Path) -> Result<Keystore, CliError> {
-    Keystore::load(directory)?;
-    load_or_generate(&directory.join(NEXT_KEYS))
-}
-
-/// Rule 35: new keys are complete and synced before anyone can learn of them.
-pub(crate) fn load_or_generate(directory: &Path) -> Result<Keystore, CliError> {
-    if std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some()) {
-        return Ok(Keystore::load(directory)?);
-    }
-    let staging = directory.with_extension("new");
-    removal::remove(&staging)?;
-    let keys = Keystore::generate(&staging)?;
-    let synced = File::open(&staging).and_then(|it| it.sync_all());
-    synced.map_err(|source| CliError::Write {
-        path: staging.clone(),
-        source,
-    })?;
-    files::move_over(&staging, directory).map(|()| keys)
 }

@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 
 use byzantine_proof::{Configuration, Epochs, MAX_MEMBERS, Policy, Reconfiguration};
 
-use crate::data::ReplicaDirectory;
 use crate::error::CliError;
+use crate::files::FileError;
+use crate::paths::ReplicaDirectory;
 use crate::{files, membership};
 
 /// Replicas may lag or have a damaged file, so each proof is taken from any that has a valid one.
@@ -29,7 +30,7 @@ pub(super) fn epochs(directory: &Path) -> Result<Epochs, CliError> {
 
 /// Not every reconfiguration ends an epoch.
 fn step(epochs: &mut Epochs, path: &Path) -> Result<(), CliError> {
-    let damaged = |why: &dyn ToString| CliError::DamagedData {
+    let damaged = |why: &dyn ToString| FileError::DamagedData {
         path: path.to_owned(),
         why: why.to_string(),
     };

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
-use crate::error::CliError;
 use crate::output;
+use crate::project::ProjectError;
 
 /// Which files an app starts with.
 #[derive(Debug, Clone, Default, Args)]
@@ -82,13 +82,17 @@ impl ProjectArguments {
     }
 
     /// Checks that the directories exist, before anything is written.
-    pub(crate) fn check(&self) -> Result<(), CliError> {
+    pub(crate) fn check(&self) -> Result<(), ProjectError> {
         let project = self.project.as_deref();
         project.map_or(Ok(()), |path| existing("--project", path).map(drop))
     }
 
     /// The project's canonical path. `data` is the canonical path of the data directory.
-    pub(super) fn root(&self, data: &Path, earlier: Earlier) -> Result<Option<PathBuf>, CliError> {
+    pub(super) fn root(
+        &self,
+        data: &Path,
+        earlier: Earlier,
+    ) -> Result<Option<PathBuf>, ProjectError> {
         if let Some(given) = &self.project {
             let root = existing("--project", given)?;
             if root.parent().is_none() || root.starts_with(data) {
@@ -115,7 +119,7 @@ impl ProjectArguments {
     }
 
     /// The canonical paths of `--link`.
-    pub(super) fn linked(&self, root: &Path) -> Result<Vec<PathBuf>, CliError> {
+    pub(super) fn linked(&self, root: &Path) -> Result<Vec<PathBuf>, ProjectError> {
         let resolve = |given: &PathBuf| {
             let path = existing("--link", &root.join(given))?;
             if path.starts_with(root) && path != root {
@@ -129,7 +133,7 @@ impl ProjectArguments {
 }
 
 /// The canonical path of a directory that an option names.
-pub(super) fn existing(option: &'static str, given: &Path) -> Result<PathBuf, CliError> {
+pub(super) fn existing(option: &'static str, given: &Path) -> Result<PathBuf, ProjectError> {
     match fs::canonicalize(given) {
         Ok(path) if path.is_dir() => Ok(path),
         Ok(_) => Err(refusal(option, given, "it is not a directory".to_owned())),
@@ -163,11 +167,10 @@ fn is_project(current: &Path, data: &Path) -> bool {
     false
 }
 
-fn refusal(option: &'static str, given: &Path, why: String) -> CliError {
-    CliError::Option {
+fn refusal(option: &'static str, given: &Path, why: String) -> ProjectError {
+    ProjectError::Directory {
         option,
         given: given.display().to_string(),
         why,
-        next: "choose another directory".to_owned(),
     }
 }

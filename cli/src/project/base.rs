@@ -12,13 +12,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::arguments::{Earlier, ProjectArguments, existing};
-use super::disk::{read_error, read_record, write_error};
 use super::mounts::MountPoint;
 use super::scan::{self, Source};
 use super::store::{Placement, Store};
 use super::tree::{Content, Entry, StoredPath, Tree};
-use crate::error::CliError;
+use crate::files::FileError;
+use crate::files::{read_error, read_record, write_error};
 use crate::output::summary;
+use crate::project::ProjectError;
 use crate::{files, output};
 
 pub(crate) use audited::{AuditBase, RecordedBase};
@@ -100,13 +101,13 @@ impl Base {
     /// The seed is recorded only if there is no record yet.
     ///
     /// # Errors
-    /// [`CliError::Option`], [`CliError::TooLargeToCopy`], [`CliError::DamagedData`], or an error
+    /// [`ProjectError::Directory`], [`ProjectError::TooLargeToCopy`], [`FileError::DamagedData`], or an error
     /// in reading or writing.
     pub(crate) fn record(
         arguments: &ProjectArguments,
         directory: &Path,
         layout: Layout,
-    ) -> Result<Arc<Self>, CliError> {
+    ) -> Result<Arc<Self>, ProjectError> {
         Scan::new(arguments, directory)?.adopt(arguments, layout)
     }
 
@@ -116,13 +117,13 @@ impl Base {
         arguments: &ProjectArguments,
         directory: &Path,
         layout: Layout,
-    ) -> Result<Arc<Self>, CliError> {
+    ) -> Result<Arc<Self>, ProjectError> {
         let path = directory.join(match stage {
             Stage::Serving => RECORD_FILE,
             Stage::Next => NEXT_FILE,
         });
         let why = "it is missing".to_owned();
-        let record = read_record(&path)?.ok_or(CliError::DamagedData { path, why })?;
+        let record = read_record(&path)?.ok_or(FileError::DamagedData { path, why })?;
         Self::of(record, arguments, directory, layout)
     }
 
@@ -131,15 +132,18 @@ impl Base {
         arguments: &ProjectArguments,
         directory: &Path,
         layout: Layout,
-    ) -> Result<Option<Arc<Self>>, CliError> {
+    ) -> Result<Option<Arc<Self>>, ProjectError> {
         let record: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
         let base = record.map(|record| Self::of(record, arguments, directory, layout));
         base.transpose()
     }
 
     /// Makes the files of the next version those of the service.
-    pub(crate) fn promote(directory: &Path) -> Result<(), CliError> {
-        files::move_over(&directory.join(NEXT_FILE), &directory.join(RECORD_FILE))
+    pub(crate) fn promote(directory: &Path) -> Result<(), ProjectError> {
+        Ok(files::move_over(
+            &directory.join(NEXT_FILE),
+            &directory.join(RECORD_FILE),
+        )?)
     }
 
     fn of(
@@ -147,7 +151,7 @@ impl Base {
         arguments: &ProjectArguments,
         directory: &Path,
         layout: Layout,
-    ) -> Result<Arc<Self>, CliError> {
+    ) -> Result<Arc<Self>, ProjectError> {
         let project = record.project.as_ref().map(StoredPath::to_path);
         let (working, data) = if project.is_some() && layout == Layout::SeparateData {
             (record.version, Some(record.seed))
@@ -168,15 +172,15 @@ impl Base {
     }
 
     /// Drops the record, so that the next one is a first record.
-    pub(crate) fn forget(directory: &Path) -> Result<(), CliError> {
+    pub(crate) fn forget(directory: &Path) -> Result<(), ProjectError> {
         Self::confirm(directory)?;
-        super::remove(&directory.join(RECORD_FILE))
+        Ok(files::remove_all(&directory.join(RECORD_FILE))?)
     }
 
     /// Makes the recorded project the default of later runs.
-    pub(crate) fn confirm(directory: &Path) -> Result<(), CliError> {
-        super::remove(&directory.join(SERVED_FILE))?;
-        super::remove(&directory.join(FALLBACK_FILE))
+    pub(crate) fn confirm(directory: &Path) -> Result<(), ProjectError> {
+        files::remove_all(&directory.join(SERVED_FILE))?;
+        Ok(files::remove_all(&directory.join(FALLBACK_FILE))?)
     }
 
     /// The project's canonical path, if there is a project.
@@ -213,7 +217,10 @@ impl Base {
 
 impl Scan {
     /// Stores the project's files in the existing `directory`, and the seed if there is no record.
-    pub(crate) fn new(arguments: &ProjectArguments, directory: &Path) -> Result<Self, CliError> {
+    pub(crate) fn new(
+        arguments: &ProjectArguments,
+        directory: &Path,
+    ) -> Result<Self, ProjectError> {
         let real = fs::canonicalize(directory).map_err(read_error(directory))?;
         let earlier: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
         let project = choose_project(arguments, &real, earlier.as_ref())?;
@@ -243,7 +250,7 @@ impl Scan {
         mut self,
         arguments: &ProjectArguments,
         layout: Layout,
-    ) -> Result<Arc<Base>, CliError> {
+    ) -> Result<Arc<Base>, ProjectError> {
         if let Some(earlier) = self.earlier.take() {
             let (before, now) = (&earlier.version, &self.record.version);
             let (edits, kept) = (now.edits_since(before), self.keep_replaced(before, now));
@@ -260,26 +267,27 @@ impl Scan {
     }
 
     /// Records these files as the next version, and keeps those that last served.
-    pub(crate) fn stage(self) -> Result<(), CliError> {
+    pub(crate) fn stage(self) -> Result<(), ProjectError> {
         let served = self.served.as_ref().or(self.earlier.as_ref());
         // The project is not read again if the switch is interrupted.
         self.store.sync(&self.record.version)?;
         self.write(NEXT_FILE, &self.record)?;
         self.write(RECORD_FILE, served.unwrap_or(&self.record))?;
-        super::remove(&self.directory.join(SERVED_FILE))?;
+        files::remove_all(&self.directory.join(SERVED_FILE))?;
         self.retain(served)
     }
 
-    fn write(&self, file: &str, record: &Record) -> Result<(), CliError> {
+    fn write(&self, file: &str, record: &Record) -> Result<(), ProjectError> {
         let text = serde_json::to_vec(record).expect("a record is always valid JSON");
-        files::write_atomically(&self.directory.join(file), &text)
+        Ok(files::write_atomically(&self.directory.join(file), &text)?)
     }
 
     /// Removes the stored files that neither this record nor the `other` needs.
-    fn retain(&self, other: Option<&Record>) -> Result<(), CliError> {
+    fn retain(&self, other: Option<&Record>) -> Result<(), ProjectError> {
         let records = std::iter::once(&self.record).chain(other);
-        self.store
-            .retain(records.flat_map(|it| [&it.version, &it.seed]))
+        Ok(self
+            .store
+            .retain(records.flat_map(|it| [&it.version, &it.seed]))?)
     }
 
     /// Keeps the first and the latest earlier content of each edited file: the log may depend on it,
@@ -303,7 +311,7 @@ impl Scan {
             }
             let parent = copy.parent().unwrap_or(&root);
             let made = fs::create_dir_all(parent).map_err(write_error(parent));
-            let made = made.and_then(|()| super::remove(&copy));
+            let made = made.and_then(|()| files::remove_all(&copy));
             match made.and_then(|()| self.store.create(&copy, path, entry, &placement)) {
                 Ok(()) => kept = true,
                 Err(error) => output::warn(format_args!("an edited file was not kept: {error}")),
@@ -318,7 +326,7 @@ fn choose_project(
     arguments: &ProjectArguments,
     directory: &Path,
     earlier: Option<&Record>,
-) -> Result<Option<PathBuf>, CliError> {
+) -> Result<Option<PathBuf>, ProjectError> {
     let file = directory.join(FALLBACK_FILE);
     let recorded = earlier.map(|record| Choice {
         directory: record.directory.clone(),
@@ -352,7 +360,11 @@ struct Recorder<'a> {
 }
 
 impl Recorder<'_> {
-    fn record(&self, project: Option<&Path>, earlier: Option<&Record>) -> Result<Record, CliError> {
+    fn record(
+        &self,
+        project: Option<&Path>,
+        earlier: Option<&Record>,
+    ) -> Result<Record, ProjectError> {
         let mut version = Tree::default();
         if let Some(root) = project {
             let linked = self.arguments.linked(root)?;
@@ -375,7 +387,7 @@ impl Recorder<'_> {
         })
     }
 
-    fn seed(&self) -> Result<Tree, CliError> {
+    fn seed(&self) -> Result<Tree, ProjectError> {
         if let Some(given) = &self.arguments.seed_dir {
             return self.tree(&existing("--seed-dir", given)?, &Source::Seed);
         }
@@ -406,7 +418,7 @@ impl Recorder<'_> {
         ));
     }
 
-    fn tree(&self, root: &Path, source: &Source<'_>) -> Result<Tree, CliError> {
+    fn tree(&self, root: &Path, source: &Source<'_>) -> Result<Tree, ProjectError> {
         let listing = scan::list(root, self.directory, source)?;
         if !listing.skipped.is_empty() {
             let paths: Vec<_> = listing.skipped.iter().map(|path| path.display()).collect();
@@ -416,7 +428,7 @@ impl Recorder<'_> {
                 summary(&paths)
             ));
         }
-        self.store.record(root, &listing.found)
+        Ok(self.store.record(root, &listing.found)?)
     }
 }
 
@@ -435,18 +447,13 @@ fn mount_point(
     arguments: &ProjectArguments,
     project: Option<&Path>,
     directory: &Path,
-) -> Result<Option<MountPoint>, CliError> {
+) -> Result<Option<MountPoint>, ProjectError> {
     let Some(project) = project.filter(|_| !arguments.wants_copy()) else {
         return Ok(None);
     };
     match MountPoint::probe(project, directory) {
         Ok(point) => Ok(Some(point)),
-        Err(error) if arguments.view.is_some() => Err(CliError::Option {
-            option: "--view",
-            given: "mount".to_owned(),
-            why: format!("the project cannot be mounted: {error}"),
-            next: "allow unprivileged user namespaces, or use --view copy".to_owned(),
-        }),
+        Err(error) if arguments.view.is_some() => Err(ProjectError::Mount { source: error }),
         Err(error) => {
             output::note(format_args!(
                 "each replica runs in a copy of the project at a path of its own, since the \

@@ -15,8 +15,8 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid};
 use serde::{Deserialize, Serialize};
 
-use super::disk::{remove, set_time};
 use crate::executable;
+use crate::files::remove_all;
 use crate::output;
 
 const NOTHING: Option<&str> = None;
@@ -163,13 +163,13 @@ fn bind(source: &Path, target: &Path) -> io::Result<()> {
 fn overlay(lower: &Path, storage: &Path, target: &Path) -> io::Result<()> {
     let (upper, work) = (storage.join("upper"), storage.join("work"));
     // A volatile mount marks its work directory as used.
-    remove(&work).map_err(io::Error::other)?;
+    remove_all(&work).map_err(io::Error::other)?;
     fs::create_dir_all(&upper)?;
     fs::create_dir(&work)?;
     // The mounted directory shows the mode and time of the upper one.
     let recorded = fs::metadata(target)?;
     fs::set_permissions(&upper, recorded.permissions())?;
-    set_time(&upper, (recorded.mtime(), recorded.mtime_nsec()))?;
+    byzantine_files::set_times(&upper, recorded.mtime(), recorded.mtime_nsec())?;
     // Descriptors avoid escaping commas and colons in the paths.
     let opened = [File::open(lower)?, File::open(&upper)?, File::open(&work)?];
     let path = |file: &File| format!("/proc/self/fd/{}", file.as_raw_fd());

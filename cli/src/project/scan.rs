@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
 
-use super::disk::read_error;
-use crate::activity::LOCK_FILE;
-use crate::data::{DEFAULT_PLACE, SERVICE_FILE};
-use crate::error::CliError;
+use crate::files::read_error;
+use crate::paths::LOCK_FILE;
+use crate::paths::{DEFAULT_PARENT, SERVICE_FILE};
+use crate::project::ProjectError;
 
 /// The most files and directories that are copied for each replica.
 const MAX_ENTRIES: usize = 100_000;
@@ -58,8 +58,8 @@ pub(super) struct Listing {
 /// Lists `root` without the data directory `own`. Both paths are canonical.
 ///
 /// # Errors
-/// [`CliError::Read`] or [`CliError::TooLargeToCopy`].
-pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listing, CliError> {
+/// [`FileError::Read`] or [`ProjectError::TooLargeToCopy`].
+pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listing, ProjectError> {
     let mut listing = Listing::default();
     let mut pending = vec![root.to_owned()];
     while let Some(absolute) = pending.pop() {
@@ -99,7 +99,7 @@ impl Source<'_> {
         let is_data =
             || directory.join(SERVICE_FILE).exists() && directory.join(LOCK_FILE).exists();
         matches!(self, Self::Project { .. })
-            && (directory.ends_with(DEFAULT_PLACE)
+            && (directory.ends_with(DEFAULT_PARENT)
                 || directory.ends_with("__pycache__")
                 || is_data())
     }
@@ -117,7 +117,7 @@ impl Source<'_> {
 }
 
 impl Listing {
-    fn check_limits(&self, root: &Path, source: &Source<'_>) -> Result<(), CliError> {
+    fn check_limits(&self, root: &Path, source: &Source<'_>) -> Result<(), ProjectError> {
         let (limit, largest) = if self.found.len() > MAX_ENTRIES {
             (format!("{MAX_ENTRIES} files"), self.largest(|_| 1))
         } else if self.bytes > MAX_BYTES {
@@ -125,7 +125,7 @@ impl Listing {
         } else {
             return Ok(());
         };
-        Err(CliError::TooLargeToCopy {
+        Err(ProjectError::TooLargeToCopy {
             directory: root.to_owned(),
             limit,
             largest,

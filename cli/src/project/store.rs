@@ -9,11 +9,10 @@ use std::path::{Component, Path, PathBuf};
 
 use sha2::{Digest as _, Sha256};
 
-use super::disk::{read_error, remove, set_time, write_error};
 use super::progress::Progress;
 use super::scan::Found;
 use super::tree::{Content, Entry, Tree};
-use crate::error::CliError;
+use crate::files::{FileError, read_error, remove_all, write_error};
 
 /// A directory of files, each named by its SHA-256.
 pub(super) struct Store(PathBuf);
@@ -26,7 +25,7 @@ pub(super) struct Placement<'a> {
 }
 
 impl Store {
-    pub(super) fn open(directory: PathBuf) -> Result<Self, CliError> {
+    pub(super) fn open(directory: PathBuf) -> Result<Self, FileError> {
         let mut builder = DirBuilder::new();
         let created = builder.recursive(true).mode(0o700).create(&directory);
         created.map_err(write_error(&directory))?;
@@ -34,14 +33,14 @@ impl Store {
     }
 
     /// Stores the files that were found in `root`, and describes them.
-    pub(super) fn record(&self, root: &Path, found: &[Found]) -> Result<Tree, CliError> {
+    pub(super) fn record(&self, root: &Path, found: &[Found]) -> Result<Tree, FileError> {
         let mut progress = Progress::new(format!("recording {}", root.display()), found.len());
         let mut tree = Tree::default();
         for found in found {
             match self.entry(&root.join(&found.path), found) {
                 Ok(entry) => tree.insert(found.path.clone(), entry),
                 // It was deleted after it was listed.
-                Err(CliError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => {}
+                Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
             progress.advance();
@@ -50,7 +49,7 @@ impl Store {
     }
 
     /// Makes the files of `tree` survive a power failure.
-    pub(super) fn sync(&self, tree: &Tree) -> Result<(), CliError> {
+    pub(super) fn sync(&self, tree: &Tree) -> Result<(), FileError> {
         let files = digests(tree).map(|digest| self.0.join(digest));
         for path in files.chain([self.0.clone()]) {
             let synced = File::open(&path).and_then(|file| file.sync_all());
@@ -60,14 +59,17 @@ impl Store {
     }
 
     /// Removes the files that none of `trees` needs.
-    pub(super) fn retain<'a>(&self, trees: impl Iterator<Item = &'a Tree>) -> Result<(), CliError> {
+    pub(super) fn retain<'a>(
+        &self,
+        trees: impl Iterator<Item = &'a Tree>,
+    ) -> Result<(), FileError> {
         let needed = trees.flat_map(digests);
         let needed: BTreeSet<&OsStr> = needed.map(OsStr::new).collect();
         let files = fs::read_dir(&self.0).map_err(read_error(&self.0))?;
         files
             .flatten()
             .filter(|file| !needed.contains(file.file_name().as_os_str()))
-            .try_for_each(|file| remove(&file.path()))
+            .try_for_each(|file| remove_all(&file.path()))
     }
 
     /// Writes `tree` to `root`, a missing or empty directory, whole or not at all. Entries are
@@ -77,9 +79,9 @@ impl Store {
         tree: &Tree,
         placement: &Placement<'_>,
         root: &Path,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), FileError> {
         let staging = root.with_extension("new");
-        remove(&staging)?;
+        remove_all(&staging)?;
         fs::create_dir_all(&staging).map_err(write_error(&staging))?;
         let task = format!("preparing {}", root.display());
         let mut progress = Progress::new(task, tree.entries().len());
@@ -90,7 +92,7 @@ impl Store {
         // Creating an entry changes its directory's time, so times are set last.
         for (path, entry) in tree.entries() {
             let path = staging.join(path);
-            set_time(&path, entry.modified).map_err(write_error(&path))?;
+            entry.set_time(&path)?;
         }
         fs::rename(&staging, root).map_err(write_error(root))
     }
@@ -102,7 +104,7 @@ impl Store {
         path: &Path,
         entry: &Entry,
         placement: &Placement<'_>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), FileError> {
         let failed = write_error(destination);
         if let Some(target) = placement.link_target(path, &entry.content) {
             return symlink(target, destination).map_err(failed);
@@ -114,9 +116,9 @@ impl Store {
         fs::set_permissions(destination, Permissions::from_mode(entry.mode)).map_err(failed)
     }
 
-    fn copy_verified(&self, digest: &str, destination: &Path) -> Result<(), CliError> {
+    fn copy_verified(&self, digest: &str, destination: &Path) -> Result<(), FileError> {
         let stored = self.0.join(digest);
-        let corrupt = |why: String| CliError::DamagedData {
+        let corrupt = |why: String| FileError::DamagedData {
             path: stored.clone(),
             why: format!("it is the base of {}, and {why}", destination.display()),
         };
@@ -133,7 +135,7 @@ impl Store {
         }
     }
 
-    fn entry(&self, path: &Path, found: &Found) -> Result<Entry, CliError> {
+    fn entry(&self, path: &Path, found: &Found) -> Result<Entry, FileError> {
         let metadata = &found.metadata;
         let content = if found.linked {
             Content::Linked
@@ -153,7 +155,7 @@ impl Store {
     }
 
     /// Stores a file unless an intact copy is there already, and returns its digest.
-    fn add(&self, path: &Path) -> Result<String, CliError> {
+    fn add(&self, path: &Path) -> Result<String, FileError> {
         let digest = digest_of(path).map_err(read_error(path))?;
         if digest_of(&self.0.join(&digest)).is_ok_and(|stored| stored == digest) {
             return Ok(digest);
@@ -167,7 +169,7 @@ impl Store {
             fs::rename(&incoming, self.0.join(&digest))?;
             Ok(digest)
         };
-        remove(&incoming)?;
+        remove_all(&incoming)?;
         copy().map_err(write_error(&incoming))
     }
 }

@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use super::arguments::ViewOption;
 use super::*;
+use crate::files::FileError;
 
 /// A project with its data directory inside.
 struct Fixture {
@@ -47,7 +48,7 @@ impl Fixture {
         fs::read_to_string(self.root.join(path)).unwrap()
     }
 
-    fn record(&self) -> Result<Arc<Base>, CliError> {
+    fn record(&self) -> Result<Arc<Base>, ProjectError> {
         Base::record(&self.arguments, &self.root.join("data"), self.layout)
     }
 
@@ -140,7 +141,7 @@ fn an_update_applies_edits_and_keeps_what_the_app_wrote() {
         fixture.write(&format!("data/0/app/{path}"), "app");
     }
     for path in ["deleted", "old", "becomes-directory"] {
-        remove(&fixture.root.join(path)).unwrap();
+        remove_all(&fixture.root.join(path)).unwrap();
     }
     for path in ["code", "database", "taken", "becomes-directory/code"] {
         fixture.write(path, "2");
@@ -187,7 +188,10 @@ fn a_copy_that_does_not_match_its_digest_is_refused_and_the_next_run_repairs_it(
     let view = fixture.view();
     let stored = names(&fixture.root.join("data/base/files")).remove(0);
     fixture.write(&format!("data/base/files/{stored}"), "wrong");
-    assert!(matches!(view.reset(), Err(CliError::DamagedData { .. })));
+    assert!(matches!(
+        view.reset(),
+        Err(ProjectError::File(FileError::DamagedData { .. }))
+    ));
     assert!(!view.working_directory().exists());
     fixture.view().reset().unwrap();
     assert_eq!(fixture.read("data/0/app/code"), "right");
@@ -241,7 +245,10 @@ fn a_record_with_a_path_that_leaves_the_directory_is_corrupt() {
         fixture.write("data/base/record.json", &record.replace("\"code\"", path));
         let refused = fixture.record();
         assert!(
-            matches!(refused, Err(CliError::DamagedData { .. })),
+            matches!(
+                refused,
+                Err(ProjectError::File(FileError::DamagedData { .. }))
+            ),
             "{path}"
         );
     }

@@ -7,6 +7,8 @@ use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::files::{FileError, write_error};
+
 /// Entries by relative path, parents first. The empty path is the directory itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
@@ -40,6 +42,14 @@ pub(super) enum Content {
 pub(super) enum StoredPath {
     Text(String),
     Bytes(Vec<u8>),
+}
+
+impl Entry {
+    /// Gives the file at `path` this entry's modification time, without following a symbolic link.
+    pub(super) fn set_time(&self, path: &Path) -> Result<(), FileError> {
+        let (seconds, nanoseconds) = self.modified;
+        byzantine_files::set_times(path, seconds, nanoseconds).map_err(write_error(path))
+    }
 }
 
 impl Tree {

@@ -6,10 +6,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::disk::{remove, set_time, write_error};
 use super::store::{Placement, Store, digest_of};
 use super::tree::{Content, Entry, Tree};
-use crate::error::CliError;
+use crate::files::{FileError, remove_all, write_error};
 
 /// What `SQLite` appends to the name of a database for the files that belong to it.
 const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
@@ -20,7 +19,7 @@ pub(super) fn apply(
     old: &Tree,
     new: &Tree,
     placement: &Placement<'_>,
-) -> Result<Vec<PathBuf>, CliError> {
+) -> Result<Vec<PathBuf>, FileError> {
     let mut conflicts = Vec::new();
     for (path, entry) in old.entries().rev() {
         let kept = new.entry(path).is_some_and(|new| same_kind(entry, new));
@@ -98,10 +97,10 @@ fn holds(path: &Path, entry: &Entry, placement: &Placement<'_>) -> bool {
         && digest_of(&absolute).is_ok_and(|found| found == *digest)
 }
 
-fn discard(path: &Path, placement: &Placement<'_>) -> Result<(), CliError> {
+fn discard(path: &Path, placement: &Placement<'_>) -> Result<(), FileError> {
     let absolute = placement.root.join(path);
     if !is_directory(&absolute) {
-        return remove(&absolute);
+        return remove_all(&absolute);
     }
     // A directory with files of the app stays, and so does the root.
     if !path.as_os_str().is_empty() {
@@ -125,15 +124,15 @@ fn install(
     path: &Path,
     entry: &Entry,
     placement: &Placement<'_>,
-) -> Result<(), CliError> {
+) -> Result<(), FileError> {
     let destination = placement.root.join(path);
     if matches!(entry.content, Content::Directory | Content::Linked) {
         store.create(&destination, path, entry, placement)?;
     } else {
         let staging = placement.root.with_extension("new");
-        remove(&staging)?;
+        remove_all(&staging)?;
         store.create(&staging, path, entry, placement)?;
         fs::rename(&staging, &destination).map_err(write_error(&destination))?;
     }
-    set_time(&destination, entry.modified).map_err(write_error(&destination))
+    entry.set_time(&destination)
 }

@@ -11,10 +11,10 @@ use byzantine_proof::{
 use byzantine_resource::{Application, ByzantineService, DurationText, MAX_FAULTS, MAX_REPLICAS};
 use clap::{Args, ValueEnum, value_parser};
 
-use super::{Local, refusal};
 use crate::data::Size;
 use crate::error::CliError;
 use crate::files;
+use crate::reconfiguration::{Local, next_membership, refusal, replica_id};
 
 const MEMBERS: &str = "Members";
 const HTTP: &str = "HTTP settings";
@@ -214,16 +214,16 @@ impl ChangeArguments {
         let mut seats = current.seats().to_vec();
         members.truncate(size.replicas);
         for file in &self.add {
-            members.push(read_keys(id(members.len()), file)?);
+            members.push(read_keys(replica_id(members.len()), file)?);
         }
         let staying = current.membership().n().min(size.replicas);
         for (option, given) in [("--replace", &self.replace), ("--rotate", &self.rotate)] {
             let is_new = option == "--replace";
             for (replica, file) in expand(option, given, staying)? {
                 members[replica] = match (file, local) {
-                    (Some(file), _) => read_keys(id(replica), Path::new(file))?,
-                    (None, Some(local)) if is_new => local.joining_keys(id(replica))?,
-                    (None, Some(local)) => local.rotated_keys(id(replica))?,
+                    (Some(file), _) => read_keys(replica_id(replica), Path::new(file))?,
+                    (None, Some(local)) if is_new => local.joining_keys(replica_id(replica))?,
+                    (None, Some(local)) => local.rotated_keys(replica_id(replica))?,
                     (None, None) => return Err(keys_missing(option, replica)),
                 };
                 if members[replica] == current.membership().members()[replica] {
@@ -234,7 +234,7 @@ impl ChangeArguments {
                 seats[replica].incarnation += u64::from(is_new);
             }
         }
-        let membership = completed(current, members, size, local)?;
+        let membership = next_membership(current, members, size, local)?;
         seats.resize(size.replicas, Seat::default());
         let seats = self.addressed(seats)?;
         let unaddressed = (staying..size.replicas).find(|added| seats[*added].address.is_none());
@@ -285,44 +285,6 @@ impl ChangeArguments {
         }
         Ok(seats)
     }
-}
-
-/// The change that gives a service of `byz run` another size.
-pub(crate) fn resized(
-    current: &Configuration,
-    size: Size,
-    local: &Local,
-) -> Result<Change, CliError> {
-    let mut members = current.membership().members().to_vec();
-    let mut seats = current.seats().to_vec();
-    members.truncate(size.replicas);
-    seats.resize(size.replicas, Seat::default());
-    let membership = completed(current, members, size, Some(local))?;
-    Ok(Change::Members(membership, seats))
-}
-
-/// The membership of the next epoch, with generated keys for the numbers that have none.
-fn completed(
-    current: &Configuration,
-    mut members: Vec<Member>,
-    size: Size,
-    local: Option<&Local>,
-) -> Result<Membership, CliError> {
-    let (given, wanted) = (members.len(), size.replicas);
-    if given > wanted || (given < wanted && local.is_none()) {
-        let why = format!("the change needs {wanted} members, and there are keys for {given}");
-        return Err(refusal(why, "give --add KEYS once for each new member"));
-    }
-    if let Some(local) = local {
-        for replica in given..wanted {
-            members.push(local.joining_keys(id(replica))?);
-        }
-    }
-    let (before, small) = (current.membership(), |number| id(number).0);
-    let (service, epoch) = (before.service().clone(), before.epoch() + 1);
-    let (faults, quorum) = (small(size.faults), small(size.reply_quorum));
-    let membership = Membership::new(service, epoch, faults, quorum, members);
-    membership.map_err(|error| refusal(error, "check the sizes, and that all keys are different"))
 }
 
 /// Applies the manifest's rules, so that no sidecar is given settings that it cannot use.
@@ -394,9 +356,4 @@ fn label(text: &str) -> Result<String, &'static str> {
 
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// A number that is too large for a membership stays so.
-fn id(number: usize) -> ReplicaId {
-    ReplicaId(u8::try_from(number).unwrap_or(u8::MAX))
 }

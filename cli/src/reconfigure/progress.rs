@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 use byzantine_proof::Configuration;
 use byzantine_sidecar::telemetry::status::Status;
 
+use super::name;
 use super::target::Target;
-use super::{name, refusal};
 use crate::error::CliError;
 use crate::output;
+use crate::reconfiguration::{approvals, refusal};
 
 const PERIOD: Duration = Duration::from_millis(250);
 
@@ -68,17 +69,4 @@ async fn let_others_follow(target: &Target, next: &Configuration) -> Result<(), 
         tokio::time::sleep(PERIOD).await;
     }
     Ok(())
-}
-
-/// How far the approval of `next` has come, according to the member that has seen the most.
-pub(crate) fn approvals(statuses: &[Option<Status>], next: &Configuration) -> Option<String> {
-    let configurations = statuses.iter().flatten();
-    let configurations = configurations.filter_map(|status| status.configuration.as_ref());
-    let members = configurations.filter(|it| it.member);
-    let successors = members.filter_map(|it| it.successor.as_ref());
-    let digest = next.digest().to_string();
-    let successors = successors.filter(|it| it.digest == digest);
-    Some(crate::status::approvals(
-        successors.rev().max_by_key(|it| it.approvals)?,
-    ))
 }

@@ -7,18 +7,14 @@ use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
 use byzantine_sidecar::Config;
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::telemetry::status::Status;
-use http::StatusCode;
 
 use super::change::check_http;
-use super::local::{has_keys, stored_chain};
-use super::{Local, refusal};
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, parse_url};
+use crate::reconfiguration::{Local, fetch_configuration, has_keys, refusal, stored_chain};
 use crate::target::TargetArguments;
-use crate::{activity, files, status};
-
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::{activity, admin, files};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -68,7 +64,7 @@ impl Target {
     pub(super) async fn statuses(&self) -> Result<Vec<Option<Status>>, CliError> {
         let pages = self.admins()?.into_iter();
         let pages: Result<Vec<_>, _> = pages.map(|it| parse_url(&(it + "/status"))).collect();
-        Ok(status::ask(&HttpClient::new(), &pages?, STATUS_TIMEOUT).await)
+        Ok(admin::ask(&HttpClient::new(), &pages?, STATUS_TIMEOUT).await)
     }
 
     /// Whether `next` is the configuration with its number; `None` while there is none yet.
@@ -164,37 +160,6 @@ impl Target {
     }
 }
 
-/// The newest configuration at these admin addresses. Rule 56: none of them may be of a release
-/// without reconfiguration.
-pub(crate) async fn fetch_configuration(admins: &[String]) -> Result<Configuration, CliError> {
-    let page =
-        |admin: &String| parse_url(&format!("{}/configuration", admin.trim_end_matches('/')));
-    let pages: Vec<_> = admins.iter().map(page).collect::<Result<_, _>>()?;
-    let client = HttpClient::of(pages.iter())?;
-    let ask = |page: &http::Uri| {
-        let (client, page) = (client.clone(), page.clone());
-        tokio::spawn(async move { client.get(&page, ANSWER_TIMEOUT).await.ok() })
-    };
-    let mut found = Vec::new();
-    for (admin, asked) in admins.iter().zip(pages.iter().map(ask).collect::<Vec<_>>()) {
-        let Ok(Some(response)) = asked.await else {
-            continue;
-        };
-        if response.status() == StatusCode::NOT_FOUND {
-            let why =
-                format!("the sidecar at {admin} runs an earlier release, which cannot follow");
-            return Err(refusal(why, "upgrade all sidecars first, one at a time"));
-        }
-        found.extend(Configuration::parse(&String::from_utf8_lossy(
-            response.body(),
-        )));
-    }
-    let newest = found.into_iter().max_by_key(Configuration::number);
-    newest.ok_or_else(|| CliError::NoConfiguration {
-        attempts: admins.join(", "),
-    })
-}
-
 /// A member that stays must have the keys that the text gives it, and reach every other member.
 fn check_own(
     config: &Config,
@@ -249,7 +214,7 @@ fn check_local(
             "the addresses of `byz run` follow from its --port",
             "omit --address",
         )
-    } else if rotated.any(|member| !local.is_seated(member)) {
+    } else if rotated.any(|member| !local.is_installed(member)) {
         (
             "the new secret keys are not in the data directory",
             "omit the file after --rotate",

@@ -3,8 +3,8 @@
 use byzantine_proof::Configuration;
 use serde_json::{Value, json};
 
-use crate::backup::STOPPED;
 use crate::error::CliError;
+use crate::kubectl::STOPPED;
 use crate::kubectl::{failure, items, name_of};
 
 /// A member that runs in this cluster.

@@ -9,7 +9,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use http::Method;
 
 use crate::error::CliError;
-use crate::files;
+use crate::input;
 use crate::spool::{Body, MAX_BODY_BYTES, Quota, Spool};
 
 pub(crate) const JSON: &str = "application/json";
@@ -108,7 +108,7 @@ impl BodyOptions {
             _ => self.upload(),
         };
         if let Some(path) = whole_file {
-            return files::open_body(path, MAX_BODY_BYTES);
+            return input::open_body(path, MAX_BODY_BYTES);
         }
         let mut spool = Spool::new(MAX_BODY_BYTES, &Quota::unlimited());
         for (kind, text) in &self.0 {
@@ -143,11 +143,11 @@ fn push_part(spool: &mut Spool, kind: Kind, text: &str) -> Result<(), CliError> 
     match (kind, text.strip_prefix('@').map(Path::new)) {
         (Kind::UrlEncoded, _) => push_form_field(spool, text),
         (Kind::Raw, _) | (_, None) => Ok(spool.push(text.as_bytes())?),
-        (Kind::Text, Some(path)) => files::read_chunks(path, |chunk| {
+        (Kind::Text, Some(path)) => input::read_chunks(path, |chunk| {
             let mut lines = chunk.split(|byte| matches!(byte, b'\r' | b'\n' | 0));
             lines.try_for_each(|line| spool.push(line))
         }),
-        (_, Some(path)) => files::read_chunks(path, |chunk| spool.push(chunk)),
+        (_, Some(path)) => input::read_chunks(path, |chunk| spool.push(chunk)),
     }
 }
 
@@ -162,7 +162,7 @@ fn push_form_field(spool: &mut Spool, text: &str) -> Result<(), CliError> {
     }
     let mut push = |bytes: &[u8]| spool.push(percent_encoded(bytes, "+").as_bytes());
     if is_file {
-        files::read_chunks(Path::new(value), push)
+        input::read_chunks(Path::new(value), push)
     } else {
         Ok(push(value.as_bytes())?)
     }

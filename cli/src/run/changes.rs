@@ -10,10 +10,11 @@ use byzantine_resource::Http;
 use byzantine_sidecar::Behavior;
 
 use super::plan::Plan;
-use super::{creation, flags, version};
+use super::{creation, flags};
 use crate::data::{Identity, ServiceRecord, Size};
 use crate::error::CliError;
-use crate::reconfigure::Local;
+use crate::reconfiguration::Local;
+use crate::versions;
 use crate::{membership, output, prompt};
 
 /// How long a question waits, so that an unattended terminal does not hold up a start.
@@ -34,7 +35,7 @@ impl Changes {
     pub(super) fn find(plan: &Plan, ours: &Identity) -> Result<Self, CliError> {
         let chain = Local::new(&plan.directory).chain()?;
         if let Some(chain) = &chain {
-            version::promote_if_serving(&plan.directory, chain.current())?;
+            versions::promote_if_serving(&plan.directory, chain.current())?;
         }
         let mut record = ServiceRecord::read(&plan.directory)?;
         check_fixed(plan, &record.identity, ours)?;

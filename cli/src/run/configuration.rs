@@ -18,7 +18,7 @@ use crate::files;
 /// an app may be quicker than its sidecar.
 ///
 /// # Errors
-/// [`CliError::Write`], or what the sidecar would refuse.
+/// A failed write, or what the sidecar would refuse.
 pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<(), CliError> {
     let Version { label, plan, run } = version;
     let mut file = configuration(plan, run, replica, app_port);
@@ -34,13 +34,9 @@ pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<
     let behavior = super::creation::behavior(&plan.directory)?;
     Inputs::open_with(&config.app, behavior.unwrap_or_default())?;
     let path = home.configuration();
-    match serde_json::to_vec_pretty(&file) {
-        Ok(text) => files::write_atomically(&path, &text),
-        Err(error) => Err(CliError::Write {
-            path,
-            source: error.into(),
-        }),
-    }
+    let text = serde_json::to_vec_pretty(&file);
+    let text = text.map_err(|error| files::write_error(&path)(error.into()))?;
+    Ok(files::write_atomically(&path, &text)?)
 }
 
 fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16) -> ConfigFile {

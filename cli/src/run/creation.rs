@@ -8,16 +8,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use byzantine_proof::ReplicaId;
+use byzantine_resource::Http;
 use byzantine_sidecar::Behavior;
 use byzantine_sidecar::storage::ledger::Ledger;
 
-use super::plan::Plan;
-use crate::activity::LOCK_FILE;
-use crate::data::{ReplicaDirectory, SERVICE_FILE};
+use super::legacy;
 use crate::error::CliError;
+use crate::files::FileError;
 use crate::membership;
-use crate::project::{Base, Scan};
-use crate::removal;
+use crate::paths::LOCK_FILE;
+use crate::paths::{ReplicaDirectory, SERVICE_FILE};
+use crate::project::{Base, ProjectArguments, Scan};
 use crate::{files, output};
 
 /// A sidecar's journal, beside its ledger.
@@ -47,29 +48,34 @@ pub(super) fn behavior(directory: &Path) -> Result<Option<Behavior>, CliError> {
 }
 
 /// The behavior version that a new service gets.
-pub(super) fn first_behavior(plan: &Plan) -> Behavior {
-    let named = plan.service.spec.http.behavior;
-    named
+pub(super) fn first_behavior(http: &Http) -> Behavior {
+    http.behavior
         .and_then(Behavior::from_number)
         .unwrap_or(Behavior::LATEST)
 }
 
 /// Records the behavior version, before any replica has keys or data, and then reads the
 /// project. A service of version 1 has neither a record nor a project.
-pub(super) fn record(plan: &Plan, directory: &Path) -> Result<Option<Scan>, CliError> {
+pub(super) fn record(
+    http: &Http,
+    project: &ProjectArguments,
+    directory: &Path,
+) -> Result<Option<Scan>, CliError> {
     match behavior(directory)? {
-        Some(Behavior::V1) => return leave_as_it_is(plan, directory).map(|()| None),
+        Some(Behavior::V1) => {
+            return legacy::run_without_project(project, directory).map(|()| None);
+        }
         Some(known) if Behavior::read(directory)?.is_none() => known.write(directory)?,
         Some(_) => {}
         None => {
             files::write_atomically(&directory.join(STARTING_FILE), b"")?;
-            first_behavior(plan).write(directory)?;
+            first_behavior(http).write(directory)?;
         }
     }
     if never_served(directory) {
         Base::forget(directory)?;
     }
-    Scan::new(&plan.project, directory).map(Some)
+    Ok(Some(Scan::new(project, directory)?))
 }
 
 /// Whether the service was never ready and has certified nothing. In doubt, it has served.
@@ -103,7 +109,7 @@ pub(super) fn mark_ready(directory: &Path) {
 /// Moves a service that never served out of the way of its replacement.
 pub(super) fn retire(directory: &Path) -> Result<(), CliError> {
     let retired = directory.join(RETIRED_DIRECTORY);
-    removal::remove(&retired)?;
+    files::remove_all(&retired)?;
     let move_all = || {
         let mut names = Vec::new();
         for entry in fs::read_dir(directory)? {
@@ -116,30 +122,13 @@ pub(super) fn retire(directory: &Path) -> Result<(), CliError> {
         let mut names = names.iter();
         names.try_for_each(|name| fs::rename(directory.join(name), retired.join(name)))
     };
-    move_all().map_err(|source| CliError::Write {
+    move_all().map_err(|source| FileError::Write {
         path: retired.clone(),
         source,
     })?;
     output::note(format_args!(
         "the previous service never became ready and is replaced; its files are in {}",
         retired.display()
-    ));
-    Ok(())
-}
-
-fn leave_as_it_is(plan: &Plan, directory: &Path) -> Result<(), CliError> {
-    if let Some((option, given)) = plan.project.first_given() {
-        return Err(CliError::Option {
-            option,
-            given: given.display().to_string(),
-            why: format!("{} was created by an earlier release", directory.display()),
-            next: "remove the option, or create a new service with --data DIR".to_owned(),
-        });
-    }
-    output::note(format_args!(
-        "{} was created by an earlier release and runs as before: each app starts in its own \
-         directory, which is never reset, without a view of the project",
-        directory.display()
     ));
     Ok(())
 }

@@ -1,8 +1,7 @@
 //! The data directory of `byz run`: whose it is, keys, membership, policy.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::Write as _;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::fs::{self, File, TryLockError};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -16,13 +15,14 @@ use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
 use super::changes::{self, Changes};
 use super::creation;
 use super::plan::Plan;
-use crate::activity::LOCK_FILE;
-use crate::data::{Identity, ReplicaDirectory, SERVICE_FILE, ServiceRecord};
+use crate::data::{Identity, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
+use crate::files::FileError;
 use crate::membership;
+use crate::paths::LOCK_FILE;
+use crate::paths::{ReplicaDirectory, SERVICE_FILE};
 use crate::project::{Base, ProjectCopy, Scan};
-use crate::removal;
 
 /// The secret that the replicas share.
 const SECRET_FILE: &str = "secret";
@@ -112,7 +112,7 @@ impl Claim {
         } else if replaces {
             creation::retire(&path)?;
         }
-        let scan = creation::record(plan, &path)?;
+        let scan = creation::record(&plan.service.spec.http, &plan.project, &path)?;
         let known = changes.as_ref().map(|changes| changes.record.clone());
         let mut record = known.unwrap_or_else(|| ServiceRecord {
             identity: identity(plan),
@@ -225,24 +225,26 @@ fn check_ours(path: &Path) -> Result<(), CliError> {
 }
 
 fn create(path: &Path) -> Result<(), CliError> {
-    fs::create_dir_all(path).map_err(|source| CliError::Write {
+    Ok(fs::create_dir_all(path).map_err(|source| FileError::Write {
         path: path.to_owned(),
         source,
-    })
+    })?)
 }
 
 /// Keys, requests and answers lie there: nobody else on this machine may read them.
 fn close(path: &Path) -> Result<(), CliError> {
     let owner = fs::Permissions::from_mode(0o700);
-    fs::set_permissions(path, owner).map_err(|source| CliError::Write {
-        path: path.to_owned(),
-        source,
-    })
+    Ok(
+        fs::set_permissions(path, owner).map_err(|source| FileError::Write {
+            path: path.to_owned(),
+            source,
+        })?,
+    )
 }
 
 fn lock(path: &Path) -> Result<File, CliError> {
     let file = path.join(LOCK_FILE);
-    let failed = |source| CliError::Write {
+    let failed = |source| FileError::Write {
         path: file.clone(),
         source,
     };
@@ -252,7 +254,7 @@ fn lock(path: &Path) -> Result<File, CliError> {
         Err(TryLockError::WouldBlock) => Err(CliError::DataInUse {
             directory: path.to_owned(),
         }),
-        Err(TryLockError::Error(source)) => Err(failed(source)),
+        Err(TryLockError::Error(source)) => Err(failed(source).into()),
     }
 }
 
@@ -260,14 +262,14 @@ fn lock(path: &Path) -> Result<File, CliError> {
 fn clear(path: &Path) -> Result<(), CliError> {
     let failed = |path: &Path| {
         let path = path.to_owned();
-        move |source| CliError::Write { path, source }
+        move |source| FileError::Write { path, source }
     };
     for entry in fs::read_dir(path).map_err(failed(path))? {
         let entry = entry.map_err(failed(path))?.path();
         if entry.ends_with(LOCK_FILE) {
             continue;
         }
-        removal::remove(&entry)?;
+        files::remove_all(&entry)?;
     }
     Ok(())
 }
@@ -331,13 +333,7 @@ fn secret(path: &Path, is_public: bool) -> Result<(), CliError> {
         getrandom::fill(&mut bytes).expect("every supported system has random bytes");
     }
     let text = Secret::new(bytes).to_hex();
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
-    let written = options.open(&file).and_then(|mut open| {
-        open.write_all(text.as_bytes())?;
-        open.sync_all()
-    });
-    written.map_err(|source| CliError::Write { path: file, source })
+    Ok(files::write_private(&file, text.as_bytes())?)
 }
 
 /// The membership on disk, or a new one over the replicas' keys.
@@ -371,7 +367,7 @@ fn member(path: &Path, replica: usize) -> Result<Member, CliError> {
             return Ok(keys.member(id));
         }
         // A first start was cut short: no membership names these keys yet.
-        let failed = |source| CliError::Write {
+        let failed = |source| FileError::Write {
             path: directory.keys(),
             source,
         };

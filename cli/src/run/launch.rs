@@ -3,13 +3,12 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use byzantine_determinism::is_static;
 use byzantine_resource::Determinism;
 use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
 
 use super::directory::RunDirectory;
 use super::plan::Plan;
-use super::{creation, replay};
+use super::{creation, legacy, replay};
 use crate::app::command::Values;
 use crate::app::control::Control;
 use crate::app::launch::{OWN_VARIABLES, guarded, guarded_in, provided};
@@ -100,8 +99,7 @@ pub(super) fn launcher_warning(
         launcher::obstacle(&run.replica(0).page(), program)
     } else {
         let is_provided = plan.service.spec.app.determinism() == Determinism::Provided;
-        let reason = "it is a static binary, and the service has behavior version 1";
-        (is_provided && is_static(program)).then(|| reason.to_owned())
+        legacy::obstacle(program).filter(|_| is_provided)
     };
     Ok(reason.map(|reason| {
         format!("the app cannot get the agreed time and randomness: {reason}\n  {USE_HEADERS}")

@@ -155,7 +155,7 @@ impl ProcessMonitor {
                 Some(_) if !*self.shared.ready.borrow() => Echo::OnRequest,
                 _ => Echo::Immediately,
             };
-            let start = |()| Process::start(&self.launch, &self.shared.console, echo);
+            let start = |()| Ok(Process::start(&self.launch, &self.shared.console, echo)?);
             let mut process = match self.prepare().await.and_then(start) {
                 Ok(process) => process,
                 // The cause may pass, as a full disk does.
@@ -342,7 +342,7 @@ impl ProcessMonitor {
             let text = format!("{what} keeps its own version of these edited files: {paths}");
             self.shared.console.warn(text).await;
         }
-        renew_instance(&app.instance)
+        Ok(renew_instance(&app.instance)?)
     }
 
     /// Waits until the sidecar of an app wants it stopped or restarted.

@@ -6,15 +6,16 @@ use std::path::{Path, PathBuf};
 use byzantine_adversary::Fault;
 use byzantine_resource::{
     Application, ByzantineService, CRASH_SAFE_ANNOTATION, Determinism, DurationText, Http, Replay,
-    STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType, decode, read, read_named,
+    STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
 };
 
 use super::{DeterminismOption, ReplayOption, RunArguments, StateOption, creation, flags};
+use crate::app::AppError;
 use crate::app::command::Template;
 use crate::data::{PORT_STEP, ServiceRecord, Size, gateway_port};
 use crate::error::CliError;
 use crate::executable;
-use crate::files;
+use crate::manifest;
 use crate::project::ProjectArguments;
 
 /// A run that makes sense.
@@ -185,7 +186,7 @@ fn from_manifest(
     file: &Path,
     arguments: &RunArguments,
 ) -> Result<(ByzantineService, Vec<String>), CliError> {
-    let service = read_manifest(file, arguments.name.as_deref())?;
+    let service = manifest::read(file, arguments.name.as_deref())?;
     service.warnings().iter().for_each(crate::output::warn);
     if let Some(given) = arguments.state {
         return Err(CliError::Option {
@@ -196,41 +197,16 @@ fn from_manifest(
         });
     }
     let words = if arguments.command.is_empty() {
-        local_command(&service, file)?
+        manifest::local_command(&service, file)?
     } else {
         arguments.command.clone()
     };
     Ok((service, words))
 }
 
-pub(super) fn read_manifest(file: &Path, name: Option<&str>) -> Result<ByzantineService, CliError> {
-    let service = decode(&files::read(file)?).and_then(|text| match name {
-        Some(name) => read_named(&text, name),
-        None => read(&text),
-    });
-    service.map_err(|source| CliError::Manifest {
-        path: file.to_owned(),
-        source: Box::new(source),
-    })
-}
-
-/// The command in the annotation of the manifest in `file`.
-pub(super) fn local_command(
-    service: &ByzantineService,
-    file: &Path,
-) -> Result<Vec<String>, CliError> {
-    let command = service.local_command();
-    let command = command.ok_or_else(|| CliError::NoLocalCommand {
-        path: file.to_owned(),
-    })?;
-    shlex::split(command).ok_or_else(|| CliError::OpenQuote {
-        command: command.to_owned(),
-    })
-}
-
 fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<String>), CliError> {
     let words = arguments.command.clone();
-    let program = words.first().ok_or(CliError::NothingToRun)?;
+    let program = words.first().ok_or(AppError::NothingToRun)?;
     let name = arguments.name.clone().unwrap_or_else(|| name_of(program));
     let mut app = Application::new("local");
     app.state.applied_path.clone_from(&arguments.applied_path);

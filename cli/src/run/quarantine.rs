@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::error::CliError;
-use crate::removal::remove;
+use crate::files::FileError;
+use crate::files::remove_all;
 
 /// How many are kept besides the first, which holds the original data.
 const NEWEST_KEPT: usize = 2;
@@ -32,9 +33,9 @@ pub(super) fn prune(data: &Path) -> Result<(), CliError> {
     let all: Vec<PathBuf> = all.filter(is_directory).collect();
     let mut result = Ok(());
     for old in all.iter().skip(1).rev().skip(NEWEST_KEPT) {
-        result = result.and(remove(old));
+        result = result.and(remove_all(old));
     }
-    result
+    Ok(result?)
 }
 
 fn numbered(data: &Path, number: u64) -> PathBuf {
@@ -59,9 +60,12 @@ fn number_of(path: &Path) -> Option<u64> {
 }
 
 fn failed(path: &Path) -> impl FnOnce(std::io::Error) -> CliError {
-    move |source| CliError::Write {
-        path: path.to_owned(),
-        source,
+    move |source| {
+        FileError::Write {
+            path: path.to_owned(),
+            source,
+        }
+        .into()
     }
 }
 

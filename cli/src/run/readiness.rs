@@ -16,10 +16,10 @@ use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::replay::{self, Replays};
 use super::shared::Phase;
+use crate::admin::{ask, faults_left};
 use crate::console::Console;
 use crate::data::gateway_port;
 use crate::http_client::{HttpClient, document};
-use crate::status::{ask, faults_left};
 
 /// How often the replicas are asked.
 const PERIOD: Duration = Duration::from_secs(1);

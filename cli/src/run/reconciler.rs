@@ -21,7 +21,7 @@ use crate::console::Console;
 use crate::data::{ServiceRecord, Size};
 use crate::error::CliError;
 use crate::http_client::HttpClient;
-use crate::reconfigure::{self, Local};
+use crate::reconfiguration::{self, Local};
 
 /// How often the data directory is checked for a change.
 const PERIOD: Duration = Duration::from_millis(200);
@@ -102,7 +102,7 @@ impl Reconciler {
     async fn change(&mut self, changes: Changes) -> Result<(), CliError> {
         if let Some(size) = changes.size {
             let current = self.settled().await?;
-            let change = reconfigure::resized(&current, size, &self.local)?;
+            let change = reconfiguration::resized(&current, size, &self.local)?;
             self.order(&current, change).await?;
             self.update_record(|record| record.resize(size, size))?;
         }
@@ -136,7 +136,7 @@ impl Reconciler {
         }
         // Configuration 0 is whatever the sidecars make of their files.
         let admins = ServiceRecord::read(self.local.path())?.admins();
-        reconfigure::fetch_configuration(&admins).await
+        reconfiguration::fetch_configuration(&admins).await
     }
 
     /// Approves a change at every member, and waits until it has taken effect.
@@ -184,7 +184,7 @@ impl Reconciler {
             }
             self.arranged = Some(wanted);
             if let Some(next) = next.as_ref().filter(|next| next.switch().is_none()) {
-                let text = reconfigure::describe(&self.current, next);
+                let text = reconfiguration::describe(&self.current, next);
                 self.console
                     .announce(format_args!("reconfiguring {text}"))
                     .await;
@@ -195,7 +195,7 @@ impl Reconciler {
             self.local.withdraw()?;
         }
         if let Some(next) = next.filter(|next| next.switch().is_none())
-            && let Some(line) = reconfigure::approvals(&self.statuses().await, &next)
+            && let Some(line) = reconfiguration::approvals(&self.statuses().await, &next)
         {
             self.report(format!("reconfiguring: {line}")).await;
         }

@@ -1,39 +1,27 @@
 //! The versions of the app that a run can start: the one that serves, and the one to switch to.
-//!
-//! `versions/` in the data directory describes both, so that the old one can still be started after
-//! the command or the project has changed, and an interrupted switch can continue.
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::{Configuration, INITIAL_VERSION};
-use byzantine_resource::{Application, ReplicaOverride};
 use byzantine_switch::Terms;
-use serde::{Deserialize, Serialize};
 
 use super::changes::{self, Changes};
 use super::directory::RunDirectory;
 use super::plan::Plan;
-use crate::activity::NEXT_VERSION_FILE;
 use crate::app::command::Template;
-use crate::data::{ReplicaDirectory, ServiceRecord};
 use crate::error::CliError;
 use crate::executable;
 use crate::output::summary;
-use crate::project::{self, Base, ProjectArguments, Scan, Stage};
-use crate::reconfigure::Local;
-use crate::removal;
+use crate::paths::ReplicaDirectory;
+use crate::paths::{NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
+use crate::project::{self, Base, Scan, Stage};
+use crate::reconfiguration::Local;
+use crate::versions::{Description, discard_next};
 use crate::{files, output};
 
 /// In the data directory, the descriptions; in a replica's directory, the data of versions that are
 /// not running.
 const VERSIONS: &str = "versions";
-
-const SERVING_FILE: &str = "versions/serving.json";
-
-/// Exists from the start of a switch until one succeeds, or the project is started in place.
-const UNPROVEN_FILE: &str = "versions/unproven";
 
 /// In a replica's directory: the label of the version whose data is in place.
 const LABEL_FILE: &str = "version";
@@ -46,14 +34,6 @@ pub(super) struct Version {
     pub(super) run: RunDirectory,
 }
 
-/// What another process needs to start the version that serves, apart from its files.
-pub(super) struct Serving {
-    pub(super) command: Template,
-    /// The manifest's variables that all replicas share. The others may name a replica's own store.
-    pub(super) variables: Vec<(String, String)>,
-    pub(super) project: ProjectArguments,
-}
-
 /// What a run does about the app.
 pub(super) enum Intent {
     /// Edited files are all that may lead to a switch.
@@ -62,40 +42,6 @@ pub(super) enum Intent {
     Switch,
     /// An earlier run was interrupted after it had approved a switch.
     Resume,
-}
-
-/// A version as it is stored, apart from its files.
-#[derive(Serialize, Deserialize)]
-struct Description {
-    label: String,
-    command: Vec<String>,
-    program: String,
-    app: Application,
-    overrides: Vec<ReplicaOverride>,
-    /// Whether the run had `--view copy`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    in_copy: bool,
-}
-
-impl Serving {
-    /// The version in `directory`. The command `words` is used if an early release described none.
-    pub(super) fn read(directory: &Path, words: &[String]) -> Result<Self, CliError> {
-        let Some(stored) = Description::read(&directory.join(SERVING_FILE))? else {
-            return Ok(Self {
-                command: Template::new(words, &executable::directory())?,
-                variables: Vec::new(),
-                project: ProjectArguments::default(),
-            });
-        };
-        let own: Vec<_> = stored.overrides.iter().flat_map(|it| &it.env).collect();
-        let all = stored.app.env.into_iter();
-        let shared = all.filter(|it| own.iter().all(|other| other.name != it.name));
-        Ok(Self {
-            command: Template::recorded(PathBuf::from(stored.program), stored.command),
-            variables: shared.filter_map(|it| Some((it.name, it.value?))).collect(),
-            project: ProjectArguments::with_copy(stored.in_copy),
-        })
-    }
 }
 
 impl Intent {
@@ -206,7 +152,9 @@ impl Version {
 
     /// Deletes the data that a replica has kept of other versions.
     pub(super) fn forget_others(&self, replica: usize) -> Result<(), CliError> {
-        removal::remove(&self.run.replica(replica).0.join(VERSIONS))
+        Ok(files::remove_all(
+            &self.run.replica(replica).0.join(VERSIONS),
+        )?)
     }
 }
 
@@ -267,49 +215,6 @@ impl Description {
             plan,
         })
     }
-
-    fn read(path: &Path) -> Result<Option<Self>, CliError> {
-        project::read_record(path)
-    }
-
-    /// The variables may be secret, so only the owner can read the directory.
-    fn write(&self, path: &Path) -> Result<(), CliError> {
-        let directory = path.with_file_name("");
-        let created = DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&directory);
-        created.map_err(|source| CliError::Write {
-            path: directory,
-            source,
-        })?;
-        let text = serde_json::to_vec_pretty(self).expect("a manifest is always valid JSON");
-        files::write_atomically(path, &text)
-    }
-}
-
-/// Makes the next version the serving one, if `current` says so. Can be repeated after a crash.
-pub(super) fn promote_if_serving(
-    directory: &Path,
-    current: &Configuration,
-) -> Result<(), CliError> {
-    let next = Description::read(&directory.join(NEXT_VERSION_FILE))?;
-    let Some(next) = next.filter(|next| next.label == current.app()) else {
-        return Ok(());
-    };
-    Base::promote(directory)?;
-    let mut record = ServiceRecord::read(directory)?;
-    record.identity.command = next.command;
-    record.write(directory)?;
-    files::remove(&directory.join(UNPROVEN_FILE))?;
-    files::move_over(
-        &directory.join(NEXT_VERSION_FILE),
-        &directory.join(SERVING_FILE),
-    )
-}
-
-pub(super) fn discard_next(directory: &Path) -> Result<(), CliError> {
-    files::remove(&directory.join(NEXT_VERSION_FILE))
 }
 
 fn active_label(replica: &ReplicaDirectory) -> String {

@@ -1,6 +1,8 @@
 //! What the replicas report about their configuration, its successor and the app's version.
 
-use byzantine_status::{ConfigurationStatus, Status, SuccessorStatus, VersionPhase};
+use byzantine_status::{ConfigurationStatus, Status, VersionPhase};
+
+use crate::admin::{approvals, with_detail};
 
 /// The hexadecimal digits of a digest that are shown.
 const DIGEST_DIGITS: usize = 16;
@@ -52,23 +54,4 @@ pub(super) fn lines(status: &Status, newest: u64) -> Vec<String> {
         lines.push(with_detail(line, &version.detail));
     }
     lines
-}
-
-/// Such as `2 of 3 approvals`. A replica counts them only once it approves, so until then this says
-/// what it is waiting for.
-pub(crate) fn approvals(successor: &SuccessorStatus) -> String {
-    if successor.approves {
-        let needed = successor.needed;
-        format!("{} of {needed} approvals", successor.approvals.min(needed))
-    } else {
-        with_detail("no approval yet".to_owned(), &successor.detail)
-    }
-}
-
-fn with_detail(text: String, detail: &str) -> String {
-    if detail.is_empty() {
-        text
-    } else {
-        format!("{text}; {detail}")
-    }
 }

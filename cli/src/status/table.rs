@@ -7,8 +7,9 @@ use std::fmt::{Display, Write as _};
 use byzantine_status::{Divergence, Observation, ObservationKind, Status};
 use comfy_table::{Table, presets::UTF8_HORIZONTAL_ONLY};
 
+use super::configuration;
 use super::verdict::{self, Verdict};
-use super::{configuration, faults_left};
+use crate::admin::faults_left;
 use crate::instant::rfc3339;
 use crate::output;
 

@@ -9,11 +9,12 @@ use clap::Args;
 
 use super::refusal;
 use crate::activity::has_no_sidecar;
-use crate::data::{self, ReplicaDirectory, ServiceRecord};
+use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
+use crate::kubectl::resource::{pods, resource_name};
 use crate::kubectl::{Kubectl, REQUEST_TIMEOUT};
-use crate::status::kubernetes::{pods, resource_name};
+use crate::paths::ReplicaDirectory;
 use crate::target::TargetArguments;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

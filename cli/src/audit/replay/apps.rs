@@ -10,14 +10,14 @@ use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
 
 use super::ReplayArguments;
+use super::app::{AuditedApp, AuditedVersion};
 use super::outcome::{Cause, Finding, Stop};
 use super::source::Source;
 use crate::app::command::Template;
 use crate::error::CliError;
 use crate::executable;
 use crate::project::{AuditBase, RecordedBase};
-use crate::run::{AuditedApp, AuditedVersion, command_of_manifest};
-use crate::{files, output};
+use crate::{files, manifest, output};
 
 /// Response headers that servers derive from the modification time of a file.
 const FILE_TIME_HEADERS: [&str; 2] = ["etag", "last-modified"];
@@ -42,12 +42,16 @@ pub(super) struct Apps {
 
 impl Commands {
     pub(super) fn new(arguments: &ReplayArguments) -> Result<Self, CliError> {
-        let (first, variables, service) = match &arguments.file {
-            Some(file) => {
-                command_of_manifest((file, arguments.name.as_deref()), &arguments.command)?
+        let (mut first, mut variables, mut service) = (arguments.command.clone(), Vec::new(), None);
+        if let Some(file) = &arguments.file {
+            let read = manifest::read(file, arguments.name.as_deref())?;
+            if first.is_empty() {
+                first = manifest::local_command(&read, file)?;
             }
-            None => (arguments.command.clone(), Vec::new(), None),
-        };
+            let all = read.spec.app.env.into_iter();
+            variables.extend(all.filter_map(|it| Some((it.name, it.value?))));
+            service = Some(read.metadata.name);
+        }
         if first.is_empty() {
             return Err(CliError::Usage {
                 problem: "no app to replay the ledger against".to_owned(),
@@ -136,7 +140,7 @@ impl Apps {
             Stop::undecided(Cause::NoAppVersion, why, next)
         })?;
         let (app, config) =
-            AuditedApp::prepare(version, (settings, self.timeout), self.place.clone())?;
+            AuditedApp::prepare(version, settings, self.timeout, self.place.clone())?;
         let substitute = Secret::new(PUBLIC_SECRET);
         let secret = self.secret.as_ref().unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;

@@ -6,6 +6,8 @@ use byzantine_sidecar::telemetry::status::Differs;
 use serde::Serialize;
 
 use crate::error::CliError;
+use crate::files::FileError;
+use crate::project::ProjectError;
 
 /// The most characters of a request that are shown.
 const SHOWN: usize = 120;
@@ -89,6 +91,18 @@ impl Stop {
         let text = error.to_string();
         let (why, next) = text.rsplit_once("\n  next: ").unwrap_or((&text, next));
         Self::undecided(cause, why, next)
+    }
+}
+
+impl From<FileError> for Stop {
+    fn from(error: FileError) -> Self {
+        CliError::from(error).into()
+    }
+}
+
+impl From<ProjectError> for Stop {
+    fn from(error: ProjectError) -> Self {
+        CliError::from(error).into()
     }
 }
 

@@ -13,13 +13,13 @@ use byzantine_sidecar::message::void_vote::is_vote;
 use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
 
+use super::app::AuditedApp;
 use super::apps::Apps;
 use super::outcome::{Cause, Finding, Kind, Stop, request_line};
 use super::progress::Progress;
 use super::source::Source;
 use crate::error::CliError;
 use crate::files;
-use crate::run::AuditedApp;
 
 /// The most calls that are left out because the app does not survive them. Each costs a replay.
 const MAX_SKIPPED: usize = 16;

@@ -18,6 +18,7 @@ use sha2::{Digest as _, Sha256};
 use super::ReplayArguments;
 use super::outcome::{Cause, Stop, invalid};
 use crate::error::CliError;
+use crate::files::FileError;
 use crate::membership;
 use crate::project::RecordedBase;
 use gateway::Gateway;
@@ -81,7 +82,7 @@ impl Source {
     pub(super) async fn fetch(&self, body: &Blob, path: &Path) -> Result<(), Stop> {
         let failed = |source| {
             let path = path.to_owned();
-            Stop::from(CliError::Write { path, source })
+            Stop::from(FileError::Write { path, source })
         };
         let mut file = Hashed(File::create(path).map_err(failed)?, Sha256::new());
         match self {

@@ -12,13 +12,14 @@ use byzantine_sidecar::storage::replay_settings::BASE_DIGESTS;
 use sha2::{Digest as _, Sha256};
 
 use super::super::arguments::{Earlier, ProjectArguments};
-use super::super::disk::{read_error, read_record, write_error};
 use super::super::store::Store;
 use super::super::tree::{Content, Tree};
 use super::{Base, Layout, RECORD_FILE, REPLACED_DIRECTORY, Record, Recorder, STORE_DIRECTORY};
-use crate::error::CliError;
 use crate::files;
+use crate::files::FileError;
+use crate::files::{read_error, read_record, write_error};
 use crate::output::summary;
+use crate::project::ProjectError;
 
 /// What the source of a ledger says about the files that the app started from.
 pub(crate) enum RecordedBase {
@@ -46,12 +47,15 @@ pub(crate) struct AuditBase {
 impl Base {
     /// Lets the sidecars in `directory` tell auditors which files the app starts from. After an edit
     /// in place, no single base has served all calls.
-    pub(crate) fn publish_digests(directory: &Path) -> Result<(), CliError> {
+    pub(crate) fn publish_digests(directory: &Path) -> Result<(), ProjectError> {
         let record: Option<Record> = read_record(&directory.join(RECORD_FILE))?;
         let file = directory.join(BASE_DIGESTS);
         match record.filter(|_| !directory.join(REPLACED_DIRECTORY).exists()) {
-            Some(record) => files::write_atomically(&file, digests(&record).join(" ").as_bytes()),
-            None => files::remove(&file),
+            Some(record) => Ok(files::write_atomically(
+                &file,
+                digests(&record).join(" ").as_bytes(),
+            )?),
+            None => Ok(files::remove(&file)?),
         }
     }
 }
@@ -62,7 +66,7 @@ impl AuditBase {
         arguments: &ProjectArguments,
         recorded: &RecordedBase,
         directory: &Path,
-    ) -> Result<Self, CliError> {
+    ) -> Result<Self, ProjectError> {
         arguments.check()?;
         let theirs = match recorded {
             RecordedBase::Directory(data) => read(data)?,
@@ -113,7 +117,7 @@ impl AuditBase {
         arguments: &ProjectArguments,
         data: &Path,
         directory: &Path,
-    ) -> Result<Option<Self>, CliError> {
+    ) -> Result<Option<Self>, ProjectError> {
         let (Some(mut record), store) = (read(data)?, data.join(STORE_DIRECTORY)) else {
             return Ok(None);
         };
@@ -153,7 +157,7 @@ impl AuditBase {
     }
 
     /// What the app with this layout starts from.
-    pub(crate) fn open(&self, layout: Layout) -> Result<Arc<Base>, CliError> {
+    pub(crate) fn open(&self, layout: Layout) -> Result<Arc<Base>, ProjectError> {
         let record = Record {
             directory: self.record.directory.clone(),
             project: self.record.project.clone(),
@@ -165,16 +169,16 @@ impl AuditBase {
 }
 
 /// The record in a data directory that anybody may have written.
-fn read(data: &Path) -> Result<Option<Record>, CliError> {
+fn read(data: &Path) -> Result<Option<Record>, ProjectError> {
     let path = data.join(RECORD_FILE);
     if !path.is_file() {
         return Ok(None);
     }
     let record = serde_json::from_slice(&files::read(&path)?);
-    record.map_err(|error| CliError::Read {
+    Ok(record.map_err(|error| FileError::Read {
         source: error.into(),
         path,
-    })
+    })?)
 }
 
 fn edited_in_place(recorded: &RecordedBase) -> Option<String> {

@@ -9,7 +9,8 @@ use byzantine_switch::{Attempt, Planner, Replica, Stage, Terms};
 use super::Reconciler;
 use crate::error::CliError;
 use crate::run::readiness::serves;
-use crate::run::version::{self, Version};
+use crate::run::version::Version;
+use crate::versions;
 
 /// How long to wait for a replica that the others can spare.
 const SPARE_TIMEOUT: Duration = Duration::from_mins(2);
@@ -252,7 +253,7 @@ impl Reconciler {
 
     /// Runs the version that has won, and forgets the attempt.
     async fn conclude(&mut self) -> Result<(), CliError> {
-        version::promote_if_serving(self.local.path(), &self.current)?;
+        versions::promote_if_serving(self.local.path(), &self.current)?;
         if self.pending()?.is_some_and(|it| it.switch().is_some()) {
             self.local.withdraw()?;
         }
@@ -260,7 +261,7 @@ impl Reconciler {
         self.run_everywhere(&self.serving.clone()).await?;
         // A failure in the middle of the pause leaves the outcome to the next run.
         if self.current.switch().is_none() {
-            version::discard_next(self.local.path())?;
+            versions::discard_next(self.local.path())?;
         }
         Ok(())
     }

@@ -15,9 +15,9 @@ use byzantine_sidecar::{Config, SidecarError};
 
 use super::super::outcome::{Cause, Stop, invalid};
 use super::unavailable;
-use crate::data::ReplicaDirectory;
 use crate::membership;
 use crate::output;
+use crate::paths::ReplicaDirectory;
 
 const LEDGER_FILE: &str = "ledger.redb";
 

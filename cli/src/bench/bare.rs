@@ -1,21 +1,23 @@
 //! An unreplicated instance of a service's app, with the files that a new replica would have.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use super::version::Serving;
-use crate::app::command::Values;
+use crate::app::command::{Template, Values};
 use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{OWN_VARIABLES, guarded, guarded_in};
-use crate::data::ReplicaDirectory;
 use crate::error::CliError;
+use crate::executable;
+use crate::files;
 use crate::output;
-use crate::project::{Base, ProjectCopy};
-use crate::removal;
+use crate::paths::ReplicaDirectory;
+use crate::paths::SERVING_FILE;
+use crate::project::{Base, ProjectArguments, ProjectCopy};
+use crate::versions::Description;
 
 /// A running app in a temporary directory. It must be stopped, not dropped.
-pub(crate) struct BareApp {
+pub(super) struct BareApp {
     instance: Instance,
     /// Keeps the mount point of the view locked.
     _view: Option<ProjectCopy>,
@@ -25,11 +27,19 @@ pub(crate) struct BareApp {
 /// A view can contain read-only directories, which `TempDir` alone would leave behind.
 struct ScratchDirectory(TempDir);
 
+/// What is needed to start the version that serves, apart from its files.
+struct Serving {
+    command: Template,
+    /// The manifest's variables that all replicas share. The others may name a replica's own store.
+    variables: Vec<(String, String)>,
+    project: ProjectArguments,
+}
+
 impl BareApp {
     /// Starts the app that serves in the data directory `directory`, whose command is `words`, and
     /// waits until it listens. Its `{replica}` is `number`, which no replica may have: it could
     /// name that replica's own store.
-    pub(crate) async fn start(
+    pub(super) async fn start(
         directory: &Path,
         words: &[String],
         number: usize,
@@ -69,20 +79,41 @@ impl BareApp {
     }
 
     /// Where it listens.
-    pub(crate) fn port(&self) -> u16 {
+    pub(super) fn port(&self) -> u16 {
         self.instance.port()
     }
 
     /// Ends it, and removes its files.
-    pub(crate) async fn stop(self) {
+    pub(super) async fn stop(self) {
         self.instance.stop().await;
     }
 }
 
 impl Drop for ScratchDirectory {
     fn drop(&mut self) {
-        if let Err(error) = removal::remove(self.0.path()) {
+        if let Err(error) = files::remove_all(self.0.path()) {
             output::warn(error);
         }
+    }
+}
+
+impl Serving {
+    /// The version in `directory`. The command `words` is used if an early release described none.
+    fn read(directory: &Path, words: &[String]) -> Result<Self, CliError> {
+        let Some(stored) = Description::read(&directory.join(SERVING_FILE))? else {
+            return Ok(Self {
+                command: Template::new(words, &executable::directory())?,
+                variables: Vec::new(),
+                project: ProjectArguments::default(),
+            });
+        };
+        let own: Vec<_> = stored.overrides.iter().flat_map(|it| &it.env).collect();
+        let all = stored.app.env.into_iter();
+        let shared = all.filter(|it| own.iter().all(|other| other.name != it.name));
+        Ok(Self {
+            command: Template::recorded(PathBuf::from(stored.program), stored.command),
+            variables: shared.filter_map(|it| Some((it.name, it.value?))).collect(),
+            project: ProjectArguments::with_copy(stored.in_copy),
+        })
     }
 }

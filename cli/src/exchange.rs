@@ -12,18 +12,18 @@ use crate::error::CliError;
 use crate::http_client::parse_url;
 
 /// The `Host` of a client of the first gateway of `byz run`.
-pub(super) const GATEWAY: &str = "127.0.0.1:15080";
+pub(crate) const GATEWAY: &str = "127.0.0.1:15080";
 
 /// The agreed time that the first request gets, in milliseconds; each next one is a second later.
 const FIRST_TIME_MS: u64 = 1_700_000_000_000;
 
 /// What all replicas take for the time of a call.
-pub(super) fn time(ordinal: u64) -> u64 {
+pub(crate) fn time(ordinal: u64) -> u64 {
     FIRST_TIME_MS + ordinal * 1000
 }
 
 /// What all replicas make the randomness of a call with.
-pub(super) fn seed(ordinal: u64) -> Digest {
+pub(crate) fn seed(ordinal: u64) -> Digest {
     Digest::of(&ordinal.to_be_bytes())
 }
 
@@ -94,7 +94,7 @@ impl Exchange {
     }
 
     /// The same for a connection that is already open, with the user's `host` and `fields`.
-    pub(super) fn customized(
+    pub(crate) fn customized(
         &self,
         ordinal: u64,
         scheme: &Scheme,

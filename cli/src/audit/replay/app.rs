@@ -1,36 +1,35 @@
 //! An auditor's copy of the app, started and stopped as `byz run` does it for a replica.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
 use byzantine_sidecar::{Behavior, Config};
 
-use super::plan;
 use crate::app::command::{Template, Values};
 use crate::app::control::Control;
 use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{guarded_in, provided, renew_instance};
 use crate::app::launcher;
 use crate::app::process::Launch;
-use crate::data::ReplicaDirectory;
 use crate::error::CliError;
+use crate::files;
+use crate::paths::ReplicaDirectory;
 use crate::project::{AuditBase, Base, ProjectCopy};
-use crate::removal;
 
 /// Variables of an app, by name.
 type Variables = Vec<(String, String)>;
 
 /// One version of the app.
-pub(crate) struct AuditedVersion {
+pub(super) struct AuditedVersion {
     command: Template,
     base: Arc<Base>,
     variables: Variables,
 }
 
 /// An app with a directory of its own. It must be finished, not dropped.
-pub(crate) struct AuditedApp {
+pub(super) struct AuditedApp {
     directory: ReplicaDirectory,
     view: ProjectCopy,
     launch: Launch,
@@ -38,27 +37,8 @@ pub(crate) struct AuditedApp {
     instance: Option<Instance>,
 }
 
-/// The command, the variables and the service name of a manifest; a `given` command takes precedence.
-pub(crate) fn command_of_manifest(
-    (file, name): (&Path, Option<&str>),
-    given: &[String],
-) -> Result<(Vec<String>, Variables, Option<String>), CliError> {
-    let service = plan::read_manifest(file, name)?;
-    let all = service.spec.app.env.iter();
-    let variables = all.filter_map(|it| Some((it.name.clone(), it.value.clone()?)));
-    let words = match given {
-        [] => plan::local_command(&service, file)?,
-        given => given.to_vec(),
-    };
-    Ok((
-        words,
-        variables.collect(),
-        Some(service.metadata.name.clone()),
-    ))
-}
-
 impl AuditedVersion {
-    pub(crate) fn new(
+    pub(super) fn new(
         command: Template,
         base: &AuditBase,
         variables: Variables,
@@ -73,9 +53,10 @@ impl AuditedVersion {
 
 impl AuditedApp {
     /// Creates `place` with the app's files. Returns the configuration of a sidecar for it too.
-    pub(crate) fn prepare(
+    pub(super) fn prepare(
         version: &AuditedVersion,
-        (settings, timeout): (&ReplaySettings, Duration),
+        settings: &ReplaySettings,
+        timeout: Duration,
         place: PathBuf,
     ) -> Result<(Self, Config), CliError> {
         let failed = |source| CliError::Runtime { source };
@@ -124,7 +105,7 @@ impl AuditedApp {
     }
 
     /// Starts a process, and waits until it listens.
-    pub(crate) async fn start(&mut self) -> Result<(), CliError> {
+    pub(super) async fn start(&mut self) -> Result<(), CliError> {
         self.view.discard_layers()?;
         renew_instance(&self.directory.instance())?;
         self.instance = Some(Instance::launch(&self.launch, self.port).await?);
@@ -132,7 +113,7 @@ impl AuditedApp {
     }
 
     /// Lets a `Directory` app shut down at a restart point.
-    pub(crate) async fn terminate(&mut self) {
+    pub(super) async fn terminate(&mut self) {
         if let Some(instance) = self.instance.take() {
             let control = Control::of(&self.directory);
             instance.terminate(control.wait_for_exit()).await;
@@ -140,10 +121,10 @@ impl AuditedApp {
     }
 
     /// Kills the app, whose files nobody needs any more, and removes them.
-    pub(crate) async fn finish(self) -> Result<(), CliError> {
+    pub(super) async fn finish(self) -> Result<(), CliError> {
         if let Some(instance) = self.instance {
             instance.kill().await;
         }
-        removal::remove(&self.directory.0)
+        Ok(files::remove_all(&self.directory.0)?)
     }
 }

@@ -10,9 +10,10 @@ use byzantine_proof::{Chain, Configuration, HttpSettings, Member, Membership, Re
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
 
-use crate::data::ReplicaDirectory;
 use crate::error::CliError;
-use crate::{files, keygen, membership};
+use crate::files::FileError;
+use crate::paths::ReplicaDirectory;
+use crate::{files, membership, replica_keys};
 
 const SUCCESSOR_FILE: &str = "successor";
 
@@ -56,7 +57,7 @@ impl Local {
         let path = self.0.join(SUCCESSOR_FILE);
         let text = match std::fs::read_to_string(&path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-            Err(source) => return Err(CliError::Read { path, source }),
+            Err(source) => return Err(FileError::Read { path, source }.into()),
             Ok(text) => text,
         };
         let damaged = |error| {
@@ -67,23 +68,26 @@ impl Local {
     }
 
     pub(crate) fn approve(&self, next: &Configuration) -> Result<(), CliError> {
-        files::write_atomically(&self.0.join(SUCCESSOR_FILE), next.to_text().as_bytes())
+        Ok(files::write_atomically(
+            &self.0.join(SUCCESSOR_FILE),
+            next.to_text().as_bytes(),
+        )?)
     }
 
     pub(crate) fn withdraw(&self) -> Result<(), CliError> {
-        files::remove(&self.0.join(SUCCESSOR_FILE))
+        Ok(files::remove(&self.0.join(SUCCESSOR_FILE))?)
     }
 
     /// The keys of the replica that is to take a number; generated at the first call.
-    pub(super) fn joining_keys(&self, id: ReplicaId) -> Result<Member, CliError> {
+    pub(crate) fn joining_keys(&self, id: ReplicaId) -> Result<Member, CliError> {
         let replica = self.aside(JOINING, id.0.into());
-        Ok(keygen::load_or_generate(&replica.keys())?.member(id))
+        Ok(replica_keys::load_or_generate(&replica.keys())?.member(id))
     }
 
     /// The next keys of a member; generated at the first call.
-    pub(super) fn rotated_keys(&self, id: ReplicaId) -> Result<Member, CliError> {
+    pub(crate) fn rotated_keys(&self, id: ReplicaId) -> Result<Member, CliError> {
         let replica = ReplicaDirectory::of(&self.0, id.0.into());
-        Ok(keygen::next_keys(&replica.keys())?.member(id))
+        Ok(replica_keys::next_keys(&replica.keys())?.member(id))
     }
 
     /// Whether the directory of a member's number holds that member's keys.
@@ -109,7 +113,7 @@ impl Local {
                 if seat.keys().exists() || !self.aside(other, number).0.exists() {
                     files::move_over(&seat.0, &self.aside(other, number).0)?;
                 }
-                return files::move_over(&waiting.0, &seat.0);
+                return Ok(files::move_over(&waiting.0, &seat.0)?);
             }
         }
         Ok(())
@@ -118,7 +122,8 @@ impl Local {
     /// Moves the stopped replicas whose number is `count` or higher out of the way.
     pub(crate) fn retire_from(&self, count: usize) -> Result<(), CliError> {
         let mut leaving = self.replicas().filter(|(number, _)| *number >= count);
-        leaving.try_for_each(|(number, it)| files::move_over(&it.0, &self.aside(RETIRED, number).0))
+        Ok(leaving
+            .try_for_each(|(number, it)| files::move_over(&it.0, &self.aside(RETIRED, number).0))?)
     }
 
     fn aside(&self, place: &str, number: usize) -> ReplicaDirectory {
@@ -133,7 +138,7 @@ impl Local {
 }
 
 /// The verified history in a keys directory; `None` before the first change.
-pub(super) fn stored_chain(keys: &Path, first: Membership) -> Result<Option<Chain>, CliError> {
+pub(crate) fn stored_chain(keys: &Path, first: Membership) -> Result<Option<Chain>, CliError> {
     // The first proof replaces these settings.
     let unknown = HttpSettings::placeholder();
     let chain = Configurations::new(keys).load(first, unknown)?;
@@ -141,7 +146,7 @@ pub(super) fn stored_chain(keys: &Path, first: Membership) -> Result<Option<Chai
 }
 
 /// Whether a keys directory has a member's secret keys, now or after a rotation.
-pub(super) fn has_keys(keys: &Path, member: &Member) -> bool {
+pub(crate) fn has_keys(keys: &Path, member: &Member) -> bool {
     let has = |path: &Path| Keystore::load(path).is_ok_and(|it| it.member(member.id) == *member);
     has(&keys.join(NEXT_KEYS)) || has(keys)
 }

@@ -1,24 +1,25 @@
-//! Migrates the data directory of `byz run`.
+//! Migrates the data directory that `byz run` of release `ab6b100` wrote.
 //!
 //! `service.json` is converted last, so a directory with an old one is migrated again.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::{self, File, TryLockError};
 use std::path::Path;
 
 use byzantine_determinism::Secret;
-use byzantine_migration::{KEPT, ReplicaPaths, Settings, migrate_service};
+use byzantine_migration::{KEPT, Migrated, ReplicaPaths, Settings, migrate_service};
 use byzantine_proof::{FieldNames, Policy};
 use byzantine_resource::{Determinism, Http, Spec};
 use serde_json::{Value, json};
 
-use crate::data::{ReplicaDirectory, SERVICE_FILE, ServiceRecord, is_old_record};
+use crate::data::{ServiceRecord, is_old_record};
 use crate::error::CliError;
+use crate::files::FileError;
+use crate::files::write_error;
+use crate::paths::{LOCK_FILE, ReplicaDirectory, SERVICE_FILE};
 use crate::{files, membership, output};
 
-/// Returns whether `directory` held data of the old release. `tell` receives the summary.
-pub(crate) fn migrate_if_old(directory: &Path, tell: fn(&str)) -> Result<bool, CliError> {
+/// Returns whether `directory` held data of the old release. `report` receives the summary.
+pub(crate) fn migrate_if_old(directory: &Path, report: fn(&str)) -> Result<bool, CliError> {
     let old_text = || {
         let text = files::read_text(&directory.join(SERVICE_FILE)).ok();
         text.filter(|text| is_old_record(text))
@@ -30,7 +31,7 @@ pub(crate) fn migrate_if_old(directory: &Path, tell: fn(&str)) -> Result<bool, C
     let Some(text) = old_text() else {
         return Ok(false);
     };
-    let (mut record, settings) = converted(&text).ok_or_else(|| CliError::DamagedData {
+    let (mut record, settings) = converted(&text).ok_or_else(|| FileError::DamagedData {
         path: directory.join(SERVICE_FILE),
         why: "it is not a valid record of release ab6b100".to_owned(),
     })?;
@@ -43,7 +44,7 @@ pub(crate) fn migrate_if_old(directory: &Path, tell: fn(&str)) -> Result<bool, C
         ReplicaPaths { data, keys }
     });
     let result = migrate_service(replicas.collect(), &old, &settings, &|it| output::note(it))?;
-    fs::create_dir_all(&kept).map_err(unwritable(&kept))?;
+    fs::create_dir_all(&kept).map_err(write_error(&kept))?;
     let (old_policy, policy) = (kept.join("policy"), directory.join("policy"));
     let texts = [
         (kept.join(SERVICE_FILE), text),
@@ -60,7 +61,7 @@ pub(crate) fn migrate_if_old(directory: &Path, tell: fn(&str)) -> Result<bool, C
     record.created = result.first_call_time.unwrap_or(record.created);
     record.write(directory)?;
     let originals = directory.join("replica-*/ledger").join(KEPT);
-    tell(&super::summary(&result, [&policy, &old_policy, &originals]));
+    report(&summary(&result, [&policy, &old_policy, &originals]));
     Ok(true)
 }
 
@@ -122,29 +123,33 @@ fn json_text(http: &Http) -> String {
 fn write_secret(directory: &Path) -> Result<(), CliError> {
     let (path, mut bytes) = (directory.join("secret"), [0; 32]);
     getrandom::fill(&mut bytes).expect("every supported system has random bytes");
-    let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
-    let written = options.open(&path).and_then(|mut file| {
-        file.write_all(Secret::new(bytes).to_hex().as_bytes())?;
-        file.sync_all()
-    });
-    written.map_err(unwritable(&path))
+    Ok(files::write_private(
+        &path,
+        Secret::new(bytes).to_hex().as_bytes(),
+    )?)
 }
 
 /// The lock that `byz run` of every release holds.
 fn lock(directory: &Path) -> Result<File, CliError> {
-    let path = directory.join("LOCK");
-    let lock = File::create(&path).map_err(unwritable(&path))?;
+    let path = directory.join(LOCK_FILE);
+    let lock = File::create(&path).map_err(write_error(&path))?;
     lock.try_lock().map_err(|error| match error {
         TryLockError::WouldBlock => CliError::DataInUse {
             directory: directory.to_owned(),
         },
-        TryLockError::Error(source) => unwritable(&path)(source),
+        TryLockError::Error(source) => write_error(&path)(source).into(),
     })?;
     Ok(lock)
 }
 
-fn unwritable(path: &Path) -> impl FnOnce(std::io::Error) -> CliError + use<> {
-    let path = path.to_owned();
-    move |source| CliError::Write { path, source }
+/// What a migration did. `paths` are the new policy, the old one and the original files.
+pub(crate) fn summary(result: &Migrated, paths: [&Path; 3]) -> String {
+    let [policy, old_policy, originals] = paths.map(Path::display);
+    format!(
+        "migrated {} sequences with {} app calls from release ab6b100\n  \
+         new policy  {policy} (give it to every client)\n  \
+         old policy  {old_policy} (verifies the proofs that were saved before)\n  \
+         originals   {originals}",
+        result.sequences, result.calls
+    )
 }

@@ -1,0 +1,93 @@
+//! What the operator reports in a service's resource.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Kubectl, REQUEST_TIMEOUT, RESOURCE, is_service_name};
+use crate::error::CliError;
+
+/// The operator confirms a status about once a minute.
+const STALE_AFTER: Duration = Duration::from_mins(2);
+
+/// A condition of the resource.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Condition {
+    #[serde(rename = "type")]
+    kind: String,
+    status: String,
+    reason: String,
+    message: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Resource {
+    status: ResourceStatus,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ResourceStatus {
+    pub(crate) checked_at: Option<String>,
+    pub(crate) members: Vec<Member>,
+    pub(crate) conditions: Vec<Condition>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Member {
+    pub(crate) pod: Option<String>,
+}
+
+impl Condition {
+    /// Its line in the text output, if it asks the user to do something.
+    pub(crate) fn line(&self) -> Option<String> {
+        let Self {
+            kind,
+            status,
+            reason,
+            message,
+        } = self;
+        let is_notable = kind == "Ready" || message.contains("Next: ");
+        is_notable.then(|| format!("{kind}={status} {reason}: {message}").replace('\n', " "))
+    }
+}
+
+/// The age of a status with that `checkedAt`, if it is too old to be believed.
+pub(crate) fn stale_for(checked_at: Option<&str>) -> Option<humantime::Duration> {
+    let age = humantime::parse_rfc3339(checked_at?).ok()?.elapsed().ok()?;
+    (age >= STALE_AFTER).then(|| Duration::from_secs(age.as_secs()).into())
+}
+
+/// The pod of each member, if it has one in this cluster.
+pub(crate) async fn pods(kubectl: &Kubectl, name: &str) -> Result<Vec<Option<String>>, CliError> {
+    let members = status(kubectl, name).await?.members;
+    Ok(members.into_iter().map(|it| it.pod).collect())
+}
+
+pub(crate) async fn status(kubectl: &Kubectl, name: &str) -> Result<ResourceStatus, CliError> {
+    let words = ["get", RESOURCE, name, "--output=json"];
+    let output = kubectl.run_within(&words, REQUEST_TIMEOUT).await;
+    let output = output.map_err(|error| CliError::Kubectl {
+        why: error.cause(),
+        next: error.next_step(
+            "check the name, --namespace and --context; `kubectl get bzs -A` lists the services",
+        ),
+    })?;
+    let resource = serde_json::from_slice::<Resource>(&output.stdout);
+    resource
+        .map(|it| it.status)
+        .map_err(|error| CliError::Kubectl {
+            why: format!("its output is not a ByzantineService: {error}"),
+            next: "use the byz of the operator's release",
+        })
+}
+
+pub(crate) fn resource_name(text: &str) -> Result<String, &'static str> {
+    is_service_name(text).then(|| text.to_owned()).ok_or(
+        "a service's name has lowercase letters, digits and dashes; for a service on this machine, \
+         use --data DIR or --admin URL",
+    )
+}

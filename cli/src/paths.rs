@@ -1,0 +1,58 @@
+//! Where the files of a data directory of `byz run` are.
+
+use std::path::{Path, PathBuf};
+
+/// The record's file name.
+pub(crate) const SERVICE_FILE: &str = "service.json";
+
+/// Where `byz run` keeps services unless told otherwise.
+pub(crate) const DEFAULT_PARENT: &str = ".byzantine";
+
+/// Held while a run uses the directory.
+pub(crate) const LOCK_FILE: &str = "LOCK";
+
+/// Describes the version of the app that serves.
+pub(crate) const SERVING_FILE: &str = "versions/serving.json";
+
+/// Exists from the start of a switch until one succeeds, or the project is started in place.
+pub(crate) const UNPROVEN_FILE: &str = "versions/unproven";
+
+/// Describes the version that a switch leads to, until that has ended.
+pub(crate) const NEXT_VERSION_FILE: &str = "versions/next.json";
+
+/// `DIR/replica-I`.
+#[derive(Debug, Clone)]
+pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);
+
+impl ReplicaDirectory {
+    pub(crate) fn of(service: &Path, replica: usize) -> Self {
+        Self(service.join(format!("replica-{replica}")))
+    }
+
+    pub(crate) fn keys(&self) -> PathBuf {
+        self.0.join("keys")
+    }
+
+    pub(crate) fn ledger(&self) -> PathBuf {
+        self.0.join("ledger")
+    }
+
+    /// The app's own directory.
+    pub(crate) fn app(&self) -> PathBuf {
+        self.0.join("app")
+    }
+
+    pub(crate) fn configuration(&self) -> PathBuf {
+        self.0.join("sidecar.json")
+    }
+
+    /// Tells the app time and randomness.
+    pub(crate) fn page(&self) -> PathBuf {
+        self.0.join("page")
+    }
+
+    /// Changes with every start of the app.
+    pub(crate) fn instance(&self) -> PathBuf {
+        self.0.join("instance")
+    }
+}

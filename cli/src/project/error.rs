@@ -1,0 +1,44 @@
+//! Why a project cannot be recorded or copied.
+
+use std::io;
+use std::path::PathBuf;
+
+use crate::files::FileError;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProjectError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    /// An option names a directory that cannot be used.
+    #[error("{option} {given}: {why}\n  next: choose another directory")]
+    Directory {
+        option: &'static str,
+        given: String,
+        why: String,
+    },
+    #[error(
+        "--view mount: the project cannot be mounted: {source}\n  next: allow unprivileged user \
+         namespaces, or use --view copy"
+    )]
+    Mount { source: io::Error },
+    #[error(
+        "{} has more than {limit} to copy for each replica; the largest part is {}\n  next: {next}",
+        .directory.display(), .largest.display()
+    )]
+    TooLargeToCopy {
+        directory: PathBuf,
+        limit: String,
+        largest: PathBuf,
+        next: &'static str,
+    },
+}
+
+impl ProjectError {
+    /// 2 if the options must change.
+    pub(crate) const fn exit_code(&self) -> u8 {
+        match self {
+            Self::File(error) => error.exit_code(),
+            Self::Directory { .. } | Self::Mount { .. } | Self::TooLargeToCopy { .. } => 2,
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! The stored descriptions of the app's versions: the one that serves, and the one to switch to.
+//!
+//! With them, the old version can still be started after the command or the project has changed, and
+//! an interrupted switch can continue.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
+
+use byzantine_proof::Configuration;
+use byzantine_resource::{Application, ReplicaOverride};
+use serde::{Deserialize, Serialize};
+
+use crate::data::ServiceRecord;
+use crate::error::CliError;
+use crate::files;
+use crate::files::FileError;
+use crate::paths::{NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
+use crate::project::Base;
+
+/// A version as it is stored, apart from its files.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Description {
+    pub(crate) label: String,
+    pub(crate) command: Vec<String>,
+    pub(crate) program: String,
+    pub(crate) app: Application,
+    pub(crate) overrides: Vec<ReplicaOverride>,
+    /// Whether the run had `--view copy`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) in_copy: bool,
+}
+
+impl Description {
+    pub(crate) fn read(path: &Path) -> Result<Option<Self>, FileError> {
+        files::read_record(path)
+    }
+
+    /// The variables may be secret, so only the owner can read the directory.
+    pub(crate) fn write(&self, path: &Path) -> Result<(), FileError> {
+        let directory = path.with_file_name("");
+        let created = DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&directory);
+        created.map_err(|source| FileError::Write {
+            path: directory,
+            source,
+        })?;
+        let text = serde_json::to_vec_pretty(self).expect("a manifest is always valid JSON");
+        files::write_atomically(path, &text)
+    }
+}
+
+/// Makes the next version the serving one, if `current` says so. Can be repeated after a crash.
+pub(crate) fn promote_if_serving(
+    directory: &Path,
+    current: &Configuration,
+) -> Result<(), CliError> {
+    let next = Description::read(&directory.join(NEXT_VERSION_FILE))?;
+    let Some(next) = next.filter(|next| next.label == current.app()) else {
+        return Ok(());
+    };
+    Base::promote(directory)?;
+    let mut record = ServiceRecord::read(directory)?;
+    record.identity.command = next.command;
+    record.write(directory)?;
+    files::remove(&directory.join(UNPROVEN_FILE))?;
+    Ok(files::move_over(
+        &directory.join(NEXT_VERSION_FILE),
+        &directory.join(SERVING_FILE),
+    )?)
+}
+
+pub(crate) fn discard_next(directory: &Path) -> Result<(), CliError> {
+    Ok(files::remove(&directory.join(NEXT_VERSION_FILE))?)
+}
