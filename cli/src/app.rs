@@ -1,4 +1,6 @@
 //! Runs an app on this machine, for `byz run`, `byz doctor`, `byz audit --replay` and `byz bench`.
+//!
+//! [`launch`] says how it is started.
 
 pub(crate) mod command;
 pub(crate) mod control;

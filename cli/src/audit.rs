@@ -59,7 +59,10 @@ pub(crate) struct AuditArguments {
 
 pub(crate) async fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliError> {
     if arguments.replay.is_wanted()? {
-        let files = (arguments.data.as_deref(), arguments.evidence.checkpoints());
+        let files = replay::Files {
+            data: arguments.data.as_deref(),
+            checkpoints: arguments.evidence.checkpoints(),
+        };
         return replay::execute(&arguments.replay, files, arguments.output).await;
     }
     let directory = data::find(arguments.data.as_deref())?;
@@ -77,8 +80,9 @@ pub(crate) async fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliE
         checkpoints += one.check(&chain, &mut findings)?;
         one.check_reconfigurations(&chain, &mut findings)?;
     }
-    let (options, ledgers) = (&arguments.evidence, (&audited[..], &chain));
-    let evidence = options.collect(&directory, ledgers, &mut findings)?;
+    let evidence = arguments
+        .evidence
+        .collect(&directory, &audited, &chain, &mut findings)?;
     report(
         arguments,
         &audited,

@@ -104,7 +104,7 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
     let results = tokio::select! {
         biased;
         Ok(()) = tokio::signal::ctrl_c() => None,
-        results = measure(&arguments, &setup, &request, (&service, &admin), &bare) => Some(results),
+        results = measure(&arguments, &setup, &request, &service, &admin, &bare) => Some(results),
     };
     app.stop().await;
     let Some(results) = results else {
@@ -150,7 +150,8 @@ async fn measure(
     arguments: &BenchArguments,
     setup: &[Exchange],
     request: &Exchange,
-    (service, admin): (&Target, &str),
+    service: &Target,
+    admin: &str,
     bare: &Target,
 ) -> Result<Results, CliError> {
     for exchange in setup {

@@ -10,9 +10,9 @@ mod failure;
 mod following;
 mod key;
 mod largest;
-mod patience;
 mod proven;
 mod refusal;
+mod retry_budget;
 mod signing;
 mod size;
 mod standby;
@@ -40,10 +40,10 @@ pub(crate) use key::Key;
 #[cfg(target_os = "linux")]
 pub(crate) use key::fresh_key;
 use largest::Largest;
-use patience::Patience;
 pub(crate) use proven::Proven;
 pub(crate) use refusal::Refusal;
 use refusal::Tally;
+use retry_budget::RetryBudget;
 pub(crate) use signing::SignError;
 use signing::Signer;
 
@@ -54,7 +54,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 /// How long a gateway that failed is asked last.
-const SHUNNED_MS: u64 = 60_000;
+const DEPRIORITIZED_MS: u64 = 60_000;
 
 /// What a client trusts and demands.
 #[derive(Debug, Clone, Args)]
@@ -242,19 +242,19 @@ impl Client {
         let content = request.body().content()?.digest;
         let (request, gateways) = (&Hashed { request, content }, self.in_turn());
         let mut failures: Vec<(Uri, Failure)> = Vec::new();
-        let mut patience = Patience::new(*self.options.max_pause);
+        let mut budget = RetryBudget::new(*self.options.max_pause);
         'rounds: loop {
             if let Some(pause) = failures.iter().map(|(_, it)| it.pause).max() {
                 tokio::time::sleep(pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE)).await;
             }
             let earlier = std::mem::take(&mut failures);
-            for (place, gateway) in gateways.iter().enumerate() {
+            for (index, gateway) in gateways.iter().enumerate() {
                 let failure = match self
-                    .attempt_with_standbys((&gateways, place), request, key)
+                    .attempt_with_standbys(&gateways, index, request, key)
                     .await
                 {
                     Ok(answer) => {
-                        self.blame(&failures, earlier.get(place..).unwrap_or_default());
+                        self.blame(&failures, earlier.get(index..).unwrap_or_default());
                         return Ok(answer);
                     }
                     Err(Failure {
@@ -262,15 +262,17 @@ impl Client {
                     }) => return Err((*error).into()),
                     Err(failure) => failure,
                 };
-                self.failed(gateway, &failure, earlier.get(place).map(|(_, it)| it));
+                self.failed(gateway, &failure, earlier.get(index).map(|(_, it)| it));
                 failures.push((gateway.address.clone(), failure));
                 // A gateway that failed lately is not worth waiting for once the others refuse.
-                let others_failed = gateways[place + 1..].iter().all(|it| it.is_shunned());
+                let others_failed = gateways[index + 1..]
+                    .iter()
+                    .all(|it| it.has_failed_lately());
                 if others_failed && self.tally(&failures).is_final() {
                     break 'rounds;
                 }
             }
-            if !self.goes_on(&mut patience, &failures) {
+            if !self.goes_on(&mut budget, &failures) {
                 break;
             }
         }
@@ -282,10 +284,10 @@ impl Client {
         })
     }
 
-    fn goes_on(&self, patience: &mut Patience, round: &[(Uri, Failure)]) -> bool {
-        let announced = patience.wait().is_some();
-        let goes_on = patience.allows_another(round, self.faults());
-        if let Some(wait) = patience.wait().filter(|it| !announced && !it.is_zero()) {
+    fn goes_on(&self, budget: &mut RetryBudget, round: &[(Uri, Failure)]) -> bool {
+        let announced = budget.wait().is_some();
+        let goes_on = budget.allows_another(round, self.faults());
+        if let Some(wait) = budget.wait().filter(|it| !announced && !it.is_zero()) {
             let wait = humantime::format_duration(wait);
             self.note(format_args!(
                 "the service is paused for an app switch; retrying for up to {wait}"
@@ -314,13 +316,13 @@ impl Client {
     fn in_turn(&self) -> Vec<&Gateway> {
         let mut gateways: Vec<&Gateway> = self.gateways.iter().collect();
         gateways.rotate_left(self.calls.fetch_add(1, Relaxed) % self.gateways.len());
-        gateways.sort_by_cached_key(|gateway| gateway.is_shunned());
+        gateways.sort_by_cached_key(|gateway| gateway.has_failed_lately());
         gateways
     }
 
     fn failed(&self, gateway: &Gateway, failure: &Failure, earlier: Option<&Failure>) {
         if failure.refusal.is_none() {
-            gateway.shun();
+            gateway.note_failure();
         }
         let is_own = !failure.may_be_ours() && !failure.paused;
         if is_own && earlier.is_none_or(|it| it.why != failure.why) {
@@ -333,7 +335,7 @@ impl Client {
         let failures = this_round.iter().chain(earlier);
         for (address, failure) in failures.filter(|(_, it)| it.may_be_ours()) {
             let gateway = self.gateways.iter().find(|it| it.address == *address);
-            gateway.into_iter().for_each(Gateway::shun);
+            gateway.into_iter().for_each(Gateway::note_failure);
             self.note(format_args!("{address}: {}", failure.why));
         }
     }
@@ -348,7 +350,7 @@ impl Client {
 
 /// A gateway that is named twice must not count twice.
 fn distinct(addresses: &[Uri]) -> impl Iterator<Item = &Uri> {
-    let first = |(place, address): &(usize, &Uri)| !addresses[..*place].contains(address);
+    let first = |(index, address): &(usize, &Uri)| !addresses[..*index].contains(address);
     addresses
         .iter()
         .enumerate()
@@ -364,11 +366,11 @@ impl Gateway {
         Uri::from_parts(parts).expect("scheme and host were there, and a path was added")
     }
 
-    fn shun(&self) {
+    fn note_failure(&self) {
         self.failed_at_ms.store(now_ms(), Relaxed);
     }
 
-    fn is_shunned(&self) -> bool {
-        self.failed_at_ms.load(Relaxed).abs_diff(now_ms()) < SHUNNED_MS
+    fn has_failed_lately(&self) -> bool {
+        self.failed_at_ms.load(Relaxed).abs_diff(now_ms()) < DEPRIORITIZED_MS
     }
 }

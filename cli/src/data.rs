@@ -39,6 +39,24 @@ pub(crate) struct Identity {
     pub(crate) command: Vec<String>,
 }
 
+/// A setting that differs between two identities.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Difference {
+    pub(crate) setting: String,
+    pub(crate) earlier: String,
+    pub(crate) now: String,
+}
+
+impl Difference {
+    fn new(setting: &str, earlier: &Value, now: &Value) -> Self {
+        Self {
+            setting: setting.to_owned(),
+            earlier: earlier.to_string(),
+            now: now.to_string(),
+        }
+    }
+}
+
 /// n, f and k.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -72,26 +90,29 @@ impl Identity {
         self.reply_quorum = size.reply_quorum;
     }
 
-    /// The first part that differs: its name, this value and the other.
-    pub(crate) fn first_difference(&self, other: &Self) -> Option<[String; 3]> {
+    /// The first setting that the later identity `other` changes.
+    pub(crate) fn first_difference(&self, other: &Self) -> Option<Difference> {
         // A replay must find every host that an earlier request was given, so hosts are only added.
         let (before, now) = (self.hosts(), other.hosts());
         if !now.starts_with(&before) {
-            let name = "http.hosts (--host)".to_owned();
-            return Some([name, json!(before).to_string(), json!(now).to_string()]);
+            return Some(Difference::new(
+                "http.hosts (--host)",
+                &json!(before),
+                &json!(now),
+            ));
         }
         // Other fields depend on the state type, so it is named before them.
         if self.state != other.state {
-            return Some([
-                "state".to_owned(),
-                json!(self.state).to_string(),
-                json!(other.state).to_string(),
-            ]);
+            return Some(Difference::new(
+                "state",
+                &json!(self.state),
+                &json!(other.state),
+            ));
         }
         let (ours, theirs) = (self.parts(), other.parts());
         let mut all = ours.as_object().into_iter().flatten();
         let (name, ours) = all.find(|(name, value)| theirs[*name] != **value)?;
-        Some([name.clone(), ours.to_string(), theirs[name].to_string()])
+        Some(Difference::new(name, ours, &theirs[name]))
     }
 
     fn hosts(&self) -> Vec<String> {
@@ -264,7 +285,7 @@ mod tests {
         let released: Identity = serde_json::from_str(RELEASED).unwrap();
         let ours = with_http(|http| http.hosts.push("shop.example".to_owned()));
         assert_eq!(released.first_difference(&ours), None);
-        let [name, ..] = ours.first_difference(&released).unwrap();
+        let name = ours.first_difference(&released).unwrap().setting;
         assert!(name.contains("--host"), "a host cannot be removed");
     }
 }

@@ -43,7 +43,7 @@ pub(crate) const CONTAINER_PROGRAM: &str = "/proc/1/exe";
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How long pods may take to stop or to start.
-const PATIENCE: Duration = Duration::from_mins(5);
+const POD_TIMEOUT: Duration = Duration::from_mins(5);
 
 const POLL: Duration = Duration::from_millis(300);
 
@@ -242,7 +242,7 @@ where
 {
     let started = Instant::now();
     while let Some(found) = obstacle().await? {
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > POD_TIMEOUT {
             let why = format!("timed out waiting for {what}: {found}");
             return Err(failure(why, "see kubectl get events for the cause"));
         }

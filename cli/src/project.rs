@@ -1,6 +1,6 @@
-//! One replica's private, writable view of the project, and the directory for its data.
+//! Records an app's project, and gives each replica a private, writable view of it.
 //!
-//! A view is a copy of the recorded [`Base`]. Where the kernel allows it, the copy is mounted over
+//! A view is a [`ProjectCopy`] of the recorded [`Base`]. Where the kernel allows it, it is mounted over
 //! the project in a mount namespace of the app, so that every replica sees the same paths.
 //! Otherwise the app runs in the copy, and project paths in its command and environment are
 //! rewritten.
@@ -16,7 +16,6 @@ mod store;
 mod tree;
 mod update;
 
-use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -159,12 +158,6 @@ impl ProjectCopy {
     /// Rewrites the paths in an argument or variable to those by which the app reaches them.
     pub(crate) fn translate(&self, text: &str) -> String {
         self.relocation().apply(text)
-    }
-
-    /// [`ProjectCopy::translate`] for a path.
-    pub(crate) fn translate_path(&self, path: &Path) -> OsString {
-        let translated = path.to_str().map(|text| self.translate(text).into());
-        translated.unwrap_or_else(|| path.into())
     }
 
     /// The variables that the app must not inherit as they are.

@@ -98,7 +98,7 @@ pub(crate) struct RunArguments {
     /// Inject a fault into replica I: crash, mute, slow, equivocate, wrong-answer, lying-gateway,
     /// corrupt-votes or false-snapshot; may be repeated
     #[arg(long = "fault", value_name = "I=KIND")]
-    misbehaviour: Vec<Misbehaviour>,
+    injected_faults: Vec<InjectedFault>,
     /// Where the app keeps its state; not with -f [default: memory]
     #[arg(long, value_enum)]
     state: Option<StateOption>,
@@ -239,12 +239,12 @@ enum ReplayOption {
 
 /// `--fault I=KIND`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Misbehaviour {
+struct InjectedFault {
     replica: usize,
     fault: Fault,
 }
 
-impl std::str::FromStr for Misbehaviour {
+impl std::str::FromStr for InjectedFault {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -271,7 +271,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         .map_or_else(|| plan.clone(), |it| it.settled(&plan));
     let ports = ports::reserve(&plan)?;
     let Established { run, scan, changes } = claim.establish(&plan)?;
-    let versions = Version::choose(&plan, &run, scan, &intent, changes.as_ref())?;
+    let (serving, next) = Version::choose(&plan, &run, scan, &intent, changes.as_ref())?;
     if plan.service.spec.http.public_ledger {
         Base::publish_digests(run.path())?;
     }
@@ -304,7 +304,8 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let apps = (0..plan.replicas()).map(|replica| run.replica(replica).0);
     isolation::watch(apps.collect(), ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);
-    let mut reconciler = Reconciler::new(supervisor, console.clone(), versions, current, members);
+    let mut reconciler =
+        Reconciler::new(supervisor, console.clone(), serving, next, current, members);
     let started = reconciler.start().await;
     if started.is_ok() {
         let mut phase = phase.subscribe();

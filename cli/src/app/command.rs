@@ -8,10 +8,10 @@ use crate::project::Layout;
 
 /// What stands for `{port}`, `{replica}` and `{data}`.
 #[derive(Debug, Clone)]
-pub(crate) struct Values<'a> {
-    pub(crate) port: u16,
-    pub(crate) replica: usize,
-    pub(crate) data: &'a Path,
+pub(super) struct Values<'a> {
+    pub(super) port: u16,
+    pub(super) replica: usize,
+    pub(super) data: &'a Path,
 }
 
 /// A command with placeholders and an existing program.
@@ -92,7 +92,7 @@ impl Template {
     }
 
     /// The arguments for one replica.
-    pub(crate) fn arguments(&self, values: &Values<'_>) -> Result<Vec<String>, AppError> {
+    pub(super) fn arguments(&self, values: &Values<'_>) -> Result<Vec<String>, AppError> {
         self.words[1..]
             .iter()
             .map(|word| fill(word, values))
@@ -103,10 +103,10 @@ impl Template {
 /// Replaces placeholders; `{{` and `}}` are braces, as is a brace that begins no name.
 fn fill(word: &str, values: &Values<'_>) -> Result<String, AppError> {
     let (mut filled, mut rest) = (String::new(), word);
-    while let Some(place) = rest.find(['{', '}']) {
-        filled.push_str(&rest[..place]);
-        let brace = &rest[place..=place];
-        rest = &rest[place + 1..];
+    while let Some(position) = rest.find(['{', '}']) {
+        filled.push_str(&rest[..position]);
+        let brace = &rest[position..=position];
+        rest = &rest[position + 1..];
         if let Some(after) = rest.strip_prefix(brace) {
             filled.push_str(brace);
             rest = after;
@@ -152,9 +152,9 @@ fn find(program: &str, beside: &Path) -> Result<PathBuf, AppError> {
         return executable(&path).map(|()| path);
     }
     let search = std::env::var_os("PATH").unwrap_or_default();
-    let places = std::iter::once(beside.to_owned()).chain(std::env::split_paths(&search));
-    let found = places
-        .map(|place| place.join(program))
+    let directories = std::iter::once(beside.to_owned()).chain(std::env::split_paths(&search));
+    let found = directories
+        .map(|directory| directory.join(program))
         .find(|path| executable(path).is_ok());
     found.ok_or_else(|| absent(program, beside))
 }
@@ -218,8 +218,8 @@ fn absent(program: &str, beside: &Path) -> AppError {
         .take(4096)
         .filter_map(|entry| entry.file_name().into_string().ok());
     let here = Path::new(program).exists();
-    let slips = (program.len() / 3).max(1);
-    let next = match names.find(|name| strsim::osa_distance(program, name) <= slips) {
+    let typos = (program.len() / 3).max(1);
+    let next = match names.find(|name| strsim::osa_distance(program, name) <= typos) {
         _ if here => format!("write ./{program} for the file in this directory"),
         Some(meant) => format!("did you mean `{meant}`?"),
         None => "build or install it, or give its path".to_owned(),

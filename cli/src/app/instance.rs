@@ -7,11 +7,8 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::AppError;
-use super::command::{Template, Values};
-use super::launch::guarded_in;
 use super::process::{Echo, Ending, Launch, Process, describe_exit};
 use crate::console::Console;
-use crate::project::ProjectCopy;
 
 /// How long an app may take to listen.
 const START: Duration = Duration::from_secs(20);
@@ -28,28 +25,8 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    /// Starts the app on a free port, with the variables `provided` for it alone, and waits until it
-    /// listens. The view must have been reset or updated.
-    ///
-    /// # Errors
-    /// [`AppError::Spawn`], [`AppError::Ended`] or [`AppError::Unhealthy`].
-    pub(crate) async fn start_in(
-        template: &Template,
-        number: usize,
-        view: &ProjectCopy,
-        provided: &[(String, String)],
-    ) -> Result<Self, AppError> {
-        let port = free_port().map_err(|source| AppError::Runtime { source })?;
-        let values = Values {
-            port,
-            replica: number,
-            data: &view.data_directory(),
-        };
-        Self::launch(&guarded_in(view, template, &values, provided)?, port).await
-    }
-
     /// Starts an app that will listen on `port`, and waits until it does.
-    pub(crate) async fn launch(launch: &Launch, port: u16) -> Result<Self, AppError> {
+    pub(crate) async fn start(launch: &Launch, port: u16) -> Result<Self, AppError> {
         let process = Process::start(launch, &Console::start(true), Echo::Immediately)?;
         Self { port, process }.listening().await
     }
@@ -118,7 +95,10 @@ impl Instance {
     }
 }
 
-pub(crate) fn free_port() -> std::io::Result<u16> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    Ok(listener.local_addr()?.port())
+/// A loopback port that is free at this moment.
+pub(crate) fn free_port() -> Result<u16, AppError> {
+    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|it| it.local_addr());
+    Ok(address
+        .map_err(|source| AppError::Runtime { source })?
+        .port())
 }

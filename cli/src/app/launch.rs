@@ -1,99 +1,238 @@
-//! How an app is started.
+//! How an app is started, under `byz run`, `byz doctor`, `byz audit --replay` and `byz bench`.
+//!
+//! [`AppLaunch`] builds the command line of a [guard](super::guard), which mounts the project copy
+//! and then starts the app. The app gets:
+//!
+//! - its command, with `{port}`, `{replica}` and `{data}` filled in;
+//! - the project copy as its working directory;
+//! - these variables, of which later ones win: those that `byz` inherited, the manifest's, `PORT` and
+//!   `BYZANTINE_REPLICA`, and those of the preloaded library.
+//!
+//! Paths in all of these are rewritten to those by which the app reaches its own files. An app's
+//! responses may depend on any of this, so a change can break the replay of existing services.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::AppError;
+use byzantine_sidecar::Behavior;
+
 use super::command::{Template, Values};
+use super::control::Control;
 use super::process::Launch;
-use super::write_log;
+use super::{AppError, launcher, write_log};
 use crate::console::Label;
 use crate::executable;
-use crate::files;
-use crate::files::FileError;
+use crate::files::{self, FileError};
+use crate::paths::ReplicaDirectory;
 use crate::project::ProjectCopy;
 
 /// Where an app's temporary files are, beside its page.
 pub(crate) const TEMPORARY: &str = "tmp";
 
-/// `PORT` and `BYZANTINE_REPLICA`, which end every app's environment.
-pub(crate) const OWN_VARIABLES: usize = 2;
+/// Environment variables, by name.
+pub(crate) type Variables = Vec<(String, String)>;
 
-/// The variables by which an unmodified app sees the agreed time and randomness. Those that its
-/// user has `given` stay as they are.
-pub(crate) fn provided(
-    library: &Path,
-    page: &Path,
-    given: &[(String, String)],
-) -> Vec<(String, String)> {
-    let is_preload = |name: &str| name == "LD_PRELOAD";
-    let preload = given.iter().find(|(name, _)| is_preload(name));
-    let inherited = std::env::var("LD_PRELOAD").ok();
-    let preload = preload.map(|(_, value)| value.clone()).or(inherited);
-    let mut all = byzantine_determinism::environment(library, page, preload.as_deref());
-    // Random names of files are now alike, and must not meet in one directory.
-    let temporary = page.with_file_name(TEMPORARY);
-    all.push(("TMPDIR", temporary.display().to_string()));
-    let is_free = |name: &str| is_preload(name) || given.iter().all(|(own, _)| own != name);
-    let free = all.into_iter().filter(|(name, _)| is_free(name));
-    free.map(|(name, value)| (name.to_owned(), value)).collect()
+/// Where an app's files, its log and its process id are kept.
+#[derive(Clone, Copy)]
+pub(crate) enum Workspace<'a> {
+    Project(&'a ProjectCopy),
+    /// Without a project copy, as in a service of behavior version 1.
+    Legacy(&'a ReplicaDirectory),
 }
 
-/// An app under its guard; process id and log are kept in `directory`. The guard itself does not
-/// get the `provided` variables.
-pub(crate) fn guarded(
-    command: &Template,
-    values: &Values<'_>,
-    directory: &Path,
-    provided: &[(String, String)],
-) -> Result<Launch, AppError> {
-    let mut arguments: Vec<OsString> = vec!["guard".into(), "--pid-file".into()];
-    arguments.push(directory.join("app.pid").into());
-    for (name, value) in provided {
-        arguments.extend(["--variable".into(), format!("{name}={value}").into()]);
+/// The files through which an unmodified app gets the agreed time and randomness.
+#[derive(Clone)]
+pub(crate) struct Preload {
+    pub(crate) library: PathBuf,
+    pub(crate) page: PathBuf,
+    /// The behavior version of the app's service.
+    pub(crate) behavior: Behavior,
+}
+
+/// Builds the [`Launch`] of an app.
+pub(crate) struct AppLaunch<'a> {
+    command: &'a Template,
+    workspace: Workspace<'a>,
+    replica: usize,
+    port: u16,
+    name: String,
+    variables: &'a [(String, String)],
+    preload: Option<Preload>,
+    has_restart_points: bool,
+}
+
+impl<'a> AppLaunch<'a> {
+    /// An app with its own time and randomness, which is to listen on `port`.
+    pub(crate) fn new(
+        command: &'a Template,
+        workspace: Workspace<'a>,
+        replica: usize,
+        port: u16,
+    ) -> Self {
+        Self {
+            command,
+            workspace,
+            replica,
+            port,
+            name: "the app".to_owned(),
+            variables: &[],
+            preload: None,
+            has_restart_points: false,
+        }
     }
-    arguments.push("--".into());
-    arguments.push(command.program().into());
-    arguments.extend(command.arguments(values)?.into_iter().map(OsString::from));
-    Ok(Launch {
-        what: "the app".to_owned(),
-        label: Label::new(values.replica, "app"),
-        program: executable::path(),
-        arguments,
-        environment: vec![
-            ("PORT".to_owned(), values.port.to_string()),
-            ("BYZANTINE_REPLICA".to_owned(), values.replica.to_string()),
-        ],
-        directory: values.data.to_owned(),
-        log: directory.join("app.log"),
-        log_only: &[],
-    })
-}
 
-/// [`guarded`] for an app that runs in a view.
-pub(crate) fn guarded_in(
-    view: &ProjectCopy,
-    command: &Template,
-    values: &Values<'_>,
-    provided: &[(String, String)],
-) -> Result<Launch, AppError> {
-    let mut provided = provided.to_vec();
-    provided.push(write_log::create(view.directory())?);
-    let mut launch = guarded(command, values, view.directory(), &provided)?;
-    for argument in &mut launch.arguments {
-        *argument = view.translate_path(Path::new(argument));
+    /// Sets what messages call the app.
+    pub(crate) fn name(self, name: String) -> Self {
+        Self { name, ..self }
     }
-    let mounts = view.mounts().map(|mounts| mounts.arguments());
-    let mounts = mounts.into_iter().flatten().map(OsString::from);
-    launch.arguments.splice(1..1, mounts);
-    launch.environment.splice(..0, view.environment());
-    launch.directory = view.working_directory();
-    Ok(launch)
+
+    /// Sets the variables of the manifest.
+    pub(crate) fn variables(self, variables: &'a [(String, String)]) -> Self {
+        Self { variables, ..self }
+    }
+
+    /// Provides the agreed time and randomness.
+    pub(crate) fn preload(self, preload: Option<Preload>) -> Self {
+        Self { preload, ..self }
+    }
+
+    /// Lets a `Directory` app be stopped at restart points; see [`Control`].
+    pub(crate) fn restart_points(self, has_restart_points: bool) -> Self {
+        Self {
+            has_restart_points,
+            ..self
+        }
+    }
+
+    /// Also empties the app's write log.
+    pub(crate) fn build(self) -> Result<Launch, AppError> {
+        let directory = self.workspace.directory();
+        let mut arguments = vec!["guard".into()];
+        arguments.extend(self.guard_options(&directory)?);
+        arguments.push("--".into());
+        arguments.extend(self.command_line(&directory)?);
+        Ok(Launch {
+            label: Label::new(self.replica, "app"),
+            program: executable::path(),
+            arguments,
+            environment: self.environment(),
+            directory: match self.workspace {
+                Workspace::Project(copy) => copy.working_directory(),
+                Workspace::Legacy(directory) => directory.app(),
+            },
+            log: directory.0.join("app.log"),
+            log_only: &[],
+            what: self.name,
+        })
+    }
+
+    fn guard_options(&self, directory: &ReplicaDirectory) -> Result<Vec<OsString>, AppError> {
+        let (workspace, mut options) = (self.workspace, Vec::new());
+        if self.has_restart_points {
+            options.extend([
+                "--lock".into(),
+                workspace.path(Control::of(directory).lock()),
+            ]);
+        }
+        // The guard passes these on to the app, and does not get them itself.
+        let mut app_only = self.preload_variables();
+        if let Workspace::Project(copy) = workspace {
+            let mounts = copy.mounts().map(|mounts| mounts.arguments());
+            options.extend(mounts.into_iter().flatten().map(OsString::from));
+            app_only.push(write_log::create(copy.directory())?);
+        }
+        options.extend([
+            "--pid-file".into(),
+            workspace.path(&directory.0.join("app.pid")),
+        ]);
+        for (name, value) in app_only {
+            let variable = workspace.text(&format!("{name}={value}"));
+            options.extend(["--variable".into(), variable.into()]);
+        }
+        Ok(options)
+    }
+
+    fn command_line(&self, directory: &ReplicaDirectory) -> Result<Vec<OsString>, AppError> {
+        let values = Values {
+            port: self.port,
+            replica: self.replica,
+            data: &directory.app(),
+        };
+        let mut words = vec![self.workspace.path(self.command.program())];
+        for argument in self.command.arguments(&values)? {
+            words.push(self.workspace.text(&argument).into());
+        }
+        Ok(words)
+    }
+
+    /// What the guard and the app get in addition to, or in place of, the inherited variables.
+    fn environment(&self) -> Variables {
+        let mut all = match self.workspace {
+            Workspace::Project(copy) => copy.environment(),
+            Workspace::Legacy(_) => Vec::new(),
+        };
+        for (name, value) in self.variables {
+            all.push((name.clone(), self.workspace.text(value)));
+        }
+        all.push(("PORT".to_owned(), self.port.to_string()));
+        all.push(("BYZANTINE_REPLICA".to_owned(), self.replica.to_string()));
+        all
+    }
+
+    /// The manifest's variables win over the library's, except that `LD_PRELOAD` is extended.
+    fn preload_variables(&self) -> Variables {
+        const LD_PRELOAD: &str = "LD_PRELOAD";
+        let Some(Preload {
+            library,
+            page,
+            behavior,
+        }) = &self.preload
+        else {
+            return Vec::new();
+        };
+        let given = |name: &str| self.variables.iter().find(|(own, _)| own == name);
+        let others = given(LD_PRELOAD).map(|(_, value)| value.clone());
+        let others = others.or_else(|| std::env::var(LD_PRELOAD).ok());
+        let mut all = byzantine_determinism::environment(library, page, others.as_deref());
+        // All replicas now draw the same random file names, which must not meet in one directory.
+        all.push((
+            "TMPDIR",
+            page.with_file_name(TEMPORARY).display().to_string(),
+        ));
+        all.retain(|(name, _)| *name == LD_PRELOAD || given(name).is_none());
+        let all = all
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value));
+        let launcher = launcher::is_used(*behavior).then(|| launcher::variable(page));
+        all.chain(launcher).collect()
+    }
 }
 
-/// Tells the sidecar that the next app process is another one than the last, and lets that find no
-/// temporary files: it will choose the same names for its own.
+impl Workspace<'_> {
+    fn directory(self) -> ReplicaDirectory {
+        match self {
+            Self::Project(copy) => ReplicaDirectory(copy.directory().to_owned()),
+            Self::Legacy(directory) => directory.clone(),
+        }
+    }
+
+    /// An argument or a variable, with its paths as the app reaches them.
+    fn text(self, text: &str) -> String {
+        match self {
+            Self::Project(copy) => copy.translate(text),
+            Self::Legacy(_) => text.to_owned(),
+        }
+    }
+
+    fn path(self, path: &Path) -> OsString {
+        let translated = path.to_str().map(|text| self.text(text).into());
+        translated.unwrap_or_else(|| path.into())
+    }
+}
+
+/// Before each start: tells the sidecar that the next app process is a new one, and removes the
+/// temporary files, since that process will choose the same names for its own.
 pub(crate) fn renew_instance(instance: &Path) -> Result<(), AppError> {
     let temporary = instance.with_file_name(TEMPORARY);
     // The first has none to remove; what cannot be removed cannot be made anew either.

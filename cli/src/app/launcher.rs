@@ -5,12 +5,18 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use byzantine_determinism::{LauncherSupport, install_launcher, is_static, launcher_support};
+use byzantine_sidecar::Behavior;
 
 /// Tells the guard and the library where the launcher is.
 pub(crate) const VARIABLE: &str = "BYZANTINE_LAUNCHER";
 
+/// Apps of behavior version 1 ran without the launcher, and must replay as they ran.
+pub(crate) fn is_used(behavior: Behavior) -> bool {
+    behavior != Behavior::V1
+}
+
 /// The variable for the app that uses `page`.
-pub(crate) fn variable(page: &Path) -> (String, String) {
+pub(super) fn variable(page: &Path) -> (String, String) {
     (VARIABLE.to_owned(), beside(page).display().to_string())
 }
 

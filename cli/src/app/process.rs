@@ -42,7 +42,7 @@ pub(crate) struct Launch {
     pub(crate) log_only: &'static [&'static str],
 }
 
-/// A process at work. It ends when its standard input ends, if it is one of ours.
+/// A running process. It ends when its standard input ends, if it is one of ours.
 pub(crate) struct Process {
     child: Child,
     group: Pid,
@@ -119,7 +119,7 @@ impl Process {
         self.child.wait().await
     }
 
-    /// Ends what it left behind and waits for the last words of its output.
+    /// Ends what it left behind and waits for the rest of its output.
     pub(crate) async fn reap(mut self) -> Transcript {
         // Nobody is left in most cases.
         let _ = killpg(self.group, Signal::SIGKILL);
@@ -252,12 +252,12 @@ async fn collect(pipe: impl AsyncRead + Unpin, sink: Arc<Mutex<Sink>>) {
         if buffer.is_empty() {
             break;
         }
-        let room = LONGEST_LINE - line.len();
+        let free = LONGEST_LINE - line.len();
         let end = buffer
             .iter()
             .position(|byte| *byte == b'\n')
-            .map(|place| place + 1);
-        let taken = end.unwrap_or(buffer.len()).min(room);
+            .map(|index| index + 1);
+        let taken = end.unwrap_or(buffer.len()).min(free);
         line.extend_from_slice(&buffer[..taken]);
         reader.consume(taken);
         if line.ends_with(b"\n") || line.len() == LONGEST_LINE {

@@ -38,12 +38,13 @@ impl EvidenceOptions {
     pub(super) fn collect(
         &self,
         data: &Path,
-        (audited, chain): (&[Audited], &Chain),
+        audited: &[Audited],
+        chain: &Chain,
         findings: &mut Vec<String>,
     ) -> Result<Vec<PathBuf>, CliError> {
         let (trust, mut found, mut first) = (Trust::of_chain(chain), Vec::new(), Vec::new());
-        for (place, one) in audited.iter().enumerate() {
-            for other in &audited[place + 1..] {
+        for (index, one) in audited.iter().enumerate() {
+            for other in &audited[index + 1..] {
                 found.extend(between(one, other, chain)?);
             }
         }
@@ -55,11 +56,11 @@ impl EvidenceOptions {
             first.extend(compare_checkpoint(path, &note, audited)?);
         }
         let directory = self.evidence.clone().unwrap_or(data.join("evidence"));
-        let (mut told, mut written) = (BTreeSet::new(), Vec::new());
+        let (mut reported, mut written) = (BTreeSet::new(), Vec::new());
         for evidence in found {
             // A corrupt ledger differs too, but has no signatures for what it holds.
             if let Ok(verdict) = evidence.verify(&trust)
-                && told.insert(verdict.to_string())
+                && reported.insert(verdict.to_string())
             {
                 let path = write(&directory, &evidence)?;
                 first.push(format!("convicted: {verdict}; see {}", path.display()));

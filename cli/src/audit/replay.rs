@@ -116,22 +116,28 @@ impl ReplayArguments {
     }
 }
 
+/// The files that the options of `byz audit` name.
+#[derive(Clone, Copy)]
+pub(super) struct Files<'a> {
+    pub(super) data: Option<&'a Path>,
+    pub(super) checkpoints: &'a [PathBuf],
+}
+
 pub(super) async fn execute(
     arguments: &ReplayArguments,
-    (data, checkpoints): (Option<&Path>, &[PathBuf]),
+    files: Files<'_>,
     format: OutputFormat,
 ) -> Result<ExitCode, CliError> {
-    arguments.check(data)?;
+    arguments.check(files.data)?;
     let (commands, mut report) = (Commands::new(arguments)?, Report::default());
     // It gets the service's secret and requests.
     let private = Permissions::from_mode(0o700);
     let scratch = tempfile::Builder::new().permissions(private).tempdir();
     let scratch = scratch.and_then(|it| Ok((it.path().canonicalize()?, it)));
     let ended = match &scratch {
-        Ok((place, _)) => {
-            let inputs = (data, checkpoints, commands);
-            let auditing = Box::pin(audit(arguments, inputs, place, &mut report));
-            interruptible(auditing, place).await
+        Ok((directory, _)) => {
+            let auditing = Box::pin(audit(arguments, files, commands, directory, &mut report));
+            interruptible(auditing, directory).await
         }
         Err(error) => Err(Stop::undecided(
             Cause::Error,
@@ -145,10 +151,10 @@ pub(super) async fn execute(
     }
 }
 
-/// Removes `place` at the end, also after a signal.
+/// Removes `directory` at the end, also after a signal.
 async fn interruptible(
     mut auditing: impl Future<Output = Result<(), Stop>> + Unpin,
-    place: &Path,
+    directory: &Path,
 ) -> Result<(), Stop> {
     let ended = tokio::select! {
         biased;
@@ -158,7 +164,7 @@ async fn interruptible(
         ended = &mut auditing => Ok(ended),
     };
     // A view can contain read-only directories, which `TempDir` would leave behind.
-    if let Err(error) = remove_all(place) {
+    if let Err(error) = remove_all(directory) {
         output::warn(error);
     }
     // Dropping the audit would kill the guard and orphan the app. On exit the guard stops it.
@@ -173,29 +179,30 @@ async fn caught(kind: SignalKind) -> Option<i32> {
 
 async fn audit(
     arguments: &ReplayArguments,
-    (data, checkpoints, commands): (Option<&Path>, &[PathBuf], Commands),
-    place: &Path,
+    files: Files<'_>,
+    commands: Commands,
+    directory: &Path,
     report: &mut Report,
 ) -> Result<(), Stop> {
-    let (source, description, membership) = Source::open(arguments, data).await?;
+    let (source, description, membership) = Source::open(arguments, files.data).await?;
     commands.check_service(&membership)?;
     let settings = &description.settings;
     report.describe(&membership, &description);
-    let config = settings.config(place, 0, arguments.timeout());
+    let config = settings.config(directory, 0, arguments.timeout());
     let http = config.http_settings(settings.behavior());
     let chain = source.chain(membership, http).await?;
-    let witnesses = checkpoints.iter().map(|it| witness::read(it, &chain));
+    let witnesses = files.checkpoints.iter().map(|it| witness::read(it, &chain));
     let witnesses = witnesses.collect::<Result<_, _>>()?;
     let (first, last) = (description.first_bodies, description.sequence);
     let is_stateless = settings.state.kind == StateKind::None;
     if first > 1 && !(is_stateless && source.has_pruned_entries()) {
         return Err(outcome::pruned(first));
     }
-    let apps = Apps::new(arguments, commands, (&source, settings, &chain), place)?;
+    let apps = Apps::new(arguments, commands, &source, settings, &chain, directory)?;
     std::fs::create_dir(&config.data).map_err(|source| CliError::Runtime { source })?;
     let range = (Sequence(first), Sequence(last));
     let mut copy = LedgerCopy::create(&config, chain, range, witnesses).map_err(CliError::from)?;
-    let copied = fill(&mut copy, &source, range).await;
+    let copied = fill(&mut copy, &source, Sequence(first), Sequence(last)).await;
     report.checked = copy.checked();
     let replays = Replays::new(&copy, &source, &apps, settings);
     let replayed = replays.compare(&mut report.counts).await;
@@ -214,7 +221,8 @@ async fn audit(
 async fn fill(
     copy: &mut LedgerCopy,
     source: &Source,
-    (first_bodies, last): (Sequence, Sequence),
+    first_bodies: Sequence,
+    last: Sequence,
 ) -> Result<(), Stop> {
     let mut progress = Progress::new("verifying", last.0, "sequences");
     while let Some(next) = copy.wanted() {

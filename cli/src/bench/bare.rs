@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::app::command::{Template, Values};
+use crate::app::command::Template;
 use crate::app::instance::{Instance, free_port};
-use crate::app::launch::{OWN_VARIABLES, guarded, guarded_in};
+use crate::app::launch::{AppLaunch, Variables, Workspace};
 use crate::error::CliError;
 use crate::executable;
 use crate::files;
@@ -20,7 +20,7 @@ use crate::versions::Description;
 pub(super) struct BareApp {
     instance: Instance,
     /// Keeps the mount point of the view locked.
-    _view: Option<ProjectCopy>,
+    _copy: Option<ProjectCopy>,
     _scratch: ScratchDirectory,
 }
 
@@ -31,7 +31,7 @@ struct ScratchDirectory(TempDir);
 struct Serving {
     command: Template,
     /// The manifest's variables that all replicas share. The others may name a replica's own store.
-    variables: Vec<(String, String)>,
+    variables: Variables,
     project: ProjectArguments,
 }
 
@@ -47,33 +47,25 @@ impl BareApp {
         let failed = |source| CliError::Runtime { source };
         let directory = std::path::absolute(directory).map_err(failed)?;
         let serving = Serving::read(&directory, words)?;
-        let (command, mut variables) = (serving.command, serving.variables);
+        let (command, variables) = (serving.command, serving.variables);
         let scratch = ScratchDirectory(tempfile::tempdir().map_err(failed)?);
         let root = scratch.0.path();
         let base = Base::serving(&serving.project, &directory, command.layout())?;
-        let view = base.map(|base| ProjectCopy::new(&base, root));
-        let port = free_port().map_err(failed)?;
-        let data = ReplicaDirectory(root.to_owned()).app();
-        let values = Values {
-            port,
-            replica: number,
-            data: &data,
-        };
-        let mut launch = if let Some(view) = &view {
-            view.reset()?;
-            for (_, value) in &mut variables {
-                *value = view.translate(value);
-            }
-            guarded_in(view, &command, &values, &[])?
+        let copy = base.map(|base| ProjectCopy::new(&base, root));
+        let (port, home) = (free_port()?, ReplicaDirectory(root.to_owned()));
+        let workspace = if let Some(copy) = &copy {
+            copy.reset()?;
+            Workspace::Project(copy)
         } else {
-            std::fs::create_dir(&data).map_err(failed)?;
-            guarded(&command, &values, root, &[])?
+            std::fs::create_dir(home.app()).map_err(failed)?;
+            Workspace::Legacy(&home)
         };
-        let ours = launch.environment.len() - OWN_VARIABLES;
-        launch.environment.splice(ours..ours, variables);
+        let launch = AppLaunch::new(&command, workspace, number, port)
+            .variables(&variables)
+            .build()?;
         Ok(Self {
-            instance: Instance::launch(&launch, port).await?,
-            _view: view,
+            instance: Instance::start(&launch, port).await?,
+            _copy: copy,
             _scratch: scratch,
         })
     }

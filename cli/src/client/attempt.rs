@@ -29,6 +29,14 @@ const LONGEST_DETAIL: usize = 300;
 const TAKEN: &str = "E_KEY_TAKEN: a different request already ran with this key, possibly an \
     altered copy of yours; check what it changed before you send yours with a new key";
 
+/// The request that a proof must match.
+struct Sent<'a> {
+    outgoing: &'a Request<Body>,
+    /// The digest of the body.
+    content: Digest,
+    key: &'a IdempotencyKey,
+}
+
 impl Client {
     /// Where the key was taken, what asks for no change goes again under a new one.
     pub(super) async fn attempt_under(
@@ -73,8 +81,12 @@ impl Client {
         let incoming = Response::from_parts(head, start);
         let read = incoming.headers().get(READ_PROOF_HEADER).filter(|_| asked);
         let verify = |policy: &Policy, proof: Option<&str>| {
-            let sent = (&outgoing, request.content, &key.value);
-            self.verify(policy, sent, &incoming, (proof, read.is_some()))
+            let sent = Sent {
+                outgoing: &outgoing,
+                content: request.content,
+                key: &key.value,
+            };
+            self.verify(policy, &sent, &incoming, proof, read.is_some())
         };
         let inline = read.or_else(|| incoming.headers().get(PROOF_HEADER));
         let mut proof = inline.map(|it| it.as_bytes().to_vec()).unwrap_or_default();
@@ -92,13 +104,7 @@ impl Client {
             policy = self.policy_for(gateway, claimed).await?;
             result = verify(&policy, text.as_deref());
         }
-        let pending = result.map_err(|error| match error {
-            VerifyError::NoProof { link: None } if self.is_refusal(incoming.status()) => {
-                refused(&incoming)
-            }
-            VerifyError::NoProof { link: None } if is_own_error(&incoming) => own_error(&incoming),
-            error => error.into(),
-        })?;
+        let pending = result.map_err(|error| self.failure(error, &incoming))?;
         let codings = received(&incoming, &borrowed(incoming.headers())).codings();
         drop(incoming);
         traffic.receiving.store(true, Relaxed);
@@ -117,6 +123,17 @@ impl Client {
             proof,
             policy,
         })
+    }
+
+    /// Why a response that does not verify has failed.
+    fn failure(&self, error: VerifyError, incoming: &Response<Bytes>) -> Failure {
+        match error {
+            VerifyError::NoProof { link: None } if self.is_refusal(incoming.status()) => {
+                refused(incoming)
+            }
+            VerifyError::NoProof { link: None } if is_own_error(incoming) => own_error(incoming),
+            error => error.into(),
+        }
     }
 
     /// Gateways send a 401 only for a signed request.
@@ -145,10 +162,16 @@ impl Client {
     fn verify(
         &self,
         policy: &Policy,
-        (outgoing, content, key): (&Request<Body>, Digest, &IdempotencyKey),
+        sent: &Sent<'_>,
         incoming: &Response<Bytes>,
-        (proof, is_read): (Option<&str>, bool),
+        proof: Option<&str>,
+        is_read: bool,
     ) -> Result<Pending<Proven>, VerifyError> {
+        let Sent {
+            outgoing,
+            content,
+            key,
+        } = *sent;
         let (sent, fields) = (borrowed(outgoing.headers()), borrowed(incoming.headers()));
         let url = outgoing.uri().to_string();
         let request = OwnRequest {

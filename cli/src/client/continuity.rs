@@ -49,7 +49,7 @@ impl Client {
         let (small, large) = (seen.size.min(new.size), seen.size.max(new.size));
         let target = format!("/.well-known/byzantine/consistency/{small}/{large}");
         let mut gateways: Vec<&Gateway> = self.gateways.iter().collect();
-        gateways.sort_by_cached_key(|it| (it.is_shunned(), it.address != first.address));
+        gateways.sort_by_cached_key(|it| (it.has_failed_lately(), it.address != first.address));
         let mut pauses = LAG_PAUSES.into_iter();
         loop {
             let (mut denials, mut unknown) = (0, false);
@@ -57,7 +57,7 @@ impl Client {
                 match self.fetch(gateway, &target).await {
                     Ok(Some(path)) if self.connects(&path, seen, new) => return Ok(()),
                     Ok(path) => (denials, unknown) = (denials + 1, unknown || path.is_none()),
-                    Err(_) => gateway.shun(),
+                    Err(_) => gateway.note_failure(),
                 }
             }
             if denials > self.faults() {

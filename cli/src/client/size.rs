@@ -19,13 +19,13 @@ impl Client {
             return Ok(());
         }
         let mut failures = Vec::new();
-        for gateway in self.gateways.iter().filter(|it| !it.is_shunned()) {
+        for gateway in self.gateways.iter().filter(|it| !it.has_failed_lately()) {
             let Ok(page) = self
                 .http
                 .get(&gateway.url(SERVICE_PAGE), *self.options.timeout)
                 .await
             else {
-                gateway.shun();
+                gateway.note_failure();
                 continue;
             };
             let limit = document::<Value>(&page).and_then(|it| it["maxBodyBytes"].as_u64());

@@ -25,10 +25,11 @@ const GRACE: Duration = Duration::from_millis(100);
 const TRIES: usize = 4;
 
 impl Client {
-    /// An attempt at `gateways[place]`, with one standby for each gateway that may be faulty.
+    /// An attempt at `gateways[index]`, with one standby for each gateway that may be faulty.
     pub(super) async fn attempt_with_standbys(
         &self,
-        (gateways, place): (&[&Gateway], usize),
+        gateways: &[&Gateway],
+        index: usize,
         request: &Hashed<'_>,
         key: &mut Key,
     ) -> Result<Certified, Failure> {
@@ -46,7 +47,7 @@ impl Client {
                 self.http.forget_connections();
                 let others = (gateways.len() - 1).max(1);
                 let step = 1 + (number + turn * count) % others;
-                let gateway = gateways[(place + step) % gateways.len()];
+                let gateway = gateways[(index + step) % gateways.len()];
                 let (mut key, traffic) = (given.clone(), Traffic::new(&storing));
                 let attempt = self.attempt_under(gateway, request, &mut key, &traffic);
                 match attempt.await {
@@ -58,7 +59,7 @@ impl Client {
         };
         let standbys: FuturesUnordered<_> = (0..count).map(standby).collect();
         let mut answers = pin!(standbys.filter_map(std::future::ready));
-        let own = gateways[place];
+        let own = gateways[index];
         let mut attempt = Box::pin(self.attempt_under(own, request, key, &traffic));
         let (answer, answered_key, other) = tokio::select! {
             biased;
@@ -83,7 +84,7 @@ impl Client {
             }
         };
         if other.address != own.address && !traffic.receiving.load(Relaxed) {
-            own.shun();
+            own.note_failure();
             let (address, seconds) = (&own.address, started.elapsed().as_secs());
             self.note(format_args!("{address}: no response within {seconds}s"));
         }

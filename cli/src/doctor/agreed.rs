@@ -1,48 +1,48 @@
 //! The time and randomness of one instance, as a sidecar would provide them.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use byzantine_determinism::{Behavior, Page, Secret, Start};
 
-use crate::app::launch::{TEMPORARY, provided};
-use crate::app::launcher;
+use crate::app::launch::{Preload, TEMPORARY};
 use crate::exchange::{seed, time};
 
-/// The shared page of an instance, and the variables that make the instance use it.
+/// The shared page of an instance, and the library that reads it.
 pub(super) struct Agreed {
     secret: Secret,
     page: Page,
-    page_file: PathBuf,
-    variables: Vec<(String, String)>,
+    preload: Preload,
 }
 
 impl Agreed {
-    /// Installs the library and the page in `place`, with an empty directory for temporary files.
-    pub(super) fn lay_out(place: &Path, timeout: Duration) -> io::Result<Self> {
-        let (library, page) = (place.join("libbyzantine.so"), place.join("page"));
+    /// Installs the library and the page in `directory`, with an empty directory for temporary files.
+    pub(super) fn install(directory: &Path, timeout: Duration) -> io::Result<Self> {
+        let (library, page) = (directory.join("libbyzantine.so"), directory.join("page"));
         // It guards nothing here, but must be the same for all instances.
         let secret = Secret::new([0; 32]);
         let (time, key) = (time(0), secret.start_key());
         byzantine_determinism::install(&library)?;
-        let temporary = place.join(TEMPORARY);
+        let temporary = directory.join(TEMPORARY);
         if temporary.exists() {
             std::fs::remove_dir_all(&temporary)?;
         }
         std::fs::create_dir(&temporary)?;
-        let mut variables = provided(&library, &page, &[]);
-        variables.push(launcher::variable(&page));
+        let behavior = byzantine_sidecar::Behavior::LATEST;
         Ok(Self {
             page: Page::open_with(&page, &Start::Agreed { time, key }, timeout, Behavior::V2)?,
-            page_file: page,
-            variables,
+            preload: Preload {
+                library,
+                page,
+                behavior,
+            },
             secret,
         })
     }
 
-    pub(super) fn variables(&self) -> &[(String, String)] {
-        &self.variables
+    pub(super) fn preload(&self) -> Preload {
+        self.preload.clone()
     }
 
     pub(super) fn page(&self) -> &Page {
@@ -50,7 +50,7 @@ impl Agreed {
     }
 
     pub(super) fn page_file(&self) -> &Path {
-        &self.page_file
+        &self.preload.page
     }
 
     /// Sets the time and randomness of the next request.

@@ -80,13 +80,14 @@ impl fmt::Display for Outcome {
 pub(super) async fn call(
     port: u16,
     request: Request<Bytes>,
-    (limit, max_body_bytes): (Duration, usize),
+    limit: Duration,
+    max_body_bytes: usize,
 ) -> Outcome {
     let first = FirstBytes::default();
     let attempt = async {
         match TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await {
             Err(error) => Outcome::Unreachable(error.to_string()),
-            Ok(stream) => exchange((stream, &first), request, max_body_bytes)
+            Ok(stream) => exchange(stream, &first, request, max_body_bytes)
                 .await
                 .unwrap_or_else(|error| Outcome::Dropped(root_cause(&*error))),
         }
@@ -99,7 +100,8 @@ pub(super) async fn call(
 }
 
 async fn exchange(
-    (stream, first): (TcpStream, &FirstBytes),
+    stream: TcpStream,
+    first: &FirstBytes,
     request: Request<Bytes>,
     max_body_bytes: usize,
 ) -> Result<Outcome, Box<dyn Error + Send + Sync>> {

@@ -69,26 +69,26 @@ pub(super) async fn examine(
     base: &Arc<Base>,
     directory: &Path,
 ) -> Result<Examination, CliError> {
-    let view = |name: &str| ProjectCopy::new(base, &directory.join(name));
+    let copy = |name: &str| ProjectCopy::new(base, &directory.join(name));
     let outside = Outside::named_in(settings.template.words(), base.project(), directory);
     progress("comparing two instances as they are");
     let own = pair(
         settings,
         Determinism::Own,
-        &["own-0", "own-1"].map(view),
+        &["own-0", "own-1"].map(copy),
         &outside,
     )
     .await?;
     progress("comparing two instances with agreed time and randomness");
-    let views = ["replica-0", "replica-1"].map(view);
-    let provided = pair(settings, Determinism::Provided, &views, &outside).await?;
+    let copies = ["replica-0", "replica-1"].map(copy);
+    let provided = pair(settings, Determinism::Provided, &copies, &outside).await?;
     let (mut replay, mut paused_replay) = (None, None);
     if provided.series.iter().all(Series::is_complete) {
         progress("restarting one and replaying the requests");
-        let replayed = restart(settings, &views[0], Pace::BackToBack).await?;
+        let replayed = restart(settings, &copies[0], Pace::BackToBack).await?;
         if differs_only_in_replay(settings, &provided, &replayed) {
             progress("replaying again, with pauses");
-            paused_replay = Some(restart(settings, &views[0], Pace::Paused).await?);
+            paused_replay = Some(restart(settings, &copies[0], Pace::Paused).await?);
         }
         replay = Some(replayed);
     }
@@ -103,24 +103,24 @@ pub(super) async fn examine(
 async fn pair(
     settings: &Settings,
     determinism: Determinism,
-    views: &[ProjectCopy; 2],
+    copies: &[ProjectCopy; 2],
     outside: &Outside,
 ) -> Result<Pair, CliError> {
     let pace = match determinism {
         Determinism::Own => Pace::BackToBack,
         Determinism::Provided => Pace::Paused,
     };
-    let directories = views.iter().map(|view| view.directory().to_owned());
+    let directories = copies.iter().map(|copy| copy.directory().to_owned());
     let mut watcher = SharedFiles::new(directories.collect());
     let before = outside.listing();
-    let mut first = Subject::start(settings, determinism, 0, &views[0]).await?;
+    let mut first = Subject::start(settings, determinism, 0, &copies[0]).await?;
     let (mut second, mut shared) = (None, BTreeSet::new());
     let ahead = async { (first.series(pace, false).await, outside.listing()) };
     let mut by_first = Vec::new();
     let behind = async {
         tokio::time::sleep(LAG).await;
         by_first = outside.listing().changed_since(&before);
-        let started = Subject::start(settings, determinism, 1, &views[1]).await?;
+        let started = Subject::start(settings, determinism, 1, &copies[1]).await?;
         // Replicas are probed at different times, so only one of these is.
         second.insert(started).series(pace, true).await
     };
@@ -141,7 +141,7 @@ async fn pair(
     }
     Ok(Pair {
         shared,
-        differing: differing(views, written),
+        differing: differing(copies, written),
         left_outside: after.changed_since(&before),
         ..pair?
     })
@@ -187,8 +187,8 @@ async fn inspect(
     Ok(pair)
 }
 
-async fn restart(settings: &Settings, view: &ProjectCopy, pace: Pace) -> Result<Series, CliError> {
-    let mut subject = Subject::start(settings, Determinism::Provided, 0, view).await?;
+async fn restart(settings: &Settings, copy: &ProjectCopy, pace: Pace) -> Result<Series, CliError> {
+    let mut subject = Subject::start(settings, Determinism::Provided, 0, copy).await?;
     let series = subject.series(pace, false).await;
     subject.stop().await;
     series

@@ -15,7 +15,8 @@ use super::call::{Outcome, call};
 use super::linkage::Unreached;
 use super::settings::Settings;
 use super::written::Listing;
-use crate::app::instance::Instance;
+use crate::app::instance::{Instance, free_port};
+use crate::app::launch::{AppLaunch, Workspace};
 use crate::error::CliError;
 use crate::exchange::Exchange;
 use crate::project::{ProjectCopy, digest_of};
@@ -87,7 +88,7 @@ impl Series {
 pub(super) struct Subject<'a> {
     settings: &'a Settings,
     instance: Instance,
-    view: &'a ProjectCopy,
+    copy: &'a ProjectCopy,
     agreed: Option<Agreed>,
     at_start: Listing,
     /// The number of the last request.
@@ -100,24 +101,27 @@ impl<'a> Subject<'a> {
         settings: &'a Settings,
         determinism: Determinism,
         number: usize,
-        view: &'a ProjectCopy,
+        copy: &'a ProjectCopy,
     ) -> Result<Self, CliError> {
-        let place = view.directory();
-        std::fs::create_dir_all(place).map_err(runtime)?;
-        view.reset()?;
+        let directory = copy.directory();
+        std::fs::create_dir_all(directory).map_err(runtime)?;
+        copy.reset()?;
         let agreed = match determinism {
             Determinism::Own => None,
             Determinism::Provided => {
-                Some(Agreed::lay_out(place, settings.timeout).map_err(runtime)?)
+                Some(Agreed::install(directory, settings.timeout).map_err(runtime)?)
             }
         };
-        let at_start = listing(view);
-        let variables = agreed.as_ref().map_or(&[][..], Agreed::variables);
-        let instance = Instance::start_in(&settings.template, number, view, variables).await?;
+        let at_start = listing(copy);
+        let port = free_port()?;
+        let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
+            .preload(agreed.as_ref().map(Agreed::preload))
+            .build()?;
+        let instance = Instance::start(&launch, port).await?;
         let subject = Self {
             settings,
             instance,
-            view,
+            copy,
             agreed,
             at_start,
             ordinal: 0,
@@ -165,7 +169,8 @@ impl<'a> Subject<'a> {
         Ok(call(
             self.port(),
             request,
-            (self.settings.timeout, self.settings.max_body_bytes),
+            self.settings.timeout,
+            self.settings.max_body_bytes,
         )
         .await)
     }
@@ -185,13 +190,13 @@ impl<'a> Subject<'a> {
 
     /// The files in its private directory that it has created, changed or removed.
     pub(super) fn written(&self) -> Vec<PathBuf> {
-        listing(self.view).changed_since(&self.at_start)
+        listing(self.copy).changed_since(&self.at_start)
     }
 
     /// The end of its output; empty if that cannot be read.
     pub(super) fn log(&self) -> String {
         let mut bytes = Vec::new();
-        let _ = std::fs::File::open(self.view.directory().join("app.log")).and_then(|mut file| {
+        let _ = std::fs::File::open(self.copy.directory().join("app.log")).and_then(|mut file| {
             let start = file.metadata()?.len().saturating_sub(LOG_BYTES);
             file.seek(SeekFrom::Start(start))?;
             file.take(LOG_BYTES).read_to_end(&mut bytes)
@@ -206,9 +211,9 @@ impl<'a> Subject<'a> {
     /// What the app does during one pause.
     async fn watch(&self) -> Vec<Activity> {
         sleep(GRACE.min(self.settings.pause)).await;
-        let (drawn, files) = (self.drawn(), listing(self.view));
+        let (drawn, files) = (self.drawn(), listing(self.copy));
         sleep(self.settings.pause.saturating_sub(GRACE)).await;
-        let written = listing(self.view).changed_since(&files).into_iter();
+        let written = listing(self.copy).changed_since(&files).into_iter();
         let drew = (self.drawn() != drawn).then_some(Activity::DrewRandomNumbers);
         written.map(Activity::Wrote).chain(drew).collect()
     }
@@ -238,7 +243,8 @@ impl<'a> Subject<'a> {
         let outcome = call(
             self.port(),
             request,
-            (HEALTHY_WITHIN, self.settings.max_body_bytes),
+            HEALTHY_WITHIN,
+            self.settings.max_body_bytes,
         )
         .await;
         let response = outcome.response();
@@ -247,8 +253,8 @@ impl<'a> Subject<'a> {
 }
 
 /// The app's private files, named as the user knows them.
-fn listing(view: &ProjectCopy) -> Listing {
-    let (working, data) = (view.working_directory(), view.data_directory());
+fn listing(copy: &ProjectCopy) -> Listing {
+    let (working, data) = (copy.working_directory(), copy.data_directory());
     let mut listing = Listing::default();
     listing.add(&working, "");
     if data != working {
@@ -258,12 +264,12 @@ fn listing(view: &ProjectCopy) -> Listing {
 }
 
 /// Those of the `written` files whose content differs between two stopped instances.
-pub(super) fn differing(views: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
-    let digest = |view: &ProjectCopy, name: &Path| match name.strip_prefix(DATA_PREFIX) {
-        Ok(inside) => digest_of(&view.data_directory().join(inside)).ok(),
-        Err(_) => digest_of(&view.working_directory().join(name)).ok(),
+pub(super) fn differing(copies: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    let digest = |copy: &ProjectCopy, name: &Path| match name.strip_prefix(DATA_PREFIX) {
+        Ok(inside) => digest_of(&copy.data_directory().join(inside)).ok(),
+        Err(_) => digest_of(&copy.working_directory().join(name)).ok(),
     };
-    let differs = |name: &PathBuf| digest(&views[0], name) != digest(&views[1], name);
+    let differs = |name: &PathBuf| digest(&copies[0], name) != digest(&copies[1], name);
     written.into_iter().filter(differs).collect()
 }
 

@@ -59,15 +59,15 @@ mod tests {
     #[test]
     fn only_whole_directories_are_replaced() {
         let mut relocation = Relocation::default();
-        relocation.add(Path::new("/app"), Path::new("/app/data/view"));
+        relocation.add(Path::new("/app"), Path::new("/app/data/copy"));
         relocation.keep(Path::new("/app/data"));
         let cases = [
-            ("/app", "/app/data/view"),
-            ("--root=/app/é", "--root=/app/data/view/é"),
-            ("sqlite:////app/db", "sqlite:////app/data/view/db"),
-            ("/app/bin:/app", "/app/data/view/bin:/app/data/view"),
-            ("cd '/app' && x", "cd '/app/data/view' && x"),
-            ("/app/database", "/app/data/view/database"),
+            ("/app", "/app/data/copy"),
+            ("--root=/app/é", "--root=/app/data/copy/é"),
+            ("sqlite:////app/db", "sqlite:////app/data/copy/db"),
+            ("/app/bin:/app", "/app/data/copy/bin:/app/data/copy"),
+            ("cd '/app' && x", "cd '/app/data/copy' && x"),
+            ("/app/database", "/app/data/copy/database"),
             ("/app/data/x", "/app/data/x"),
             ("/app2 /srv/app ./app", "/app2 /srv/app ./app"),
             ("http://localhost/app", "http://localhost/app"),

@@ -1,10 +1,12 @@
 //! Lists a directory within limits, and decides which parts of a project are copied.
 
 use std::collections::BTreeMap;
-use std::fs::{self, Metadata};
+use std::fs::Metadata;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
+use walkdir::{DirEntry, WalkDir};
 
 use crate::files::read_error;
 use crate::paths::LOCK_FILE;
@@ -55,39 +57,42 @@ pub(super) struct Listing {
     bytes: u64,
 }
 
-/// Lists `root` without the data directory `own`. Both paths are canonical.
+/// Lists `root` without the data directory `own`, each directory before its entries. Both paths
+/// are canonical. No symbolic link is followed.
 ///
 /// # Errors
 /// [`FileError::Read`] or [`ProjectError::TooLargeToCopy`].
 pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listing, ProjectError> {
     let mut listing = Listing::default();
-    let mut pending = vec![root.to_owned()];
-    while let Some(absolute) = pending.pop() {
-        let path = absolute.strip_prefix(root).unwrap_or(&absolute).to_owned();
-        let is_root = absolute == root;
-        // An editor's temporary file may be gone already.
-        let Ok(metadata) = fs::symlink_metadata(&absolute) else {
+    let mut walk = WalkDir::new(root).sort_by_file_name().into_iter();
+    // The directory whose entries come next.
+    let mut entered = PathBuf::new();
+    while let Some(entry) = walk.next() {
+        let entry = match entry {
+            Ok(entry) => entry,
+            Err(error) if error.path() == Some(entered.as_path()) => {
+                let source = error.into_io_error().unwrap_or(ErrorKind::Other.into());
+                return Err(read_error(&entered)(source).into());
+            }
+            // An editor's temporary file may be gone already.
+            Err(_) => continue,
+        };
+        let found = listing.examine(&entry, root, own, source);
+        if entry.file_type().is_dir() {
+            if found
+                .as_ref()
+                .is_some_and(|it| it.metadata.is_dir() && !it.linked)
+            {
+                entered = entry.into_path();
+            } else {
+                walk.skip_current_dir();
+            }
+        }
+        let Some(found) = found else {
             continue;
         };
-        let is_subdirectory = metadata.is_dir() && !is_root;
-        if is_subdirectory && (absolute == own || source.omits(&absolute)) {
-            continue;
-        }
-        if !is_root && !can_copy(&absolute, &metadata) {
-            listing.skipped.push(path);
-            continue;
-        }
-        let linked = is_subdirectory && source.links(&absolute);
-        if metadata.is_dir() && !linked {
-            let entries = fs::read_dir(&absolute).map_err(read_error(&absolute))?;
-            pending.extend(entries.flatten().map(|entry| entry.path()));
-        }
-        listing.bytes += size(&metadata);
-        listing.found.push(Found {
-            path,
-            metadata,
-            linked,
-        });
+        listing.bytes += size(&found.metadata);
+        listing.found.push(found);
         listing.check_limits(root, source)?;
     }
     Ok(listing)
@@ -117,6 +122,32 @@ impl Source<'_> {
 }
 
 impl Listing {
+    /// What to record of an entry. One that cannot be copied is noted as skipped.
+    fn examine(
+        &mut self,
+        entry: &DirEntry,
+        root: &Path,
+        own: &Path,
+        source: &Source<'_>,
+    ) -> Option<Found> {
+        let (absolute, is_root) = (entry.path(), entry.depth() == 0);
+        let path = absolute.strip_prefix(root).unwrap_or(absolute).to_owned();
+        let metadata = entry.metadata().ok()?;
+        let is_subdirectory = metadata.is_dir() && !is_root;
+        if is_subdirectory && (absolute == own || source.omits(absolute)) {
+            return None;
+        }
+        if !is_root && !can_copy(absolute, &metadata) {
+            self.skipped.push(path);
+            return None;
+        }
+        Some(Found {
+            path,
+            metadata,
+            linked: is_subdirectory && source.links(absolute),
+        })
+    }
+
     fn check_limits(&self, root: &Path, source: &Source<'_>) -> Result<(), ProjectError> {
         let (limit, largest) = if self.found.len() > MAX_ENTRIES {
             (format!("{MAX_ENTRIES} files"), self.largest(|_| 1))

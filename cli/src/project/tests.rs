@@ -53,7 +53,7 @@ impl Fixture {
     }
 
     /// The view of replica 0 in a new run.
-    fn view(&self) -> ProjectCopy {
+    fn copy(&self) -> ProjectCopy {
         ProjectCopy::new(&self.record().unwrap(), &self.root.join("data/0"))
     }
 }
@@ -93,9 +93,9 @@ fn every_reset_gives_the_modes_links_and_times_of_the_project() {
     let mut expected = describe(&fixture.root);
     expected.remove(Path::new("data"));
     for run in 0..3 {
-        let view = fixture.view();
-        view.reset().unwrap();
-        assert_eq!(describe(&view.working_directory()), expected, "run {run}");
+        let copy = fixture.copy();
+        copy.reset().unwrap();
+        assert_eq!(describe(&copy.working_directory()), expected, "run {run}");
         fixture.write("data/0/app/bin/start", &format!("changed in run {run}"));
         fixture.write("data/0/app/new", "");
         // The same content with a new time is not an edit.
@@ -110,11 +110,11 @@ fn every_reset_gives_the_modes_links_and_times_of_the_project() {
 fn an_edit_reaches_the_next_run_but_not_a_restart_within_this_one() {
     let fixture = Fixture::new();
     fixture.write("app.py", "old");
-    let view = fixture.view();
+    let copy = fixture.copy();
     fixture.write("app.py", "new");
-    view.reset().unwrap();
+    copy.reset().unwrap();
     assert_eq!(fixture.read("data/0/app/app.py"), "old");
-    fixture.view().reset().unwrap();
+    fixture.copy().reset().unwrap();
     assert_eq!(fixture.read("data/0/app/app.py"), "new");
     // A switch needs the old file until the edited app has been ready.
     assert_eq!(names(&fixture.root.join("data/base/files")).len(), 2);
@@ -136,7 +136,7 @@ fn an_update_applies_edits_and_keeps_what_the_app_wrote() {
         fixture.write(path, "1");
     }
     fixture.write("node_modules/x.js", "1");
-    assert!(fixture.view().update().unwrap().is_empty());
+    assert!(fixture.copy().update().unwrap().is_empty());
     for path in ["database", "old/upload", "taken"] {
         fixture.write(&format!("data/0/app/{path}"), "app");
     }
@@ -146,8 +146,8 @@ fn an_update_applies_edits_and_keeps_what_the_app_wrote() {
     for path in ["code", "database", "taken", "becomes-directory/code"] {
         fixture.write(path, "2");
     }
-    let view = fixture.view();
-    let conflicts = view.update().unwrap();
+    let copy = fixture.copy();
+    let conflicts = copy.update().unwrap();
     assert_eq!(conflicts, ["database", "taken"].map(PathBuf::from));
     let expected = [
         ("becomes-directory/code", "2"),
@@ -160,8 +160,8 @@ fn an_update_applies_edits_and_keeps_what_the_app_wrote() {
     for (path, text) in expected {
         assert_eq!(fixture.read(&format!("data/0/app/{path}")), text, "{path}");
     }
-    assert_eq!(names(&view.working_directory()).len(), expected.len() + 2);
-    assert!(view.update().unwrap().is_empty());
+    assert_eq!(names(&copy.working_directory()).len(), expected.len() + 2);
+    assert!(copy.update().unwrap().is_empty());
 }
 
 #[test]
@@ -170,14 +170,14 @@ fn the_seed_is_recorded_once_and_goes_where_the_app_keeps_its_data() {
     fixture.write("code", "");
     fixture.write("../seed/rows", "first");
     fixture.arguments.seed_dir = Some(fixture.root.join("../seed"));
-    fixture.view().reset().unwrap();
+    fixture.copy().reset().unwrap();
     assert_eq!(names(&fixture.root.join("data/0/app")), ["code", "rows"]);
     fixture.write("../seed/rows", "second");
     fixture.layout = Layout::SeparateData;
-    let view = fixture.view();
-    view.reset().unwrap();
-    assert_eq!(names(&view.working_directory()), ["code"]);
-    assert_eq!(names(&view.data_directory()), ["rows"]);
+    let copy = fixture.copy();
+    copy.reset().unwrap();
+    assert_eq!(names(&copy.working_directory()), ["code"]);
+    assert_eq!(names(&copy.data_directory()), ["rows"]);
     assert_eq!(fixture.read("data/0/app/rows"), "first");
 }
 
@@ -185,15 +185,15 @@ fn the_seed_is_recorded_once_and_goes_where_the_app_keeps_its_data() {
 fn a_copy_that_does_not_match_its_digest_is_refused_and_the_next_run_repairs_it() {
     let fixture = Fixture::new();
     fixture.write("code", "right");
-    let view = fixture.view();
+    let copy = fixture.copy();
     let stored = names(&fixture.root.join("data/base/files")).remove(0);
     fixture.write(&format!("data/base/files/{stored}"), "wrong");
     assert!(matches!(
-        view.reset(),
+        copy.reset(),
         Err(ProjectError::File(FileError::DamagedData { .. }))
     ));
-    assert!(!view.working_directory().exists());
-    fixture.view().reset().unwrap();
+    assert!(!copy.working_directory().exists());
+    fixture.copy().reset().unwrap();
     assert_eq!(fixture.read("data/0/app/code"), "right");
 }
 
@@ -212,14 +212,33 @@ fn dependencies_are_linked_and_data_directories_are_left_out() {
     }
     fixture.write("../outside", "beside");
     symlink("../outside", fixture.root.join("out")).unwrap();
-    let view = fixture.view();
-    view.reset().unwrap();
+    let copy = fixture.copy();
+    copy.reset().unwrap();
     let expected = [".git", "cache", "env", "out", "target"];
-    assert_eq!(names(&view.working_directory()), expected);
+    assert_eq!(names(&copy.working_directory()), expected);
     let directories = [".git", "cache", "env", "target"].map(Path::new);
     assert_eq!(fixture.record().unwrap().linked(), directories);
     assert_eq!(fixture.read("data/0/app/env/pyvenv.cfg"), "text");
     assert_eq!(fixture.read("data/0/app/out"), "beside");
+}
+
+#[test]
+fn the_walk_follows_no_link_and_continues_after_what_it_leaves_out() {
+    let fixture = Fixture::new();
+    for path in ["a/__pycache__/x", "a/node_modules/x", "a/z", "b/x"] {
+        fixture.write(path, "");
+    }
+    symlink("..", fixture.root.join("a/loop")).unwrap();
+    nix::unistd::mkfifo(&fixture.root.join("a/pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
+    let (own, source) = (
+        fixture.root.join("data"),
+        scan::Source::Project { linked: &[] },
+    );
+    let listing = scan::list(&fixture.root, &own, &source).unwrap();
+    let found: Vec<_> = listing.found.iter().map(|it| it.path.as_path()).collect();
+    let expected = ["", "a", "a/loop", "a/node_modules", "a/z", "b", "b/x"];
+    assert_eq!(found, expected.map(Path::new));
+    assert_eq!(listing.skipped, [Path::new("a/pipe")]);
 }
 
 #[test]
@@ -259,12 +278,12 @@ fn an_update_leaves_a_database_and_its_journals_alone() {
     let fixture = Fixture::new();
     fixture.write("open.db", "1");
     fixture.write("closed.db", "1");
-    fixture.view().update().unwrap();
+    fixture.copy().update().unwrap();
     fixture.write("data/0/app/open.db-wal", "app");
     fixture.write("data/0/app/closed.db", "app");
     fixture.write("open.db", "2");
     fixture.write("closed.db-wal", "2");
-    let conflicts = fixture.view().update().unwrap();
+    let conflicts = fixture.copy().update().unwrap();
     assert_eq!(conflicts, ["closed.db-wal", "open.db"].map(PathBuf::from));
     assert_eq!(fixture.read("data/0/app/open.db"), "1");
     assert!(!fixture.root.join("data/0/app/closed.db-wal").exists());

@@ -91,11 +91,11 @@ impl Local {
     }
 
     /// Whether the directory of a member's number holds that member's keys.
-    pub(crate) fn is_seated(&self, member: &Member) -> bool {
+    pub(crate) fn is_installed(&self, member: &Member) -> bool {
         holds(&ReplicaDirectory::of(&self.0, member.id.0.into()), member)
     }
 
-    /// Whether [`Local::seat`] would bring a member in.
+    /// Whether [`Local::install`] would bring a member in.
     pub(crate) fn is_waiting(&self, member: &Member) -> bool {
         let is_in = |place| holds(&self.aside(place, member.id.0.into()), member);
         is_in(JOINING) || is_in(RETIRED)
@@ -103,7 +103,7 @@ impl Local {
 
     /// Exchanges the stopped replica that has a member's number for that member. Can be repeated
     /// after a crash.
-    pub(crate) fn seat(&self, member: &Member) -> Result<(), CliError> {
+    pub(crate) fn install(&self, member: &Member) -> Result<(), CliError> {
         let number = member.id.0.into();
         let seat = ReplicaDirectory::of(&self.0, number);
         for (from, other) in [(JOINING, RETIRED), (RETIRED, JOINING)] {

@@ -20,15 +20,15 @@ const LONGEST_PAUSE_IN_SERVICE: Duration = Duration::from_secs(2);
 pub(super) struct Backoff {
     crashes: VecDeque<Instant>,
     /// Whether it is started again for ever, because it is meant to crash.
-    tireless: bool,
+    unlimited: bool,
     has_worked: bool,
 }
 
 impl Backoff {
-    pub(super) fn new(tireless: bool) -> Self {
+    pub(super) fn new(unlimited: bool) -> Self {
         Self {
             crashes: VecDeque::new(),
-            tireless,
+            unlimited,
             has_worked: false,
         }
     }
@@ -51,12 +51,12 @@ impl Backoff {
             self.crashes.pop_front();
         }
         let count = self.crashes.len();
-        if count >= LIMIT && !self.tireless && !self.has_worked {
+        if count >= LIMIT && !self.unlimited && !self.has_worked {
             return None;
         }
         // Beyond this many doublings the pause has its largest value.
         let doublings = u32::try_from(count - 1).unwrap_or(u32::MAX).min(8);
-        let longest = if self.has_worked && !self.tireless {
+        let longest = if self.has_worked && !self.unlimited {
             LONGEST_PAUSE_IN_SERVICE
         } else {
             LONGEST_PAUSE
@@ -93,16 +93,16 @@ mod tests {
     }
 
     #[test]
-    fn seldom_crashes_are_forgotten_and_liars_never_given_up() {
+    fn seldom_crashes_are_forgotten_and_faulty_replicas_never_given_up() {
         let (mut backoff, mut now) = (Backoff::new(false), Instant::now());
         for _ in 0..20 {
             assert_eq!(backoff.crashed(now), Some(FIRST_PAUSE));
             now += WINDOW;
         }
-        let mut tireless = Backoff::new(true);
+        let mut unlimited = Backoff::new(true);
         for _ in 0..20 {
-            assert!(tireless.crashed(now).is_some());
+            assert!(unlimited.crashed(now).is_some());
         }
-        assert_eq!(tireless.crashed(now), Some(LONGEST_PAUSE));
+        assert_eq!(unlimited.crashed(now), Some(LONGEST_PAUSE));
     }
 }

@@ -11,14 +11,14 @@ use byzantine_sidecar::Behavior;
 
 use super::plan::Plan;
 use super::{creation, flags};
-use crate::data::{Identity, ServiceRecord, Size};
+use crate::data::{Difference, Identity, ServiceRecord, Size};
 use crate::error::CliError;
 use crate::reconfiguration::Local;
 use crate::versions;
 use crate::{membership, output, prompt};
 
 /// How long a question waits, so that an unattended terminal does not hold up a start.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PROMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What the options ask of an existing service.
 pub(super) struct Changes {
@@ -122,7 +122,7 @@ pub(super) fn wants_switch(plan: &Plan, edits: &str) -> bool {
          replica, and keeps the old one if that fails.\nOtherwise the edited app starts in place \
          of the old one. Switch?"
     );
-    let ask = || prompt::confirm(&question, Some(PATIENCE));
+    let ask = || prompt::confirm(&question, Some(PROMPT_TIMEOUT));
     plan.consent.switch.or_else(ask) == Some(true)
 }
 
@@ -178,7 +178,11 @@ pub(super) fn recorded_http(record: &ServiceRecord) -> Http {
 pub(super) fn check_same(plan: &Plan, theirs: &Identity, ours: &Identity) -> Result<(), CliError> {
     match difference(plan, theirs, ours) {
         None => Ok(()),
-        Some([what, theirs, ours]) => Err(CliError::ForeignData {
+        Some(Difference {
+            setting: what,
+            earlier: theirs,
+            now: ours,
+        }) => Err(CliError::ForeignData {
             directory: plan.directory.clone(),
             what,
             theirs,
@@ -208,12 +212,17 @@ fn consent(
     flag: &'static str,
     given: Option<bool>,
 ) -> Result<(), CliError> {
-    let Some([what, theirs, ours]) = difference(plan, theirs, ours) else {
+    let Some(Difference {
+        setting: what,
+        earlier: theirs,
+        now: ours,
+    }) = difference(plan, theirs, ours)
+    else {
         return Ok(());
     };
     let ask = || {
         let question = format!("{what} was {theirs}, now it is {ours}. Change the service?");
-        let answer = prompt::confirm(&question, Some(PATIENCE));
+        let answer = prompt::confirm(&question, Some(PROMPT_TIMEOUT));
         answer.inspect(|_| output::note(format_args!("({flag} changes it without asking)")))
     };
     if given.or_else(ask) == Some(true) {
@@ -228,7 +237,7 @@ fn consent(
     })
 }
 
-fn difference(plan: &Plan, theirs: &Identity, ours: &Identity) -> Option<[String; 3]> {
+fn difference(plan: &Plan, theirs: &Identity, ours: &Identity) -> Option<Difference> {
     let field = theirs.first_difference(ours)?;
     Some(if plan.has_manifest {
         field

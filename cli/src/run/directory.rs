@@ -125,7 +125,7 @@ impl Claim {
         for replica in 0..plan.replicas() {
             let directory = ReplicaDirectory::of(&path, replica);
             create(&directory.0)?;
-            close(&directory.0)?;
+            make_private(&directory.0)?;
         }
         secret(&path, plan.service.spec.http.public_ledger)?;
         let membership = membership(plan, &path)?;
@@ -157,7 +157,7 @@ impl RunDirectory {
     pub(super) fn prepare_replica(&self, replica: usize) -> Result<(), CliError> {
         let directory = self.replica(replica);
         create(&directory.0)?;
-        close(&directory.0)?;
+        make_private(&directory.0)?;
         create(&directory.app())?;
         create(&directory.ledger())
     }
@@ -232,7 +232,7 @@ fn create(path: &Path) -> Result<(), CliError> {
 }
 
 /// Keys, requests and answers lie there: nobody else on this machine may read them.
-fn close(path: &Path) -> Result<(), CliError> {
+fn make_private(path: &Path) -> Result<(), CliError> {
     let owner = fs::Permissions::from_mode(0o700);
     Ok(
         fs::set_permissions(path, owner).map_err(|source| FileError::Write {
@@ -286,9 +286,9 @@ impl Library {
         let can_be_named = !directory.to_string_lossy().contains([' ', ':', '\t', '\n']);
         let elsewhere = (!can_be_named).then(tempfile::tempdir).transpose();
         let elsewhere = elsewhere.map_err(|source| CliError::Runtime { source })?;
-        let place = elsewhere.as_ref().map_or(directory, |place| place.path());
+        let parent = elsewhere.as_ref().map_or(directory, |it| it.path());
         Ok(Self {
-            path: place.join(LIBRARY_FILE),
+            path: parent.join(LIBRARY_FILE),
             _elsewhere: elsewhere,
         })
     }

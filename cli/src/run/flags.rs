@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use byzantine_resource::{ByzantineService, Problem, ResourceError, Spec, StateType};
 
+use crate::data::Difference;
 use crate::error::CliError;
 
 const OWN_DETERMINISM: &str = "add --determinism own if the app uses neither the clock nor random \
@@ -132,8 +133,8 @@ fn too_few_replicas(spec: &Spec) -> CliError {
 }
 
 /// Rewrites a changed field, with its earlier and its current value, as the flag that sets it.
-pub(super) fn changed([field, earlier, now]: [String; 3]) -> [String; 3] {
-    let flag = match field.as_str() {
+pub(super) fn changed(difference: Difference) -> Difference {
+    let flag = match difference.setting.as_str() {
         "name" => "--name",
         "replicas" => "--replicas",
         "faultTolerance" => "--faults",
@@ -144,8 +145,13 @@ pub(super) fn changed([field, earlier, now]: [String; 3]) -> [String; 3] {
         "http.clientSignatures" => "--client-signatures",
         "http.publicLedger" => "--public-ledger",
         "http.hosts (--host)" => "--host",
-        _ => return [field, earlier, now],
+        _ => return difference,
     };
-    let [earlier, now] = [earlier, now].map(|value| value.trim_matches('"').to_lowercase());
-    [flag.to_owned(), earlier, now]
+    let [earlier, now] =
+        [difference.earlier, difference.now].map(|value| value.trim_matches('"').to_lowercase());
+    Difference {
+        setting: flag.to_owned(),
+        earlier,
+        now,
+    }
 }

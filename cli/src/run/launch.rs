@@ -1,7 +1,6 @@
 //! The two processes of a replica, as the plan describes them.
 
 use std::ffi::OsString;
-use std::path::Path;
 
 use byzantine_resource::Determinism;
 use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
@@ -9,9 +8,7 @@ use byzantine_sidecar::config::{APP_VOLUME_VARIABLE, Behavior};
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::{creation, legacy, replay};
-use crate::app::command::Values;
-use crate::app::control::Control;
-use crate::app::launch::{OWN_VARIABLES, guarded, guarded_in, provided};
+use crate::app::launch::{AppLaunch, Preload, Variables, Workspace};
 use crate::app::launcher;
 use crate::app::process::Launch;
 use crate::console::Label;
@@ -29,40 +26,16 @@ pub(super) fn app(
     replica: usize,
 ) -> Result<Launch, CliError> {
     let directory = run.replica(replica);
-    let data = directory.app();
-    let values = Values {
-        port,
-        replica,
-        data: &data,
-    };
-    let mut given = variables(plan, replica);
-    let mut provided = match plan.service.spec.app.determinism() {
-        Determinism::Own => Vec::new(),
-        Determinism::Provided => provided(&run.library(replica), &directory.page(), &given),
-    };
-    if uses_launcher(plan)? {
-        provided.push(launcher::variable(&directory.page()));
-    }
-    let mut launch = match run.project_copy(replica) {
-        None => guarded(&plan.command, &values, &directory.0, &provided)?,
-        Some(view) => {
-            for (_, value) in &mut given {
-                *value = view.translate(value);
-            }
-            guarded_in(&view, &plan.command, &values, &provided)?
-        }
-    };
-    if plan.has_directory_state() {
-        let mut lock = Control::of(&directory).lock().as_os_str().to_owned();
-        if let Some(view) = run.project_copy(replica) {
-            lock = view.translate_path(Path::new(&lock));
-        }
-        launch.arguments.splice(1..1, ["--lock".into(), lock]);
-    }
-    launch.what = format!("the app of replica {replica}");
-    // Later variables win: the manifest's over inherited ones, and ours over the manifest's.
-    let ours = launch.environment.len() - OWN_VARIABLES;
-    launch.environment.splice(ours..ours, given);
+    let copy = run.project_copy(replica);
+    let workspace = copy
+        .as_ref()
+        .map_or(Workspace::Legacy(&directory), Workspace::Project);
+    let launch = AppLaunch::new(&plan.command, workspace, replica, port)
+        .name(format!("the app of replica {replica}"))
+        .variables(&variables(plan, replica))
+        .preload(preload(plan, run, replica)?)
+        .restart_points(plan.has_directory_state())
+        .build()?;
     Ok(launch)
 }
 
@@ -95,26 +68,31 @@ pub(super) fn launcher_warning(
     run: &RunDirectory,
 ) -> Result<Option<String>, CliError> {
     let program = plan.command.program();
-    let reason = if uses_launcher(plan)? {
-        launcher::obstacle(&run.replica(0).page(), program)
-    } else {
-        let is_provided = plan.service.spec.app.determinism() == Determinism::Provided;
-        legacy::obstacle(program).filter(|_| is_provided)
-    };
+    let reason = preload(plan, run, 0)?.and_then(|preload| {
+        if launcher::is_used(preload.behavior) {
+            launcher::obstacle(&preload.page, program)
+        } else {
+            legacy::obstacle(program)
+        }
+    });
     Ok(reason.map(|reason| {
         format!("the app cannot get the agreed time and randomness: {reason}\n  {USE_HEADERS}")
     }))
 }
 
-/// Whether the service's apps use the launcher. Those of behavior version 1 ran without it, and must
-/// replay as they ran.
-pub(super) fn uses_launcher(plan: &Plan) -> Result<bool, CliError> {
-    Ok(plan.service.spec.app.determinism() == Determinism::Provided
-        && creation::behavior(&plan.directory)? != Some(Behavior::V1))
+fn preload(plan: &Plan, run: &RunDirectory, replica: usize) -> Result<Option<Preload>, CliError> {
+    if plan.service.spec.app.determinism() == Determinism::Own {
+        return Ok(None);
+    }
+    Ok(Some(Preload {
+        library: run.library(replica),
+        page: run.replica(replica).page(),
+        behavior: creation::behavior(&plan.directory)?.unwrap_or(Behavior::LATEST),
+    }))
 }
 
 /// The manifest's variables, with the replica's own instead where it has some.
-fn variables(plan: &Plan, replica: usize) -> Vec<(String, String)> {
+fn variables(plan: &Plan, replica: usize) -> Variables {
     let spec = &plan.service.spec;
     let own = spec
         .overrides

@@ -17,8 +17,8 @@ use tokio::time::timeout;
 
 use super::backoff::Backoff;
 use super::launch;
-use super::quarantine::{prune, put_data_aside};
-use super::readiness::{Wanted, is_working, sidecar_responds, wants_restart};
+use super::quarantine::{prune, quarantine};
+use super::readiness::{RestartRequest, is_working, sidecar_responds, wants_restart};
 use super::shared::{Crash, Phase, Shared};
 use super::version::Version;
 use crate::app::control::{Control, Session, Stop};
@@ -59,14 +59,14 @@ pub(super) struct ProcessMonitor {
     until: Phase,
     backoff: Backoff,
     shared: Arc<Shared>,
-    app: Option<AppSide>,
+    app: Option<AppState>,
 }
 
 /// What only apps have.
-struct AppSide {
+struct AppState {
     instance: PathBuf,
     data: PathBuf,
-    view: Option<ProjectCopy>,
+    copy: Option<ProjectCopy>,
     state: StateType,
     /// Present if the sidecar decides when the app starts and stops.
     control: Option<Control>,
@@ -76,7 +76,7 @@ struct AppSide {
 
 enum End {
     Phase,
-    Restart(Wanted),
+    Restart(RestartRequest),
     Stop(Stop),
     Crash(std::io::Result<std::process::ExitStatus>),
 }
@@ -100,12 +100,12 @@ impl ProcessMonitor {
             until: Phase::StoppingApps,
             backoff: Backoff::new(false),
             shared: Arc::clone(shared),
-            app: Some(AppSide {
+            app: Some(AppState {
                 instance: run.replica(replica).instance(),
                 data: run.replica(replica).app(),
                 follows_sidecar: version.label != INITIAL_VERSION
                     && plan.service.spec.app.state.kind == StateType::Memory,
-                view: run.project_copy(replica),
+                copy: run.project_copy(replica),
                 state: plan.service.spec.app.state.kind,
                 control: plan
                     .has_directory_state()
@@ -137,7 +137,7 @@ impl ProcessMonitor {
     }
 
     /// An error ends the whole run.
-    pub(super) async fn keep(mut self) -> Result<(), CliError> {
+    pub(super) async fn run(mut self) -> Result<(), CliError> {
         let ended = self.restart_until_stopped().await;
         ended.inspect_err(|_| self.shared.fail())
     }
@@ -235,14 +235,14 @@ impl ProcessMonitor {
         Some(self.control()?.wait_for_start().await)
     }
 
-    async fn stop_diverged(&self, wanted: Wanted, process: Process) {
-        let Wanted { why, without_data } = wanted;
+    async fn stop_diverged(&self, wanted: RestartRequest, process: Process) {
+        let RestartRequest { why, without_data } = wanted;
         let text = format!("{} has diverged; restarting it: {why}", self.launch.what);
         self.shared.console.announce(text).await;
         let now = wait_for_killing(self.phase.clone());
         process.stop(self.ending, RESTART_TIMEOUT, now).await;
         if let Some(app) = self.app.as_ref().filter(|_| without_data) {
-            let aside = match put_data_aside(&app.data, SystemTime::now()) {
+            let aside = match quarantine(&app.data, SystemTime::now()) {
                 Ok(aside) => aside,
                 // The sidecar refuses this data, and asks again.
                 Err(error) => return self.shared.console.warn(error.to_string()).await,
@@ -324,17 +324,17 @@ impl ProcessMonitor {
         let Some(app) = &self.app else {
             return Ok(());
         };
-        let conflicts = match &app.view {
+        let conflicts = match &app.copy {
             None => Vec::new(),
-            Some(view) if app.state == StateType::Memory => {
-                block_in_place(|| view.reset())?;
+            Some(copy) if app.state == StateType::Memory => {
+                block_in_place(|| copy.reset())?;
                 Vec::new()
             }
-            Some(view) if app.state == StateType::Directory => {
-                block_in_place(|| view.discard_layers())?;
+            Some(copy) if app.state == StateType::Directory => {
+                block_in_place(|| copy.discard_layers())?;
                 Vec::new()
             }
-            Some(view) => block_in_place(|| view.update())?,
+            Some(copy) => block_in_place(|| copy.update())?,
         };
         if !conflicts.is_empty() {
             let paths: Vec<_> = conflicts.iter().map(|path| path.display()).collect();
@@ -360,7 +360,7 @@ impl ProcessMonitor {
 
     /// Waits until a restart is wanted and due. Meanwhile the app keeps running, unused, and the
     /// sidecar is asked again: it may no longer want one.
-    async fn restart_due(&self, status: &Uri, rebuilds: &mut RebuildBackoff) -> Wanted {
+    async fn restart_due(&self, status: &Uri, rebuilds: &mut RebuildBackoff) -> RestartRequest {
         loop {
             let wanted = wants_restart(status, rebuilds).await;
             if !wanted.was_outvoted() {

@@ -320,7 +320,7 @@ fn keep_body_limit(http: &mut Http, directory: &Path) {
 
 fn faults(arguments: &RunArguments, replicas: u32) -> Result<BTreeMap<usize, Fault>, CliError> {
     let mut faults = BTreeMap::new();
-    for one in &arguments.misbehaviour {
+    for one in &arguments.injected_faults {
         let refused = |why: String, next: &str| CliError::Option {
             option: "--fault",
             given: format!("{}={}", one.replica, one.fault),

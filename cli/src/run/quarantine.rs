@@ -12,11 +12,11 @@ use crate::files::remove_all;
 /// How many are kept besides the first, which holds the original data.
 const NEWEST_KEPT: usize = 2;
 
-/// Puts an app's data out of its way, and tells where they are now.
+/// Moves an app's data out of its way, and returns where it is now.
 ///
 /// The number is the time in seconds, or else one more than the highest so far: names neither
 /// collide nor lose their order when the clock is set back.
-pub(super) fn put_data_aside(data: &Path, now: SystemTime) -> Result<PathBuf, CliError> {
+pub(super) fn quarantine(data: &Path, now: SystemTime) -> Result<PathBuf, CliError> {
     let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let free = numbers(data)?.last().map_or(0, |it| it.saturating_add(1));
     let aside = numbered(data, seconds.max(free));
@@ -80,7 +80,7 @@ mod tests {
         fs::create_dir(data).unwrap();
         for (round, seconds) in times.iter().enumerate() {
             fs::write(data.join("round"), round.to_string()).unwrap();
-            put_data_aside(data, UNIX_EPOCH + Duration::from_secs(*seconds)).unwrap();
+            quarantine(data, UNIX_EPOCH + Duration::from_secs(*seconds)).unwrap();
             prune(data).unwrap();
             assert_eq!(fs::read_dir(data).unwrap().count(), 0);
         }

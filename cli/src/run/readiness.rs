@@ -34,13 +34,13 @@ const START_PAUSE: Duration = Duration::from_millis(50);
 const SLOW_START: Duration = Duration::from_secs(15);
 
 /// Why and how an app is to be started again.
-pub(super) struct Wanted {
+pub(super) struct RestartRequest {
     pub(super) why: String,
     /// Its data are not what was agreed on, and must be out of its way.
     pub(super) without_data: bool,
 }
 
-impl Wanted {
+impl RestartRequest {
     /// False if its state is only in doubt, as after a crash of its sidecar.
     pub(super) fn was_outvoted(&self) -> bool {
         self.without_data || self.why == OUTVOTED_IN_MEMORY
@@ -51,7 +51,7 @@ impl Wanted {
 /// app is in use.
 ///
 /// The first second after a start is left out: the sidecar has not met the new process yet.
-pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -> Wanted {
+pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -> RestartRequest {
     let client = HttpClient::new();
     let mut ticks = interval(PERIOD);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -69,7 +69,7 @@ pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -
         // Another process of the same app would replay with the same result.
         let curable = |app: &AppStatus| app.diverged && !app.replay_mismatch;
         if let Some(app) = status.map(|status| status.app).filter(curable) {
-            return Wanted {
+            return RestartRequest {
                 why: app.detail,
                 without_data: app.data_differ,
             };

@@ -51,7 +51,8 @@ impl Reconciler {
     pub(super) fn new(
         supervisor: Supervisor,
         console: Console,
-        (serving, next): (Version, Option<Version>),
+        serving: Version,
+        next: Option<Version>,
         current: Configuration,
         members: watch::Sender<Membership>,
     ) -> Self {
@@ -74,7 +75,7 @@ impl Reconciler {
     pub(super) async fn start(&mut self) -> Result<(), CliError> {
         let next = self.pending()?;
         // A replica that cannot join must not keep the members from starting.
-        self.arrange_seats(next.as_ref(), self.size()).await?;
+        self.arrange_replicas(next.as_ref(), self.size()).await?;
         self.distribute(next.as_ref())
     }
 
@@ -177,7 +178,7 @@ impl Reconciler {
         if self.arranged != Some(wanted) {
             let was_pending = matches!(self.arranged, Some((_, Some(_))));
             let count = next.as_ref().map_or(0, |next| next.membership().n());
-            self.arrange_seats(next.as_ref(), count.max(self.size()))
+            self.arrange_replicas(next.as_ref(), count.max(self.size()))
                 .await?;
             if next.is_some() || was_pending {
                 self.distribute(next.as_ref())?;
@@ -239,7 +240,7 @@ impl Reconciler {
 
     /// Runs the first `count` numbers, each with the replica that is to have it, and no others. A
     /// replacement needs the ports of the replica that it replaces, so that one stops first.
-    async fn arrange_seats(
+    async fn arrange_replicas(
         &mut self,
         next: Option<&Configuration>,
         count: usize,
@@ -256,11 +257,11 @@ impl Reconciler {
             .await;
         self.local.retire_from(members.len())?;
         for (replica, member) in members.iter().enumerate().take(count) {
-            if !self.local.is_seated(member) && self.local.is_waiting(member) {
+            if !self.local.is_installed(member) && self.local.is_waiting(member) {
                 self.supervisor.stop(|other| other == replica).await;
-                self.local.seat(member)?;
+                self.local.install(member)?;
             }
-            let can_run = replica < self.size() || self.local.is_seated(member);
+            let can_run = replica < self.size() || self.local.is_installed(member);
             if can_run && !self.supervisor.has(replica) {
                 let next = self.next.as_ref().filter(|next| next.is_active(replica));
                 self.supervisor
@@ -284,8 +285,8 @@ impl Reconciler {
     /// The files of the current members that still have their keys.
     fn member_files(&self) -> Vec<Configurations> {
         let members = self.current.membership().members().iter();
-        let seated = members.filter(|member| self.local.is_seated(member));
-        let keys = seated.map(|member| self.serving.run.replica(member.id.0.into()).keys());
+        let installed = members.filter(|member| self.local.is_installed(member));
+        let keys = installed.map(|member| self.serving.run.replica(member.id.0.into()).keys());
         keys.map(|keys| Configurations::new(&keys)).collect()
     }
 

@@ -54,7 +54,7 @@ impl Supervisor {
         let (own, run) = (Arc::clone(&phase), self.shared.phase.subscribe());
         let task = tokio::spawn(async move {
             tokio::select! {
-                ended = keep(sidecar, app, &own) => ended,
+                ended = monitor_both(sidecar, app, &own) => ended,
                 () = follow(run, &own) => Ok(()),
             }
         });
@@ -114,13 +114,13 @@ impl Supervisor {
 
 /// Keeps both processes alive until `phase` is raised. The app outlives its sidecar, which still
 /// needs it for the requests that it has accepted.
-async fn keep(
+async fn monitor_both(
     sidecar: ProcessMonitor,
     app: ProcessMonitor,
     phase: &watch::Sender<Phase>,
 ) -> Result<(), CliError> {
-    let app = tokio::spawn(app.keep());
-    let first = tokio::spawn(sidecar.keep()).await.unwrap_or(Ok(()));
+    let app = tokio::spawn(app.run());
+    let first = tokio::spawn(sidecar.run()).await.unwrap_or(Ok(()));
     // The sender is at hand, so this cannot fail.
     let _ = phase.subscribe().wait_for(|it| *it > Phase::Running).await;
     raise(phase, Phase::StoppingApps);

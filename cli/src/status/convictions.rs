@@ -46,7 +46,7 @@ fn trust(_: &Path, _: usize) -> Option<Trust> {
 
 fn gather(statuses: &[Option<Status>], trust: Option<&Trust>) -> Vec<Conviction> {
     let mut found = BTreeMap::new();
-    for (place, status) in statuses.iter().enumerate() {
+    for (index, status) in statuses.iter().enumerate() {
         let files = status.iter().flat_map(|it| &it.evidence);
         for file in files.filter(|it| it.member).take(MAX_MEMBERS) {
             let proven = trust.and_then(|trust| proven(file, trust));
@@ -60,7 +60,7 @@ fn gather(statuses: &[Option<Status>], trust: Option<&Trust>) -> Vec<Conviction>
                 verified,
                 reported_by: BTreeSet::new(),
             });
-            conviction.reported_by.insert(place);
+            conviction.reported_by.insert(index);
         }
     }
     found.into_values().collect()

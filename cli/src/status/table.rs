@@ -99,8 +99,8 @@ fn replicas(statuses: &[Option<Status>]) -> Table {
         .flatten()
         .map(|status| status.settled_sequence)
         .max();
-    for (place, status) in statuses.iter().enumerate() {
-        let silent = || [place.to_string(), "unreachable".to_owned()].into();
+    for (index, status) in statuses.iter().enumerate() {
+        let silent = || [index.to_string(), "unreachable".to_owned()].into();
         let cells: Vec<String> = status
             .as_ref()
             .map_or_else(silent, |status| row(status, newest.unwrap_or(0)).into());
@@ -142,9 +142,9 @@ fn row(status: &Status, newest: u64) -> [String; 8] {
 /// The texts that are too long for the table.
 fn details(addresses: &[impl Display], statuses: &[Option<Status>]) -> Vec<String> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (place, (address, status)) in addresses.iter().zip(statuses).enumerate() {
+    for (index, (address, status)) in addresses.iter().zip(statuses).enumerate() {
         let (replica, text) = match status {
-            None => (place, format!("no response from {address}")),
+            None => (index, format!("no response from {address}")),
             // It has a section of its own.
             Some(status) if status.app.replay_mismatch => continue,
             Some(status) if status.ready => (status.replica.into(), warnings(status)),
@@ -266,13 +266,13 @@ fn observations(statuses: &[Option<Status>], verdict: Verdict) -> Vec<String> {
 /// Reports with the same claim, in the order of each claim's first report. Claims are compared
 /// whole, so that a faulty replica's report never takes the place of another.
 fn grouped<T, C: Ord + Clone>(reports: Vec<T>, claim: impl Fn(&T) -> C) -> Vec<(C, Vec<T>)> {
-    let (mut groups, mut places) = (Vec::new(), BTreeMap::new());
+    let (mut groups, mut indexes) = (Vec::new(), BTreeMap::new());
     for report in reports {
-        let place = places.entry(claim(&report)).or_insert_with_key(|claim| {
+        let index = indexes.entry(claim(&report)).or_insert_with_key(|claim| {
             groups.push((claim.clone(), Vec::new()));
             groups.len() - 1
         });
-        groups[*place].1.push(report);
+        groups[*index].1.push(report);
     }
     groups
 }

@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 #[cfg(target_os = "linux")]
+mod app_launch;
+#[cfg(target_os = "linux")]
 mod backup_checks;
 mod backups;
 mod command_lines;
@@ -16,6 +18,8 @@ mod https;
 #[cfg(target_os = "linux")]
 mod kubernetes;
 mod large_bodies;
+#[cfg(target_os = "linux")]
+mod local;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
 mod replace;

@@ -4,22 +4,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_sidecar::Config;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
-use byzantine_sidecar::{Behavior, Config};
 
-use crate::app::command::{Template, Values};
+use crate::app::command::Template;
 use crate::app::control::Control;
 use crate::app::instance::{Instance, free_port};
-use crate::app::launch::{guarded_in, provided, renew_instance};
-use crate::app::launcher;
+use crate::app::launch::{AppLaunch, Preload, Variables, Workspace, renew_instance};
 use crate::app::process::Launch;
 use crate::error::CliError;
 use crate::files;
 use crate::paths::ReplicaDirectory;
 use crate::project::{AuditBase, Base, ProjectCopy};
-
-/// Variables of an app, by name.
-type Variables = Vec<(String, String)>;
 
 /// One version of the app.
 pub(super) struct AuditedVersion {
@@ -31,7 +27,7 @@ pub(super) struct AuditedVersion {
 /// An app with a directory of its own. It must be finished, not dropped.
 pub(super) struct AuditedApp {
     directory: ReplicaDirectory,
-    view: ProjectCopy,
+    copy: ProjectCopy,
     launch: Launch,
     port: u16,
     instance: Option<Instance>,
@@ -52,51 +48,41 @@ impl AuditedVersion {
 }
 
 impl AuditedApp {
-    /// Creates `place` with the app's files. Returns the configuration of a sidecar for it too.
+    /// Creates `home` with the app's files. Returns the configuration of a sidecar for it too.
     pub(super) fn prepare(
         version: &AuditedVersion,
         settings: &ReplaySettings,
         timeout: Duration,
-        place: PathBuf,
+        home: PathBuf,
     ) -> Result<(Self, Config), CliError> {
         let failed = |source| CliError::Runtime { source };
-        std::fs::create_dir(&place).map_err(failed)?;
-        let port = free_port().map_err(failed)?;
-        let mut config = settings.config(&place, port, timeout);
-        let (view, directory) = (
-            ProjectCopy::new(&version.base, &place),
-            ReplicaDirectory(place),
+        std::fs::create_dir(&home).map_err(failed)?;
+        let port = free_port()?;
+        let mut config = settings.config(&home, port, timeout);
+        let (copy, directory) = (
+            ProjectCopy::new(&version.base, &home),
+            ReplicaDirectory(home),
         );
         match &mut config.directory {
             Some(state) => {
-                let roots = serde_json::from_value(serde_json::json!(view.prepare_roots()?));
-                state.roots = roots.expect("a view's roots are those of a sidecar");
+                let roots = serde_json::from_value(serde_json::json!(copy.prepare_roots()?));
+                state.roots = roots.expect("a copy's roots are those of a sidecar");
             }
-            None => view.reset()?,
+            None => copy.reset()?,
         }
-        let mut agreed = Vec::new();
-        if let Some(it) = &config.app.determinism {
-            agreed = provided(&it.library, &it.page, &version.variables);
-            let launched = settings.behavior() > Behavior::V1;
-            agreed.extend(launched.then(|| launcher::variable(&it.page)));
-        }
-        let values = Values {
-            port,
-            replica: 0,
-            data: &view.data_directory(),
-        };
-        let mut launch = guarded_in(&view, &version.command, &values, &agreed)?;
-        if config.directory.is_some() {
-            let lock = view.translate_path(Control::of(&directory).lock());
-            launch.arguments.splice(1..1, ["--lock".into(), lock]);
-        }
-        let given = version.variables.iter();
-        let given = given.map(|(name, value)| (name.clone(), view.translate(value)));
-        let ours = launch.environment.len() - crate::app::launch::OWN_VARIABLES;
-        launch.environment.splice(ours..ours, given);
+        let preload = config.app.determinism.as_ref().map(|it| Preload {
+            library: it.library.clone(),
+            page: it.page.clone(),
+            behavior: settings.behavior(),
+        });
+        let launch = AppLaunch::new(&version.command, Workspace::Project(&copy), 0, port)
+            .variables(&version.variables)
+            .preload(preload)
+            .restart_points(config.directory.is_some())
+            .build()?;
         let app = Self {
             directory,
-            view,
+            copy,
             launch,
             port,
             instance: None,
@@ -106,9 +92,9 @@ impl AuditedApp {
 
     /// Starts a process, and waits until it listens.
     pub(super) async fn start(&mut self) -> Result<(), CliError> {
-        self.view.discard_layers()?;
+        self.copy.discard_layers()?;
         renew_instance(&self.directory.instance())?;
-        self.instance = Some(Instance::launch(&self.launch, self.port).await?);
+        self.instance = Some(Instance::start(&self.launch, self.port).await?);
         Ok(())
     }
 

@@ -14,6 +14,7 @@ use super::app::{AuditedApp, AuditedVersion};
 use super::outcome::{Cause, Finding, Stop};
 use super::source::Source;
 use crate::app::command::Template;
+use crate::app::launch::Variables;
 use crate::error::CliError;
 use crate::executable;
 use crate::project::{AuditBase, RecordedBase};
@@ -25,7 +26,7 @@ const FILE_TIME_HEADERS: [&str; 2] = ["etag", "last-modified"];
 /// The commands by version, and their variables. They never come from the audited service.
 pub(super) struct Commands {
     by_version: BTreeMap<String, Template>,
-    variables: Vec<(String, String)>,
+    variables: Variables,
     /// The service whose manifest they are from.
     service: Option<String>,
 }
@@ -37,7 +38,7 @@ pub(super) struct Apps {
     other_base: Option<String>,
     has_times: bool,
     timeout: Duration,
-    place: PathBuf,
+    scratch: PathBuf,
 }
 
 impl Commands {
@@ -101,10 +102,12 @@ impl Apps {
     pub(super) fn new(
         arguments: &ReplayArguments,
         commands: Commands,
-        (source, settings, chain): (&Source, &ReplaySettings, &Chain),
-        place: &Path,
+        source: &Source,
+        settings: &ReplaySettings,
+        chain: &Chain,
+        scratch: &Path,
     ) -> Result<Self, Stop> {
-        let base = base(arguments, &source.base(settings), place)?;
+        let base = base(arguments, &source.base(settings), scratch)?;
         let switched = chain.configurations().any(|it| it.app() != INITIAL_VERSION);
         let mut other_base = base.difference.clone().or_else(|| {
             switched.then(|| "the service keeps only the files of its newest version".to_owned())
@@ -123,14 +126,15 @@ impl Apps {
             other_base,
             has_times: base.has_times,
             timeout: arguments.timeout(),
-            place: place.join("replica"),
+            scratch: scratch.join("replica"),
         })
     }
 
     /// Lays out a version as it was before its first start. Only one may exist at a time.
     pub(super) fn prepare(
         &self,
-        (label, sequence): (&str, u64),
+        label: &str,
+        sequence: u64,
         settings: &ReplaySettings,
         chain: &Chain,
     ) -> Result<(AuditedApp, Rerun), Stop> {
@@ -140,7 +144,7 @@ impl Apps {
             Stop::undecided(Cause::NoAppVersion, why, next)
         })?;
         let (app, config) =
-            AuditedApp::prepare(version, settings, self.timeout, self.place.clone())?;
+            AuditedApp::prepare(version, settings, self.timeout, self.scratch.clone())?;
         let substitute = Secret::new(PUBLIC_SECRET);
         let secret = self.secret.as_ref().unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
@@ -174,16 +178,16 @@ impl Apps {
 fn base(
     arguments: &ReplayArguments,
     recorded: &RecordedBase,
-    place: &Path,
+    scratch: &Path,
 ) -> Result<AuditBase, Stop> {
     if let (true, RecordedBase::Directory(data)) = (arguments.recorded_base, recorded) {
-        return AuditBase::recorded(&arguments.project, data, place)?.ok_or_else(|| {
+        return AuditBase::recorded(&arguments.project, data, scratch)?.ok_or_else(|| {
             let why = format!("{} lacks the recorded base", data.display());
             let next = "remove --recorded-base, and name the app's files with --project DIR";
             Stop::undecided(Cause::NoBase, why, next)
         });
     }
-    let base = AuditBase::own(&arguments.project, recorded, place)?;
+    let base = AuditBase::own(&arguments.project, recorded, scratch)?;
     if base.lacks_seed {
         let why = "the service started from other initial data than yours";
         let next = "give the --seed-dir that it was created with, and none if it had none; for a \

@@ -135,7 +135,7 @@ impl<'a> Replays<'a> {
         loop {
             let (mut running, mut progress) = (None, Progress::new(task, last, "calls"));
             *counts = Counts::default();
-            let ended = self.walk(&mut running, last, (counts, &mut progress)).await;
+            let ended = self.walk(&mut running, last, counts, &mut progress).await;
             if let Some(Running { app, .. }) = running {
                 app.finish().await?;
             }
@@ -152,14 +152,15 @@ impl<'a> Replays<'a> {
         &self,
         running: &mut Option<Running>,
         last: u64,
-        (counts, progress): (&mut Counts, &mut Progress),
+        counts: &mut Counts,
+        progress: &mut Progress,
     ) -> Result<(), Break> {
         let (mut sequence, mut done) = self.copy.checked().pruned;
         while done < last {
             let batch = self.batch_after(sequence)?;
             let running = self.version_for(running, batch.sequence, done).await?;
             for (item, certified, call) in calls(&batch).take_while(|it| it.2 <= last) {
-                let answer = self.call(running, (&batch, item), certified).await?;
+                let answer = self.call(running, &batch, item, certified).await?;
                 match answer {
                     Some(answer) if answer.leaf == certified.leaf => {
                         counts.equal += u64::from(!is_vote(&item.request));
@@ -208,9 +209,7 @@ impl<'a> Replays<'a> {
             return Ok(running);
         }
         let catches_up = self.catches_up(label, sequence)?;
-        let (app, rerun) = self
-            .apps
-            .prepare((label, sequence.0), self.settings, chain)?;
+        let (app, rerun) = self.apps.prepare(label, sequence.0, self.settings, chain)?;
         let label = label.to_owned();
         let running = running.insert(Running { label, app, rerun });
         running.start().await?;
@@ -218,7 +217,7 @@ impl<'a> Replays<'a> {
         while catches_up && repeated < done {
             let batch = self.batch_after(sequence)?;
             for (item, certified, call) in calls(&batch) {
-                self.call(running, (&batch, item), certified).await?;
+                self.call(running, &batch, item, certified).await?;
                 repeated = call;
             }
             sequence = batch.sequence;
@@ -251,7 +250,8 @@ impl<'a> Replays<'a> {
     async fn call(
         &self,
         running: &mut Running,
-        (batch, item): (&Execution, &ExecutionItem),
+        batch: &Execution,
+        item: &ExecutionItem,
         certified: &Answer,
     ) -> Result<Option<Answer>, Break> {
         if let Some(point) = running.rerun.stop_before(item) {

@@ -13,7 +13,7 @@ const ROUNDS: usize = 3;
 /// for which a service remembers a key. A later retry could run it again.
 const KEY_SAFE_WAIT: Duration = Duration::from_secs(30);
 
-pub(super) struct Patience {
+pub(super) struct RetryBudget {
     started: Instant,
     max_pause: Duration,
     rounds: usize,
@@ -23,7 +23,7 @@ pub(super) struct Patience {
     paused: bool,
 }
 
-impl Patience {
+impl RetryBudget {
     pub(super) fn new(max_pause: Duration) -> Self {
         Self {
             started: Instant::now(),
@@ -82,10 +82,10 @@ mod tests {
 
     /// How many of these rounds are followed by another, and the wait.
     fn run(max_pause: Duration, rounds: &str) -> (usize, Option<Duration>) {
-        let mut patience = Patience::new(max_pause);
+        let mut budget = RetryBudget::new(max_pause);
         let rounds = rounds.split(' ');
-        let allowed = rounds.take_while(|it| patience.allows_another(&round(it), 1));
-        (allowed.count(), patience.wait())
+        let allowed = rounds.take_while(|it| budget.allows_another(&round(it), 1));
+        (allowed.count(), budget.wait())
     }
 
     #[test]

@@ -1,0 +1,86 @@
+//! The directory, arguments and variables that an app gets from each command that starts one.
+//!
+//! Its responses may depend on them, so `app_launch.txt` must not change: stored requests would
+//! replay differently.
+
+use std::collections::BTreeSet;
+
+use regex_lite::Regex;
+
+use crate::local::{Project, free_ports};
+
+/// Appends one paragraph about its own start to the file `$1`, and becomes the app.
+const RECORDER: &str = r#"{
+    echo "directory $(pwd -P)"
+    echo "input $(readlink /proc/$$/fd/0)"
+    tr '\0' '\n' < /proc/$$/cmdline | sed '1d; s/^/argument /'
+    tr '\0' '\n' < /proc/$$/environ | sed '/^PATH=/d; s/^/variable /' | sort
+    echo
+} | sed "s/\([= ]\)$PORT\$/\1PORT/" >> "$1"
+exec python3 app.py"#;
+
+const MANIFEST: &str = "apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata: {name: shop}
+spec:
+  faultTolerance: 0
+  app:
+    image: shop
+    state: {type: Directory}
+    env:
+      - {name: SETTINGS, value: ROOT/project/settings}
+      - {name: LD_PRELOAD, value: libm.so.6}
+      - {name: PYTHONHASHSEED, value: '7'}
+      - {name: ZONE, value: shared}
+  overrides:
+    - {ordinal: 0, env: [{name: ZONE, value: own}]}
+";
+
+/// The distinct starts that were recorded since the last call.
+fn take_starts(project: &Project, command: &str) -> String {
+    let text = project
+        .read("starts")
+        .replace(project.root.to_str().unwrap(), "ROOT");
+    let text = Regex::new(r"ROOT/tmp/\.tmp\w+")
+        .unwrap()
+        .replace_all(&text, "SCRATCH");
+    project.write("starts", "");
+    let starts: BTreeSet<_> = text.split_terminator("\n\n").collect();
+    let titled = starts
+        .into_iter()
+        .map(|start| ["# byz ", command, "\n", start, "\n\n"].concat());
+    titled.collect()
+}
+
+#[test]
+fn every_command_starts_an_app_as_it_always_has() {
+    let project = Project::new();
+    let root = project.root.to_str().unwrap();
+    project.write("project/start.sh", RECORDER);
+    project.write("shop.yaml", &MANIFEST.replace("ROOT", root));
+    let app = format!(
+        "--view copy -- /bin/sh start.sh {root}/starts {{port}} {{replica}} {{data}}/db {root}/project/file"
+    );
+    let starts_of = |command: &str, options: &str| {
+        let (code, printed) = project.byz(&format!("{command} {options}"));
+        assert_eq!(code, 0, "{printed}");
+        take_starts(&project, command)
+    };
+    let run = project.run(&format!("--port {} -f ../shop.yaml {app}", free_ports()));
+    let mut found = take_starts(&project, "run");
+    found += &starts_of(
+        "bench",
+        "--data ../data --requests 10 --clients 1 --duration 10ms",
+    );
+    drop(run);
+    found += &starts_of(
+        "audit --replay",
+        &format!("--data ../data -f ../shop.yaml {app}"),
+    );
+    found += &starts_of("doctor", &format!("--pause 0s {app}"));
+    let expected = include_str!("app_launch.txt");
+    assert!(
+        found == expected,
+        "the apps were started like this:\n{found}"
+    );
+}

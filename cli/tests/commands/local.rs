@@ -1,0 +1,99 @@
+//! A project with a small app, for the commands that run an app on this machine.
+
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tempfile::TempDir;
+
+use crate::stand_in::until;
+
+/// A temporary directory with `project/app.py` in it.
+pub(crate) struct Project {
+    pub(crate) root: PathBuf,
+    _directory: TempDir,
+}
+
+/// A `byz run` that is ready. Dropping it stops it.
+pub(crate) struct Run(Child);
+
+impl Project {
+    pub(crate) fn new() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let project = Self {
+            root: directory.path().canonicalize().unwrap(),
+            _directory: directory,
+        };
+        for name in ["project", "tmp"] {
+            fs::create_dir(project.root.join(name)).unwrap();
+        }
+        project.write("project/app.py", include_str!("app.py"));
+        project
+    }
+
+    pub(crate) fn write(&self, name: &str, text: &str) {
+        fs::write(self.root.join(name), text).unwrap();
+    }
+
+    pub(crate) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.root.join(name)).unwrap()
+    }
+
+    /// Runs `byz` to its end. Returns its exit code, and all that it printed.
+    pub(crate) fn byz(&self, line: &str) -> (i32, String) {
+        let ran = self.command(line).output().unwrap();
+        let printed = String::from_utf8([ran.stdout, ran.stderr].concat()).unwrap();
+        (ran.status.code().unwrap(), printed)
+    }
+
+    /// Starts `byz run` on the data directory `data`, with its output in `run.log`.
+    pub(crate) fn run(&self, options: &str) -> Run {
+        let log = File::create(self.root.join("run.log")).unwrap();
+        let mut command = self.command(&format!("run --data ../data {options}"));
+        let mut run = Run(command
+            .stdout(log.try_clone().unwrap())
+            .stderr(log)
+            .spawn()
+            .unwrap());
+        until("a ready service", || {
+            assert_eq!(run.0.try_wait().unwrap(), None, "{}", self.read("run.log"));
+            self.read("run.log").contains("ready: ")
+        });
+        run
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_byz"));
+        command.args(line.split_whitespace()).stdin(Stdio::null());
+        command.current_dir(self.root.join("project")).env_clear();
+        command.env("PATH", std::env::var_os("PATH").unwrap());
+        command.env("TMPDIR", self.root.join("tmp"));
+        command.env("INHERITED", self.root.join("project/inherited"));
+        command
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        if self.0.try_wait().unwrap().is_none() {
+            kill(Pid::from_raw(self.0.id().cast_signed()), Signal::SIGTERM).unwrap();
+            self.0.wait().unwrap();
+        }
+    }
+}
+
+/// The first of ten free ports, below the range of outgoing connections and apart from other tests'.
+pub(crate) fn free_ports() -> u16 {
+    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    let start = u16::try_from(std::process::id() % 100).unwrap() * 4;
+    let blocks = (0..400).map(|_| (start + TAKEN.fetch_add(1, Ordering::Relaxed)) % 400);
+    let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    let mut firsts = blocks.map(|block| 5000 + block * 10);
+    firsts
+        .find(|first| (*first..first + 10).all(is_free))
+        .unwrap()
+}
