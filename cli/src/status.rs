@@ -102,7 +102,12 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
             document["stale"] = json!(stale.is_some());
             output::print_json(&document);
         } else {
-            print_table(arguments, pods, statuses, &convictions);
+            let is_lost = stale.is_none()
+                && survey
+                    .conditions
+                    .iter()
+                    .any(resource::Condition::is_quorum_lost);
+            print_table(arguments, pods, statuses, &convictions, is_lost);
             let conditions = survey.conditions.iter();
             let lines: Vec<_> = conditions.filter_map(resource::Condition::line).collect();
             if !lines.is_empty() {
@@ -174,7 +179,7 @@ fn show(
         output::print_json(&as_json(addresses, statuses, convictions));
         return Ok(());
     }
-    print_table(arguments, addresses, statuses, convictions);
+    print_table(arguments, addresses, statuses, convictions, false);
     Ok(())
 }
 
@@ -183,11 +188,17 @@ fn print_table(
     addresses: &[impl Display],
     statuses: &[Option<Status>],
     convictions: &[Conviction],
+    is_quorum_lost: bool,
 ) {
     if arguments.watch {
         output::print_bytes(b"\x1b[H\x1b[2J");
     }
-    output::print(table::text(addresses, statuses, &void_target(arguments)));
+    output::print(table::text(
+        addresses,
+        statuses,
+        &void_target(arguments),
+        is_quorum_lost,
+    ));
     convictions::print(convictions);
 }
 

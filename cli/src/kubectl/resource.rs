@@ -42,6 +42,11 @@ pub(crate) struct Member {
 }
 
 impl Condition {
+    /// Whether it says that a service which has served can no longer order requests.
+    pub(crate) fn is_quorum_lost(&self) -> bool {
+        self.kind == "Ready" && self.reason == "QuorumLost"
+    }
+
     /// Its line in the text output, if it asks the user to do something.
     pub(crate) fn line(&self) -> Option<String> {
         let Self {
@@ -85,9 +90,19 @@ pub(crate) async fn status(kubectl: &Kubectl, name: &str) -> Result<ResourceStat
         })
 }
 
+/// Parses the name of a service.
 pub(crate) fn resource_name(text: &str) -> Result<String, &'static str> {
-    is_service_name(text).then(|| text.to_owned()).ok_or(
-        "a service's name has lowercase letters, digits and dashes; for a service on this machine, \
-         use --data DIR or --admin URL",
-    )
+    is_service_name(text)
+        .then(|| text.to_owned())
+        .ok_or("a service's name has lowercase letters, digits and dashes")
+}
+
+/// Parses the name of a service, for a command that finds local services with `options`.
+pub(crate) fn resource_name_or(
+    options: &'static str,
+) -> impl Fn(&str) -> Result<String, String> + Clone + Send + Sync {
+    move |text| {
+        resource_name(text)
+            .map_err(|rule| format!("{rule}; for a service on this machine, use {options}"))
+    }
 }

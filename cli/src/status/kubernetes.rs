@@ -5,14 +5,14 @@ use clap::Args;
 
 use crate::error::CliError;
 use crate::kubectl::Kubectl;
-use crate::kubectl::resource::{self, Condition, Member, resource_name};
+use crate::kubectl::resource::{self, Condition, Member, resource_name_or};
 
 /// Selects a service on Kubernetes.
 #[derive(Debug, Clone, Args)]
 #[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(super) struct Target {
     /// A ByzantineService on Kubernetes, to query through kubectl
-    #[arg(value_parser = resource_name, conflicts_with_all = ["data", "admin"])]
+    #[arg(value_parser = resource_name_or("--data DIR or --admin URL"), conflicts_with_all = ["data", "admin"])]
     pub(super) name: Option<String>,
     #[command(flatten)]
     kubectl: Kubectl,

@@ -13,18 +13,30 @@ use crate::admin::faults_left;
 use crate::instant::rfc3339;
 use crate::output;
 
+const SEE_OPERATOR: &str =
+    "the operator reports QuorumLost; follow the next step in its report below";
+
 /// Everything on one page. `target` has the arguments with which `byz void` finds the same service.
+/// `is_quorum_lost` is what an operator reports.
 pub(super) fn text(
     addresses: &[impl Display],
     statuses: &[Option<Status>],
     target: &str,
+    is_quorum_lost: bool,
 ) -> String {
     let verdict = Verdict::of(statuses);
     let mut text = headline(statuses, verdict);
     text.push_str(&configuration::headline(statuses));
     // Writing to a String cannot fail.
     let voiding = voiding(statuses, target).filter(|_| verdict == Verdict::AppsFail);
-    if let Some(advice) = voiding.as_deref().or(verdict.advice()) {
+    // Only the operator knows whether the missing replicas still have their volumes.
+    let defers = is_quorum_lost && verdict == Verdict::NoQuorum;
+    let advice = if defers {
+        Some(SEE_OPERATOR)
+    } else {
+        verdict.advice()
+    };
+    if let Some(advice) = voiding.as_deref().or(advice) {
         let _ = writeln!(text, "next: {advice}");
     }
     let _ = writeln!(text, "{}", replicas(statuses));
@@ -33,7 +45,10 @@ pub(super) fn text(
         ("details", details(addresses, statuses)),
         ("replays that differed", replays(statuses)),
         ("the apps' directories", directories(statuses)),
-        ("observations", observations(statuses, verdict)),
+        (
+            "observations",
+            observations(statuses, defers || verdict == Verdict::VotesLost),
+        ),
         ("responses that differed", divergences(statuses)),
     ];
     for (title, lines) in sections {
@@ -147,8 +162,7 @@ fn details(addresses: &[impl Display], statuses: &[Option<Status>]) -> Vec<Strin
             None => (index, format!("no response from {address}")),
             // It has a section of its own.
             Some(status) if status.app.replay_mismatch => continue,
-            Some(status) if status.ready => (status.replica.into(), warnings(status)),
-            Some(status) => (status.replica.into(), status.reasons.join(" ")),
+            Some(status) => (status.replica.into(), reasons(status)),
         };
         if !text.is_empty() {
             found.entry(text).or_default().push(replica.to_string());
@@ -157,8 +171,8 @@ fn details(addresses: &[impl Display], statuses: &[Option<Status>]) -> Vec<Strin
     found.into_iter().map(attributed).collect()
 }
 
-/// What a ready replica reports, apart from what has a section of its own.
-fn warnings(status: &Status) -> String {
+/// What a replica reports, apart from what has a section of its own.
+fn reasons(status: &Status) -> String {
     let directory = status.directory.as_ref();
     let directory = directory.and_then(|it| Some(it.difference.as_ref()?.to_string()));
     let replay = status.app.replay_differences.as_ref();
@@ -166,9 +180,9 @@ fn warnings(status: &Status) -> String {
         directory.as_ref() == Some(reason) || replay.is_some_and(|it| reason.ends_with(&it.first))
     };
     let reasons = status.reasons.iter().filter(|it| !has_section(it));
-    let detail = Some(&status.app.detail).filter(|it| !it.is_empty());
+    let detail = Some(&status.app.detail).filter(|it| status.ready && !it.is_empty());
     let texts: Vec<&str> = reasons.chain(detail).map(String::as_str).collect();
-    texts.join("; ")
+    texts.join(if status.ready { "; " } else { " " })
 }
 
 /// Each report about configurations and app versions once, with the replicas that give it.
@@ -194,8 +208,7 @@ pub(super) fn named(replicas: &[String]) -> String {
     format!("replica{plural} {}", replicas.join(", "))
 }
 
-/// Each warning about snapshots and each difference between them once. A replica that is not ready
-/// gives its difference among its reasons.
+/// Each warning about snapshots and each difference between them once.
 fn directories(statuses: &[Option<Status>]) -> Vec<String> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for status in statuses.iter().flatten() {
@@ -204,7 +217,7 @@ fn directories(statuses: &[Option<Status>]) -> Vec<String> {
             replicas.push(status.replica.to_string());
         }
     }
-    for status in statuses.iter().flatten().filter(|status| status.ready) {
+    for status in statuses.iter().flatten() {
         if let Some(difference) = status
             .directory
             .as_ref()
@@ -233,7 +246,7 @@ fn replays(statuses: &[Option<Status>]) -> Vec<String> {
     found.into_iter().map(attributed).collect()
 }
 
-fn observations(statuses: &[Option<Status>], verdict: Verdict) -> Vec<String> {
+fn observations(statuses: &[Option<Status>], is_overruled: bool) -> Vec<String> {
     let mut all: Vec<(u8, &Observation)> = statuses
         .iter()
         .flatten()
@@ -259,7 +272,7 @@ fn observations(statuses: &[Option<Status>], verdict: Verdict) -> Vec<String> {
     let groups = grouped(all, claim);
     groups
         .iter()
-        .map(|(_, group)| observation(group, verdict))
+        .map(|(_, group)| observation(group, is_overruled))
         .collect()
 }
 
@@ -284,7 +297,7 @@ fn reporters<T>(reports: &[(u8, T)]) -> String {
 }
 
 /// Equal reports, of which the first is the latest.
-fn observation(reports: &[(u8, &Observation)], verdict: Verdict) -> String {
+fn observation(reports: &[(u8, &Observation)], is_overruled: bool) -> String {
     let (_, seen) = reports[0];
     let about = seen
         .replica
@@ -295,9 +308,10 @@ fn observation(reports: &[(u8, &Observation)], verdict: Verdict) -> String {
         _ => seen.count.to_string(),
     };
     // A replica's own advice assumes that the others can go on without it.
-    let next = match verdict {
-        Verdict::VotesLost => "see the next step for the whole service, above",
-        _ => &seen.next_step,
+    let next = if is_overruled {
+        "see the next step for the whole service, above"
+    } else {
+        &seen.next_step
     };
     format!(
         "{}{about}, {count}×, seen by {}, last at {}\n    {}\n    next: {next}",
@@ -329,25 +343,83 @@ fn divergences(statuses: &[Option<Status>]) -> Vec<String> {
         .flat_map(|status| status.divergences.iter().map(|one| (status.replica, one)))
         .collect();
     all.sort_by_key(|(_, one)| Reverse((one.sequence, one.index)));
-    let groups = grouped(all, |(by, one)| divergence(*by, one));
-    let line = |(text, group): &(String, Vec<_>)| format!("{text}; seen by {}", reporters(group));
-    groups.iter().map(line).collect()
+    let subject = |(_, one): &(u8, &Divergence)| {
+        (
+            one.sequence,
+            one.index,
+            one.request.clone(),
+            one.differs.place(),
+            one.settled,
+        )
+    };
+    let mut lines = Vec::new();
+    for (_, reports) in grouped(all, subject) {
+        if reports
+            .iter()
+            .any(|(_, one)| one.replica != reports[0].1.replica)
+        {
+            lines.push(disagreement(&reports));
+            continue;
+        }
+        for (text, group) in grouped(reports, |(by, one)| divergence(*by, one)) {
+            lines.push(format!("{text}; seen by {}", reporters(&group)));
+        }
+    }
+    lines
+}
+
+/// One difference in the responses of several replicas, with each value that is reported.
+fn disagreement(reports: &[(u8, &Divergence)]) -> String {
+    let mut values: BTreeMap<(u8, &str), Vec<(u8, ())>> = BTreeMap::new();
+    let mut elsewhere: BTreeMap<&str, Vec<(u8, ())>> = BTreeMap::new();
+    for (by, one) in reports {
+        let (its, others) = sides(*by, one);
+        values
+            .entry((one.replica, its))
+            .or_default()
+            .push((*by, ()));
+        elsewhere.entry(others).or_default().push((*by, ()));
+    }
+    elsewhere.retain(|other, _| values.keys().all(|(_, value)| value != other));
+    let (_, first) = reports[0];
+    let mut lines = vec![divergence_text(first, "differs between replicas")];
+    for ((replica, value), by) in values {
+        let value = if value.is_empty() { "differs" } else { value };
+        lines.push(format!(
+            "replica {replica}: {value}; seen by {}",
+            reporters(&by)
+        ));
+    }
+    for (value, by) in elsewhere {
+        lines.push(format!("elsewhere: {value}; seen by {}", reporters(&by)));
+    }
+    lines.join("\n    ")
+}
+
+/// The value in the response of the replica that a report is about, and the other value.
+fn sides(by: u8, one: &Divergence) -> (&str, &str) {
+    let differs = &one.differs;
+    if by == one.replica {
+        (&differs.ours, &differs.theirs)
+    } else {
+        (&differs.theirs, &differs.ours)
+    }
 }
 
 /// The text is the same from both sides of the difference.
 fn divergence(by: u8, one: &Divergence) -> String {
     let (differs, replica) = (&one.differs, one.replica);
-    let (its, others) = if by == replica {
-        (&differs.ours, &differs.theirs)
-    } else {
-        (&differs.theirs, &differs.ours)
-    };
+    let (its, others) = sides(by, one);
     // Only the service's owner is shown the contents.
     let how = if differs.ours.is_empty() {
         format!("differs in the response of replica {replica}")
     } else {
         format!("is {its} in the response of replica {replica}, and {others} elsewhere")
     };
+    divergence_text(one, &how)
+}
+
+fn divergence_text(one: &Divergence, how: &str) -> String {
     let outcome = if one.settled {
         "a quorum agreed"
     } else {
@@ -358,7 +430,7 @@ fn divergence(by: u8, one: &Divergence) -> String {
         one.request,
         one.sequence,
         one.index,
-        differs.place(),
+        one.differs.place(),
     )
 }
 
@@ -383,6 +455,7 @@ mod tests {
             &addresses,
             &[status(0), status(1), status(2), None],
             " wallet",
+            false,
         )
     }
 

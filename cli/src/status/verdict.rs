@@ -86,7 +86,8 @@ impl Verdict {
             }
             Self::NoQuorum => {
                 "see the details of the replicas that are not ready: wait for those that are \
-                 catching up or\n  replaying, and start or reconnect any that are missing"
+                 catching up or\n  replaying, and start or reconnect any that are missing. If their volumes are \
+                 lost,\n  waiting does not help: see docs/operations/backup-and-recovery.md"
             }
             Self::VotesLost => {
                 "too many replicas lost their votes, so the service does not resume; waiting, \

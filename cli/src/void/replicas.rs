@@ -12,7 +12,7 @@ use crate::activity::has_no_sidecar;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
-use crate::kubectl::resource::{pods, resource_name};
+use crate::kubectl::resource::{pods, resource_name_or};
 use crate::kubectl::{Kubectl, REQUEST_TIMEOUT};
 use crate::paths::ReplicaDirectory;
 use crate::target::TargetArguments;
@@ -29,7 +29,7 @@ const POD_CONFIG: &str = "--config=/etc/byzantine/sidecar.yaml";
 #[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(super) struct ReplicaArguments {
     /// A ByzantineService on Kubernetes, to reach through kubectl
-    #[arg(value_parser = resource_name, conflicts_with_all = ["data", "config"])]
+    #[arg(value_parser = resource_name_or("--data DIR or --config FILE"), conflicts_with_all = ["data", "config"])]
     name: Option<String>,
     #[command(flatten)]
     kubectl: Kubectl,

@@ -27,6 +27,8 @@ mod running_proxy;
 mod saved_responses;
 #[cfg(target_os = "linux")]
 mod stand_in;
+#[cfg(target_os = "linux")]
+mod status;
 mod verify_vectors;
 
 #[allow(dead_code, reason = "the proof crate's tests use the rest")]

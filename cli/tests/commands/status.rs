@@ -1,0 +1,120 @@
+//! What `byz status` says about reports that stand-ins give.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+
+use byzantine_status::{Differs, Divergence, Status};
+use serde_json::json;
+
+use crate::stand_in::{Cluster, resource};
+
+/// Serves one replica's status once. Returns the admin address.
+fn admin(status: &Status) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, body) = (listener.local_addr().unwrap(), json!(status).to_string());
+    std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        let mut head = BufReader::new(&stream).lines();
+        head.find(|line| line.as_ref().unwrap().is_empty());
+        let length = body.len();
+        write!(
+            stream,
+            "HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n{body}"
+        )
+        .unwrap();
+    });
+    format!("http://{address}")
+}
+
+/// The output for four replicas, whose reports `change` completes.
+fn status(code: i32, change: impl Fn(&mut Status)) -> String {
+    let admins = [0, 1, 2, 3].map(|replica| {
+        let mut status = Status {
+            replica,
+            members: 4,
+            quorum: 3,
+            ready: true,
+            ..Status::default()
+        };
+        change(&mut status);
+        admin(&status)
+    });
+    Cluster::new().check(&format!("status --admin {}", admins.join(" ")), code, "")
+}
+
+#[test]
+fn a_difference_among_all_replicas_is_listed_once_with_every_value() {
+    let text = status(0, |status| {
+        let own = status.replica;
+        let report = |replica| Divergence {
+            replica,
+            sequence: 2,
+            index: 0,
+            request: "GET /clock".to_owned(),
+            settled: false,
+            differs: Differs {
+                part: "header".to_owned(),
+                name: Some("etag".to_owned()),
+                pointer: None,
+                ours: format!("`{own}`"),
+                // Replica 3 lies about replica 0.
+                theirs: format!("`{}`", if (own, replica) == (3, 0) { 9 } else { replica }),
+            },
+        };
+        status.divergences = (0..4).filter(|it| *it != own).map(report).collect();
+    });
+    assert_eq!(text.matches("GET /clock").count(), 1, "{text}");
+    for line in [
+        "replica 0: `0`; seen by replicas 1, 2\n",
+        "replica 0: `9`; seen by replica 3\n",
+        "replica 2: `2`; seen by replicas 0, 1, 3\n",
+    ] {
+        assert!(text.contains(line), "{text}");
+    }
+}
+
+#[test]
+fn a_replay_difference_is_listed_once_even_if_replicas_are_not_ready() {
+    let text = status(1, |status| {
+        let first = "Call 7 got 500.";
+        status.ready = false;
+        status.reasons = vec!["catching up".to_owned(), format!("1 differs. {first}")];
+        let differences = json!({"count": 1, "first": first});
+        status.app.replay_differences = serde_json::from_value(differences).unwrap();
+    });
+    assert_eq!(text.matches("Call 7").count(), 1, "{text}");
+    assert!(
+        text.contains("replicas 0, 1, 2, 3: catching up\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn waiting_is_not_advised_when_the_operator_reports_a_lost_quorum() {
+    let (cluster, mut service) = (Cluster::new(), resource("first", 0));
+    service["status"]["members"] = json!([{"ordinal": 0}]);
+    let mut output = |reason: &str| {
+        service["status"]["conditions"] =
+            json!([{"type": "Ready", "status": "False", "reason": reason, "message": "Next: act"}]);
+        cluster.set_resource(&service);
+        cluster.check("status wallet", 3, "Next: act")
+    };
+    let (starting, lost) = (output("Starting"), output("QuorumLost"));
+    assert!(starting.contains("wait for"), "{starting}");
+    assert!(!lost.contains("wait"), "{lost}");
+    assert!(
+        lost.contains("\nnext: the operator reports QuorumLost"),
+        "{lost}"
+    );
+}
+
+#[test]
+fn an_invalid_name_is_answered_only_with_options_that_the_command_has() {
+    for (line, advice) in [
+        ("status Wallet", "use --data DIR or --admin URL\n"),
+        ("void 1.0 Wallet", "use --data DIR or --config FILE\n"),
+        ("replace Wallet 2", "digits and dashes\n"),
+    ] {
+        Cluster::new().check(line, 2, advice);
+    }
+}
