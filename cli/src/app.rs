@@ -10,6 +10,7 @@ pub(crate) mod instance;
 pub(crate) mod launch;
 pub(crate) mod launcher;
 mod log_file;
+pub(crate) mod options;
 pub(crate) mod process;
 mod process_group;
 pub(crate) mod shared_files;

@@ -14,12 +14,14 @@ mod isolation;
 mod launch;
 mod legacy;
 mod monitor;
+mod options;
 mod plan;
 mod ports;
 mod quarantine;
 mod readiness;
 mod reconciler;
 mod replay;
+mod restart;
 mod shared;
 mod sidecar;
 mod supervisor;
@@ -31,7 +33,7 @@ use std::sync::Arc;
 
 use byzantine_adversary::Fault;
 use byzantine_proof::Configuration;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use tokio::sync::watch;
 
 use crate::console::Console;
@@ -39,6 +41,7 @@ use crate::error::CliError;
 use crate::output;
 use crate::project::{Base, ProjectArguments};
 use directory::{Claim, Established};
+use options::ServiceOptions;
 use plan::{Consent, Plan};
 use reconciler::Reconciler;
 use shared::{Phase, Shared};
@@ -48,7 +51,7 @@ use version::{Intent, Version};
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
 
 /// Arguments of `byz run`.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(after_help = "\
 Replica i listens on 127.0.0.1: on --port + 10*i for clients, on the next port for peers, and on
 the one after that for administration.
@@ -59,7 +62,8 @@ with the environment variables PORT and BYZANTINE_REPLICA. In the command, {port
 
 A run with the same data directory resumes the service. With --state memory, the app's files are
 reset and the stored requests are replayed. With --state directory, they are restored from the last
-snapshot, and only the later requests are replayed.
+snapshot, and only the later requests are replayed. Omitted options of the service, and an omitted
+command, are those of the last run; --crash-safe and a short --stop-grace are not kept.
 
 If the options, the command or the project have changed since the last run, a terminal is asked
 whether to change the service; --reconfigure and --switch answer in advance.
@@ -69,6 +73,7 @@ Examples:
   byz run --state directory -- python manage.py runserver {port}
   byz run -- python3 -m http.server {port} --bind 127.0.0.1 --directory /usr/share/doc
   byz run --state directory --switch -- sh start.sh
+  byz run --data .byzantine/npm
   byz run -f byzantineservice.yaml
   byz run -f byzantineservice.yaml --fault 2=wrong-answer
   byz run --state none --health-path /healthz -- ./my-service --port {port}")]
@@ -77,92 +82,21 @@ pub(crate) struct RunArguments {
     /// The service's manifest, in YAML or JSON
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// The service's name; with -f, selects one of several services [default: the program's name]
-    #[arg(long)]
-    name: Option<String>,
-    /// The number of replicas [default: 3f+1]
-    #[arg(long, value_name = "N")]
-    replicas: Option<u32>,
-    /// The number of faulty replicas to tolerate, f; 0 runs a single provider [default: 1]
-    #[arg(long, value_name = "F")]
-    faults: Option<u32>,
-    /// The first gateway's port
-    #[arg(long, default_value_t = 15080)]
-    port: u16,
+    #[command(flatten)]
+    service: ServiceOptions,
     /// The data directory [default: .byzantine/NAME]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Delete the service's data and keys, and create a new service
     #[arg(long)]
     fresh: bool,
+    /// Give omitted options their defaults, instead of the values of the last run
+    #[arg(long)]
+    reset_options: bool,
     /// Inject a fault into replica I: crash, mute, slow, equivocate, wrong-answer, lying-gateway,
     /// corrupt-votes or false-snapshot; may be repeated
     #[arg(long = "fault", value_name = "I=KIND")]
     injected_faults: Vec<InjectedFault>,
-    /// Where the app keeps its state; not with -f [default: memory]
-    #[arg(long, value_enum)]
-    state: Option<StateOption>,
-    /// With --state directory: the number of requests between two snapshots, for each of which the
-    /// app is restarted; cannot be changed later [default: 5000]
-    #[arg(long, value_name = "N")]
-    restart_every: Option<u64>,
-    /// With --state directory: a pattern of disposable files, such as '*.pid', which are left out of
-    /// snapshots and deleted at every start; may be repeated
-    #[arg(long = "state-exclude", value_name = "PATTERN")]
-    state_exclude: Vec<String>,
-    /// With --state directory: a pattern of log files, such as '*.log', which are kept but not
-    /// compared between replicas; may be repeated
-    #[arg(long, value_name = "PATTERN")]
-    state_logs: Vec<String>,
-    /// With --state directory: how long the app may take to exit after SIGTERM before it is killed
-    /// [default: 10s]
-    #[arg(long, value_name = "DURATION")]
-    stop_grace: Option<String>,
-    /// With --state directory: declare that the app's files hold every acknowledged write at every
-    /// moment, so that a snapshot is trusted however the app stopped
-    #[arg(long)]
-    crash_safe: bool,
-    /// The source of the app's time and random numbers [default: provided with --state memory
-    /// or directory, otherwise own]
-    #[arg(long, value_enum)]
-    determinism: Option<DeterminismOption>,
-    /// The path at which a durable app reports the last request it stored; ignored with -f
-    #[arg(long, value_name = "PATH")]
-    applied_path: Option<String>,
-    /// A path without side effects that returns 2xx while the app is healthy; probes are not
-    /// ordered [default: only the port is checked; without provided determinism, any response to
-    /// GET / except a 5xx]
-    #[arg(long, visible_alias = "path-health", value_name = "PATH")]
-    health_path: Option<String>,
-    /// A path under which GET and HEAD change nothing, so that clients may read without ordering;
-    /// needs --determinism own; may be repeated, and replaces the manifest's readOnlyPaths
-    #[arg(long = "read-only-path", value_name = "PATH")]
-    read_only_paths: Vec<String>,
-    /// With --state none: call the app before a request commits, which lowers latency; the app may
-    /// receive requests that never commit, so it must have no outside effects
-    #[arg(long)]
-    tentative_execution: bool,
-    /// What to do when the response to a replayed write differs from the certified one [default:
-    /// strict for new services]
-    #[arg(long, value_enum)]
-    replay: Option<ReplayOption>,
-    /// A host by which clients reach the service, such as shop.example; may be repeated [default:
-    /// loopback]
-    #[arg(long = "host", value_name = "HOST")]
-    hosts: Vec<String>,
-    /// The size limit of request and response bodies, such as 500MB, up to 1GiB; can be
-    /// changed later [default: 128MiB for new services]
-    #[arg(long, visible_alias = "max-body", value_name = "SIZE")]
-    #[arg(value_parser = crate::byte_size::parse)]
-    max_body_bytes: Option<u64>,
-    /// Verify signed requests on every replica, and give the app the client's key in
-    /// Byzantine-Client
-    #[arg(long)]
-    client_signatures: bool,
-    /// Serve every request and response to anybody, for `byz audit --replay`; the app's random
-    /// numbers become public; cannot be changed later
-    #[arg(long)]
-    public_ledger: bool,
     #[command(flatten)]
     project: ProjectArguments,
     #[command(flatten)]
@@ -180,7 +114,7 @@ pub(crate) struct RunArguments {
 }
 
 /// How an existing service is changed.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 struct ChangeArguments {
     /// Apply a changed size or changed HTTP settings to the existing service
     #[arg(long, conflicts_with = "fresh")]
@@ -204,37 +138,6 @@ impl ChangeArguments {
             switch: (self.switch || self.no_switch).then_some(self.switch),
         }
     }
-}
-
-/// `--state`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum StateOption {
-    /// The app is stateless
-    None,
-    /// In memory: requests are replayed to a restarted app
-    Memory,
-    /// In files: a restarted app gets the last snapshot and the later requests
-    Directory,
-    /// On disk, together with the number of the last request
-    Durable,
-}
-
-/// `--determinism`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum DeterminismOption {
-    /// A preloaded library provides agreed values; the app gets one request at a time
-    Provided,
-    /// The app reads the headers Byzantine-Time and Byzantine-Seed, or needs neither
-    Own,
-}
-
-/// `--replay`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum ReplayOption {
-    /// The replica stays unready and names the request
-    Strict,
-    /// The replica reports the difference and continues
-    Report,
 }
 
 /// `--fault I=KIND`.

@@ -5,17 +5,21 @@ use std::path::{Path, PathBuf};
 
 use byzantine_adversary::Fault;
 use byzantine_resource::{
-    Application, ByzantineService, CRASH_SAFE_ANNOTATION, Determinism, DurationText, Http, Replay,
+    Application, ByzantineService, CRASH_SAFE_ANNOTATION, DurationText, Http, Replay,
     STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
 };
 
-use super::{DeterminismOption, ReplayOption, RunArguments, StateOption, creation, flags};
+use super::options::{
+    DEFAULT_PORT, LOCAL_IMAGE, RecordedOptions, ReplayOption, ServiceOptions, name_of,
+};
+use super::{RunArguments, creation, flags, restart};
 use crate::app::AppError;
 use crate::app::command::Template;
 use crate::data::{PORT_STEP, ServiceRecord, Size, gateway_port};
 use crate::error::CliError;
 use crate::executable;
 use crate::manifest;
+use crate::paths::DEFAULT_PARENT;
 use crate::project::ProjectArguments;
 
 /// A run that makes sense.
@@ -31,6 +35,7 @@ pub(super) struct Plan {
     pub(super) faults: BTreeMap<usize, Fault>,
     pub(super) log_level: String,
     pub(super) consent: Consent,
+    pub(super) options: RecordedOptions,
 }
 
 /// What the options say about changing an existing service. `None` leaves it to a question.
@@ -41,24 +46,32 @@ pub(super) struct Consent {
 }
 
 impl Plan {
-    pub(super) fn new(arguments: &RunArguments) -> Result<Self, CliError> {
-        let (mut service, words) = match &arguments.file {
-            Some(file) => from_manifest(file, arguments)?,
+    pub(super) fn new(given: &RunArguments) -> Result<Self, CliError> {
+        let name = given.service.name.as_deref();
+        let manifest = given
+            .file
+            .as_ref()
+            .map(|file| manifest::read(file, name))
+            .transpose()?;
+        let directory = data_directory(given, manifest.as_ref())?;
+        let arguments = &restart::complete(given, &directory);
+        let (mut service, words) = match manifest.zip(given.file.as_ref()) {
+            Some((service, file)) => from_manifest(service, file, arguments)?,
             None => from_command(arguments)?,
         };
-        override_sizes(&mut service, arguments);
-        if arguments.health_path.is_some() {
+        override_sizes(&mut service, &arguments.service);
+        if arguments.service.health_path.is_some() {
             service
                 .spec
                 .app
                 .health_path
-                .clone_from(&arguments.health_path);
+                .clone_from(&arguments.service.health_path);
         }
-        if let Some(determinism) = arguments.determinism {
+        if let Some(determinism) = arguments.service.determinism {
             service.spec.app.determinism = Some(determinism.into());
         }
-        override_requests(&mut service, arguments);
-        override_annotations(&mut service, arguments);
+        override_requests(&mut service, &arguments.service);
+        override_annotations(&mut service, &arguments.service);
         if let Some(limit) = &arguments.changes.max_pause {
             service.spec.rollout.max_pause = DurationText::new(limit);
         }
@@ -66,12 +79,7 @@ impl Plan {
         arguments.project.check()?;
         let beside = executable::directory();
         let command = Template::in_project(&words, &beside, arguments.project.directory())?;
-        let name = &service.metadata.name;
-        let directory = arguments
-            .data
-            .clone()
-            .unwrap_or_else(|| Path::new(".byzantine").join(name));
-        if !arguments.fresh && arguments.max_body_bytes.is_none() {
+        if !arguments.fresh && arguments.service.max_body_bytes.is_none() {
             keep_body_limit(&mut service.spec.http, &directory);
         }
         let plan = Self {
@@ -80,7 +88,8 @@ impl Plan {
             project: arguments.project.clone(),
             has_manifest: arguments.file.is_some(),
             fresh: arguments.fresh,
-            port: arguments.port,
+            port: arguments.service.port.unwrap_or(DEFAULT_PORT),
+            options: restart::to_record(arguments),
             faults: faults(arguments, service.spec.replica_count())?,
             log_level: arguments.log_level.clone(),
             consent: arguments.changes.consent(),
@@ -173,22 +182,30 @@ impl Plan {
     }
 }
 
-impl From<DeterminismOption> for Determinism {
-    fn from(option: DeterminismOption) -> Self {
-        match option {
-            DeterminismOption::Provided => Self::Provided,
-            DeterminismOption::Own => Self::Own,
-        }
+/// `--data`, or else the directory of the service's name.
+fn data_directory(
+    given: &RunArguments,
+    manifest: Option<&ByzantineService>,
+) -> Result<PathBuf, AppError> {
+    if let Some(directory) = &given.data {
+        return Ok(directory.clone());
     }
+    let name = manifest
+        .map(|it| &it.metadata.name)
+        .or(given.service.name.as_ref());
+    let name = name
+        .cloned()
+        .or_else(|| given.command.first().map(|it| name_of(it)));
+    Ok(Path::new(DEFAULT_PARENT).join(name.ok_or(AppError::NothingToRun)?))
 }
 
 fn from_manifest(
+    service: ByzantineService,
     file: &Path,
     arguments: &RunArguments,
 ) -> Result<(ByzantineService, Vec<String>), CliError> {
-    let service = manifest::read(file, arguments.name.as_deref())?;
     service.warnings().iter().for_each(crate::output::warn);
-    if let Some(given) = arguments.state {
+    if let Some(given) = arguments.service.state {
         return Err(CliError::Option {
             option: "--state",
             given: format!("{given:?}").to_lowercase(),
@@ -207,15 +224,19 @@ fn from_manifest(
 fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<String>), CliError> {
     let words = arguments.command.clone();
     let program = words.first().ok_or(AppError::NothingToRun)?;
-    let name = arguments.name.clone().unwrap_or_else(|| name_of(program));
-    let mut app = Application::new("local");
-    app.state.applied_path.clone_from(&arguments.applied_path);
-    app.state.kind = match arguments.state {
-        Some(StateOption::None) => StateType::None,
-        Some(StateOption::Durable) => StateType::Durable,
-        Some(StateOption::Directory) => StateType::Directory,
-        Some(StateOption::Memory) | None => StateType::Memory,
-    };
+    let name = arguments
+        .service
+        .name
+        .clone()
+        .unwrap_or_else(|| name_of(program));
+    let mut app = Application::new(LOCAL_IMAGE);
+    app.state
+        .applied_path
+        .clone_from(&arguments.service.applied_path);
+    app.state.kind = arguments
+        .service
+        .state
+        .map_or(StateType::Memory, Into::into);
     if app.state.kind == StateType::Durable {
         // Locally the app's own directory takes the place of a volume.
         app.state.mount_path = Some("/data".to_owned());
@@ -223,84 +244,59 @@ fn from_command(arguments: &RunArguments) -> Result<(ByzantineService, Vec<Strin
     Ok((ByzantineService::new(name, app), words))
 }
 
-/// A service's name from its program's.
-fn name_of(program: &str) -> String {
-    let stem = Path::new(program)
-        .file_stem()
-        .unwrap_or_default()
-        .to_string_lossy()
-        .to_lowercase();
-    let allowed = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
-    let words: Vec<&str> = stem.split(|letter| !allowed(letter)).collect();
-    let name: String = words.join("-").trim_matches('-').chars().take(30).collect();
-    let mut service = ByzantineService::new(name.clone(), Application::new("local"));
-    // The name decides the data directory, so these keep the suffix that releases gave them.
-    let last = name.rsplit_once('-').map_or("", |(_, last)| last);
-    let is_numbered = !last.is_empty() && last.bytes().all(|it| it.is_ascii_digit());
-    if !is_numbered && service.problems().is_empty() {
-        return name;
-    }
-    service.metadata.name = format!("{name}-service");
-    if service.problems().is_empty() {
-        service.metadata.name
-    } else {
-        "service".to_owned()
-    }
-}
-
-fn override_sizes(service: &mut ByzantineService, arguments: &RunArguments) {
+fn override_sizes(service: &mut ByzantineService, options: &ServiceOptions) {
     let spec = &mut service.spec;
-    if let Some(faults) = arguments.faults {
+    if let Some(faults) = options.faults {
         spec.fault_tolerance = faults;
         // Other sizes of the manifest follow from its own f.
         spec.replicas = None;
         spec.consensus.reply_quorum = None;
     }
-    if let Some(replicas) = arguments.replicas {
+    if let Some(replicas) = options.replicas {
         spec.replicas = Some(replicas);
         spec.consensus.reply_quorum = None;
-        if arguments.faults.is_none() && replicas >= 4 && spec.fewest_replicas() > replicas {
+        if options.faults.is_none() && replicas >= 4 && spec.fewest_replicas() > replicas {
             spec.fault_tolerance = (replicas - 1) / 3;
         }
     }
 }
 
-fn override_requests(service: &mut ByzantineService, arguments: &RunArguments) {
+fn override_requests(service: &mut ByzantineService, options: &ServiceOptions) {
     let spec = &mut service.spec;
-    if let Some(replay) = arguments.replay {
+    if let Some(replay) = options.replay {
         spec.app.state.replay = Some(match replay {
             ReplayOption::Strict => Replay::Strict,
             ReplayOption::Report => Replay::Report,
         });
     }
-    spec.http.public_ledger |= arguments.public_ledger;
-    spec.app.tentative_execution |= arguments.tentative_execution;
-    if !arguments.read_only_paths.is_empty() {
+    spec.http.public_ledger |= options.public_ledger;
+    spec.app.tentative_execution |= options.tentative_execution;
+    if !options.read_only_paths.is_empty() {
         let paths = &mut spec.app.read_only_paths;
-        paths.clone_from(&arguments.read_only_paths);
+        paths.clone_from(&options.read_only_paths);
     }
     let state = &mut spec.app.state;
-    state.restart_every = arguments.restart_every.or(state.restart_every);
-    state.exclude.extend_from_slice(&arguments.state_exclude);
-    if !arguments.hosts.is_empty() {
-        let hosts = arguments.hosts.iter();
+    state.restart_every = options.restart_every.or(state.restart_every);
+    state.exclude.extend_from_slice(&options.state_exclude);
+    if !options.hosts.is_empty() {
+        let hosts = options.hosts.iter();
         spec.http.hosts = hosts.map(|host| host.to_ascii_lowercase()).collect();
     }
-    spec.http.client_signatures |= arguments.client_signatures;
-    if let Some(bytes) = arguments.max_body_bytes {
+    spec.http.client_signatures |= options.client_signatures;
+    if let Some(bytes) = options.max_body_bytes {
         spec.http.max_body_bytes = bytes;
     }
 }
 
-fn override_annotations(service: &mut ByzantineService, arguments: &RunArguments) {
+fn override_annotations(service: &mut ByzantineService, options: &ServiceOptions) {
     let annotations = &mut service.metadata.annotations;
-    if let Some(grace) = &arguments.stop_grace {
+    if let Some(grace) = &options.stop_grace {
         annotations.insert(STOP_GRACE_ANNOTATION.to_owned(), grace.clone());
     }
-    if arguments.crash_safe {
+    if options.crash_safe {
         annotations.insert(CRASH_SAFE_ANNOTATION.to_owned(), "true".to_owned());
     }
-    for pattern in &arguments.state_logs {
+    for pattern in &options.state_logs {
         let patterns = annotations.entry(STATE_LOGS_ANNOTATION.to_owned());
         patterns.or_default().extend(["\n", pattern]);
     }
@@ -337,24 +333,4 @@ fn faults(arguments: &RunArguments, replicas: u32) -> Result<BTreeMap<usize, Fau
         }
     }
     Ok(faults)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_come_from_programs() {
-        let cases = [
-            ("./target/debug/wallet", "wallet"),
-            ("python3", "python3"),
-            ("My_App.py", "my-app"),
-            ("app-2", "app-2-service"),
-            ("42", "service"),
-            ("…", "service"),
-        ];
-        for (program, name) in cases {
-            assert_eq!(name_of(program), name, "{program}");
-        }
-    }
 }

@@ -23,6 +23,8 @@ mod local;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
 mod replace;
+#[cfg(target_os = "linux")]
+mod restart;
 mod running_proxy;
 mod saved_responses;
 #[cfg(target_os = "linux")]

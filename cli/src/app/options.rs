@@ -1,0 +1,58 @@
+//! The options that say where an app keeps its state, and where it gets time and randomness.
+
+use byzantine_resource::{Application, Determinism, StateType};
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+
+/// `--state`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum StateOption {
+    /// The app is stateless
+    None,
+    /// In memory: requests are replayed to a restarted app
+    Memory,
+    /// In files: a restarted app gets the last snapshot and the later requests
+    Directory,
+    /// On disk, together with the number of the last request
+    Durable,
+}
+
+/// `--determinism`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum DeterminismOption {
+    /// A preloaded library provides agreed values; the app gets one request at a time
+    Provided,
+    /// The app reads the headers Byzantine-Time and Byzantine-Seed, or needs neither
+    Own,
+}
+
+impl StateOption {
+    /// What an app of this type gets without `--determinism`.
+    pub(crate) fn default_determinism(self) -> Determinism {
+        let mut app = Application::new("local");
+        app.state.kind = self.into();
+        app.determinism()
+    }
+}
+
+impl From<StateOption> for StateType {
+    fn from(option: StateOption) -> Self {
+        match option {
+            StateOption::None => Self::None,
+            StateOption::Memory => Self::Memory,
+            StateOption::Directory => Self::Directory,
+            StateOption::Durable => Self::Durable,
+        }
+    }
+}
+
+impl From<DeterminismOption> for Determinism {
+    fn from(option: DeterminismOption) -> Self {
+        match option {
+            DeterminismOption::Provided => Self::Provided,
+            DeterminismOption::Own => Self::Own,
+        }
+    }
+}
