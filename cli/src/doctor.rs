@@ -26,6 +26,7 @@ use std::process::ExitCode;
 use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use clap::Args;
 
+use crate::app::options::{DeterminismOption, StateOption};
 use crate::error::CliError;
 use crate::exchange;
 use crate::files::remove_all;
@@ -45,6 +46,9 @@ with the agreed values that `byz run` provides. One is then restarted and gets t
 The report shows statuses, responses that differ, shared files, a rejected host, work done after the
 response, event streams and static binaries. It covers only the requests that were sent, so list the
 important ones with --request: a write first, then a read of its result.
+
+With --state none or durable, the restarted instance keeps its files and gets only later requests.
+With --state directory, it must also exit cleanly on SIGTERM.
 
 Examples:
   byz doctor -- ./my-service --port {port}
@@ -67,6 +71,14 @@ pub(crate) struct DoctorArguments {
     /// The app's health path: compared like a request, and also probed between requests
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
+    /// Where the app keeps its state, as in `byz run`; decides how a restart is checked [default:
+    /// memory]
+    #[arg(long, value_enum)]
+    state: Option<StateOption>,
+    /// The source of the app's time and random numbers, as in `byz run` [default: provided with
+    /// --state memory or directory, otherwise own]
+    #[arg(long, value_enum)]
+    determinism: Option<DeterminismOption>,
     /// A response header to ignore, like spec.http.dropResponseHeaders in a manifest; may be repeated
     #[arg(long, value_name = "NAME")]
     drop_response_header: Vec<String>,
@@ -129,7 +141,7 @@ pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliE
     let diagnosis = Diagnosis::new(&settings, &examination);
     match arguments.output {
         OutputFormat::Json => output::print_json(&report::json(&diagnosis)),
-        OutputFormat::Text => output::print(report::text(&diagnosis)),
+        OutputFormat::Text => output::print(report::text(&settings, &diagnosis)),
     }
     Ok(ExitCode::from(u8::from(!diagnosis.findings.is_empty())))
 }

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::AppError;
-use super::process::{Echo, Ending, Launch, Process, describe_exit};
+use super::process::{Echo, Ending, Launch, Process, describe_exit, is_orderly};
 use crate::console::Console;
 
 /// How long an app may take to listen.
@@ -32,15 +32,18 @@ impl Instance {
     }
 
     /// Sends all of its processes SIGTERM, as at a restart point, and waits until they have `exited`.
-    pub(crate) async fn terminate(mut self, exited: impl Future<Output = ()>) {
+    /// Returns whether they did so in time and without a failure.
+    pub(crate) async fn terminate(mut self, exited: impl Future<Output = ()>) -> bool {
         self.process.terminate_group();
         let ended = async {
-            let _ = self.process.ended().await;
+            let status = self.process.ended().await;
             exited.await;
+            status
         };
         // A replica's app is killed after this time too.
-        let _ = tokio::time::timeout(STOP, ended).await;
+        let status = tokio::time::timeout(STOP, ended).await;
         self.process.reap().await;
+        matches!(status, Ok(Ok(status)) if is_orderly(status))
     }
 
     /// Kills all of its processes.

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_resource::Determinism;
+
 use super::call::Outcome;
 use super::comparison::Comparison;
 use super::examination::{Examination, Pair};
@@ -37,7 +39,7 @@ pub(super) struct Diagnosis {
 
 impl Diagnosis {
     pub(super) fn new(settings: &Settings, examination: &Examination) -> Self {
-        let (exchanges, pair) = (&settings.exchanges, &examination.provided);
+        let (exchanges, pair) = (&settings.exchanges, examination.replicas(settings));
         let rejections = pair.rejections.iter();
         let rejected =
             rejections.map(|(index, why)| Finding::rejected_host(&exchanges[*index], why));
@@ -49,7 +51,7 @@ impl Diagnosis {
             found
         };
         let own = compare(Kind::Difference, examination.own.outcomes());
-        let provided = compare(Kind::Difference, pair.outcomes());
+        let provided = compare(Kind::Difference, examination.provided.outcomes());
         let [replayed, paused] = [&examination.replay, &examination.paused_replay].map(|replay| {
             let outcomes = [pair.outcomes()[0], &replay.as_ref()?.outcomes];
             Some(compare(Kind::Restart, outcomes))
@@ -60,12 +62,19 @@ impl Diagnosis {
                 [pair.outcomes()[0], &replay.outcomes],
             )
         });
-        findings.extend(with_likely_cause(&provided, examination));
+        let differences = match settings.determinism {
+            Determinism::Own => &own,
+            Determinism::Provided => &provided,
+        };
+        findings.extend(with_likely_cause(differences, pair, examination));
         // What differs in a replay with the original pauses is due to the restart itself.
         for found in [paused, hurried] {
             let mut found = found.unwrap_or_default();
             found.retain(|finding| !has_request(&findings, finding));
             findings.extend(found);
+        }
+        for finding in &mut findings {
+            finding.adapt_to(settings.state);
         }
         Self {
             host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
@@ -88,10 +97,9 @@ fn has_request(findings: &[Finding], finding: &Finding) -> bool {
 }
 
 /// Puts a cause that was observed before the advice, which is guessed from the differing values.
-fn with_likely_cause(found: &[Finding], examination: &Examination) -> Vec<Finding> {
-    let pair = &examination.provided;
+fn with_likely_cause(found: &[Finding], pair: &Pair, examination: &Examination) -> Vec<Finding> {
     let [first, second] = &pair.series;
-    let cause = if !pair.shared.is_empty() || !examination.own.shared.is_empty() {
+    let cause = if !examination.provided.shared.is_empty() || !examination.own.shared.is_empty() {
         "a file that the instances share"
     } else if pair.unreached.is_some() {
         "that the app has its own clock and random numbers"
@@ -119,12 +127,13 @@ fn statuses(settings: &Settings, series: &Series) -> Vec<(String, Vec<String>)> 
 }
 
 fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
-    let pair = &examination.provided;
+    let pair = examination.replicas(settings);
     let mut warnings = Vec::from_iter(pair.unreached.as_ref().map(Warning::unreached));
     // A file that is created once is written by the first pair only.
-    let shared = &pair.shared | &examination.own.shared;
+    let shared = &examination.provided.shared | &examination.own.shared;
     warnings.extend(shared.iter().map(|path| Warning::shared_file(path)));
-    let left = pair
+    let left = examination
+        .provided
         .left_outside
         .iter()
         .chain(&examination.own.left_outside);
@@ -134,6 +143,13 @@ fn warnings(settings: &Settings, examination: &Examination) -> Vec<Warning> {
     let late = pair.series[0].late.intersection(&pair.series[1].late);
     let exchanges = &settings.exchanges;
     warnings.extend(late.map(|(index, what)| Warning::late_work(&exchanges[*index], what)));
+    if examination
+        .replay
+        .as_ref()
+        .is_some_and(|it| it.has_unclean_stop)
+    {
+        warnings.push(Warning::unclean_stop());
+    }
     warnings.extend(response_warnings(settings, pair));
     warnings.extend(slow_requests(settings, examination));
     warnings

@@ -2,7 +2,8 @@
 //!
 //! Two instances run side by side as two replicas would, with different process ids, ports and
 //! directories: once with their own clock and randomness, once with the agreed ones. The first is
-//! then restarted and gets the same requests without pauses, as in a replay.
+//! then restarted and gets the same requests without pauses, as in a replay. An app that is never
+//! replayed is instead restarted before the last round, with the files that it has by then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,11 +15,12 @@ use byzantine_resource::Determinism;
 use super::call::Outcome;
 use super::finding::Kind;
 use super::host;
-use super::instances::{Pace, Series, Subject, differing};
+use super::instances::{Pace, ROUNDS, Series, Subject, differing};
 use super::linkage::Unreached;
 use super::outside::Outside;
 use super::rejection::Rejection;
 use super::settings::Settings;
+use crate::app::options::StateOption;
 use crate::app::shared_files::SharedFiles;
 use crate::error::CliError;
 use crate::output;
@@ -57,6 +59,16 @@ pub(super) struct Pair {
     pub(super) unreached: Option<Unreached>,
 }
 
+impl Examination {
+    /// The pair that ran as the replicas of `byz run` would.
+    pub(super) const fn replicas(&self, settings: &Settings) -> &Pair {
+        match settings.determinism {
+            Determinism::Own => &self.own,
+            Determinism::Provided => &self.provided,
+        }
+    }
+}
+
 impl Pair {
     pub(super) fn outcomes(&self) -> [&[Outcome]; 2] {
         self.series.each_ref().map(|series| &series.outcomes[..])
@@ -72,22 +84,21 @@ pub(super) async fn examine(
     let copy = |name: &str| ProjectCopy::new(base, &directory.join(name));
     let outside = Outside::named_in(settings.template.words(), base.project(), directory);
     progress("comparing two instances as they are");
-    let own = pair(
-        settings,
-        Determinism::Own,
-        &["own-0", "own-1"].map(copy),
-        &outside,
-    )
-    .await?;
+    let own_copies = ["own-0", "own-1"].map(copy);
+    let own = pair(settings, Determinism::Own, &own_copies, &outside).await?;
     progress("comparing two instances with agreed time and randomness");
     let copies = ["replica-0", "replica-1"].map(copy);
     let provided = pair(settings, Determinism::Provided, &copies, &outside).await?;
+    let (replicas, copies) = match settings.determinism {
+        Determinism::Own => (&own, own_copies),
+        Determinism::Provided => (&provided, copies),
+    };
     let (mut replay, mut paused_replay) = (None, None);
-    if provided.series.iter().all(Series::is_complete) {
-        progress("restarting one and replaying the requests");
+    if replicas.series.iter().all(Series::is_complete) {
+        progress("restarting one");
         let replayed = restart(settings, &copies[0], Pace::BackToBack).await?;
-        if differs_only_in_replay(settings, &provided, &replayed) {
-            progress("replaying again, with pauses");
+        if differs_only_in_replay(settings, replicas, &replayed) {
+            progress("restarting it again, with pauses between requests");
             paused_replay = Some(restart(settings, &copies[0], Pace::Paused).await?);
         }
         replay = Some(replayed);
@@ -106,9 +117,10 @@ async fn pair(
     copies: &[ProjectCopy; 2],
     outside: &Outside,
 ) -> Result<Pair, CliError> {
-    let pace = match determinism {
-        Determinism::Own => Pace::BackToBack,
-        Determinism::Provided => Pace::Paused,
+    let pace = if determinism == settings.determinism {
+        Pace::Paused
+    } else {
+        Pace::BackToBack
     };
     let directories = copies.iter().map(|copy| copy.directory().to_owned());
     let mut watcher = SharedFiles::new(directories.collect());
@@ -175,7 +187,7 @@ async fn inspect(
         written: first.written(),
         ..Pair::default()
     };
-    if determinism == Determinism::Own || !pair.series[0].is_complete() {
+    if determinism != settings.determinism || !pair.series[0].is_complete() {
         return Ok(pair);
     }
     pair.unreached = first.unreached();
@@ -188,10 +200,21 @@ async fn inspect(
 }
 
 async fn restart(settings: &Settings, copy: &ProjectCopy, pace: Pace) -> Result<Series, CliError> {
-    let mut subject = Subject::start(settings, Determinism::Provided, 0, copy).await?;
-    let series = subject.series(pace, false).await;
-    subject.stop().await;
-    series
+    let mut subject = Subject::start(settings, settings.determinism, 0, copy).await?;
+    let (mut series, later) = (Series::default(), usize::from(!settings.replays()));
+    let mut sent = subject
+        .extend(&mut series, ROUNDS - later, pace, false)
+        .await;
+    if later > 0 && sent.is_ok() && series.is_complete() {
+        subject = subject.restart().await?;
+        sent = subject.extend(&mut series, later, pace, false).await;
+    }
+    if settings.state == StateOption::Directory {
+        series.has_unclean_stop = !subject.terminate().await;
+    } else {
+        subject.stop().await;
+    }
+    sent.map(|()| series)
 }
 
 /// Whether a request that two instances agree on got another response in the replay.

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::call::Outcome;
 use super::rejection::Rejection;
+use crate::app::options::StateOption;
 use crate::exchange::Exchange;
 
 /// The classes of findings. Their names are part of the JSON output.
@@ -81,6 +82,16 @@ impl Finding {
         }
     }
 
+    /// Replaces advice that assumes a replay, for an app that gets none.
+    pub(super) fn adapt_to(&mut self, state: StateOption) {
+        let advice = match (self.kind, state) {
+            (Kind::Restart, StateOption::None) => STATELESS,
+            (Kind::Restart, StateOption::Durable) => DURABLE,
+            _ => return,
+        };
+        advice.clone_into(&mut self.advice);
+    }
+
     /// Whether it compares two complete responses.
     pub(super) fn is_difference(&self) -> bool {
         matches!(
@@ -127,6 +138,12 @@ impl fmt::Display for Finding {
 const AFTER_RESTART: &str = "a restarted replica gets all requests again and must give the same \
     responses: keep all state in memory or under the working directory, which is reset, and keep \
     the process id and the time since start-up out of responses";
+
+const STATELESS: &str = "a stateless app gets no earlier request again, so no response may depend \
+    on one: use --state memory or directory";
+
+const DURABLE: &str = "a durable app gets no request again that it has stored: write all state to \
+    its files before it responds, or use --state memory";
 
 /// The advice for work that continues after the response.
 pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \

@@ -15,10 +15,13 @@ use super::call::{Outcome, call};
 use super::linkage::Unreached;
 use super::settings::Settings;
 use super::written::Listing;
+use crate::app::control::Control;
 use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{AppLaunch, Workspace};
+use crate::app::options::StateOption;
 use crate::error::CliError;
 use crate::exchange::Exchange;
+use crate::paths::ReplicaDirectory;
 use crate::project::{ProjectCopy, digest_of};
 
 /// How reports name the app's data directory.
@@ -62,6 +65,8 @@ pub(super) struct Series {
     durations: Vec<Duration>,
     /// With the index of the request that it followed.
     pub(super) late: BTreeSet<(usize, Activity)>,
+    /// Whether the instance then failed to stop as at a restart point.
+    pub(super) has_unclean_stop: bool,
 }
 
 impl Series {
@@ -103,9 +108,29 @@ impl<'a> Subject<'a> {
         number: usize,
         copy: &'a ProjectCopy,
     ) -> Result<Self, CliError> {
-        let directory = copy.directory();
-        std::fs::create_dir_all(directory).map_err(runtime)?;
+        std::fs::create_dir_all(copy.directory()).map_err(runtime)?;
         copy.reset()?;
+        Self::launch(settings, determinism, number, copy).await
+    }
+
+    /// Replaces the process of replica 0 by a new one, which keeps its files and its place in the order.
+    pub(super) async fn restart(self) -> Result<Self, CliError> {
+        let (settings, copy, ordinal) = (self.settings, self.copy, self.ordinal);
+        self.stop().await;
+        let restarted = Self::launch(settings, settings.determinism, 0, copy).await?;
+        Ok(Self {
+            ordinal,
+            ..restarted
+        })
+    }
+
+    async fn launch(
+        settings: &'a Settings,
+        determinism: Determinism,
+        number: usize,
+        copy: &'a ProjectCopy,
+    ) -> Result<Self, CliError> {
+        let directory = copy.directory();
         let agreed = match determinism {
             Determinism::Own => None,
             Determinism::Provided => {
@@ -116,6 +141,7 @@ impl<'a> Subject<'a> {
         let port = free_port()?;
         let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .preload(agreed.as_ref().map(Agreed::preload))
+            .restart_points(settings.state == StateOption::Directory)
             .build()?;
         let instance = Instance::start(&launch, port).await?;
         let subject = Self {
@@ -132,10 +158,22 @@ impl<'a> Subject<'a> {
 
     /// Sends all requests, [`ROUNDS`] times. With `probed`, the health path is probed between them.
     pub(super) async fn series(&mut self, pace: Pace, probed: bool) -> Result<Series, CliError> {
+        let mut series = Series::default();
+        self.extend(&mut series, ROUNDS, pace, probed).await?;
+        Ok(series)
+    }
+
+    /// Adds so many `rounds` of all requests to a series.
+    pub(super) async fn extend(
+        &mut self,
+        series: &mut Series,
+        rounds: usize,
+        pace: Pace,
+        probed: bool,
+    ) -> Result<(), CliError> {
         let settings = self.settings;
         let exchanges = settings.exchanges.iter().enumerate().cycle();
-        let mut series = Series::default();
-        for (index, exchange) in exchanges.take(ROUNDS * settings.exchanges.len()) {
+        for (index, exchange) in exchanges.take(rounds * settings.exchanges.len()) {
             let sent = Instant::now();
             let outcome = self.send(exchange, &settings.host).await?;
             series.durations.push(sent.elapsed());
@@ -151,7 +189,7 @@ impl<'a> Subject<'a> {
                 self.probe().await;
             }
         }
-        Ok(series)
+        Ok(())
     }
 
     /// Sends one request as the next in the order.
@@ -206,6 +244,12 @@ impl<'a> Subject<'a> {
 
     pub(super) async fn stop(self) {
         self.instance.stop().await;
+    }
+
+    /// Stops a `Directory` app as at a restart point. Returns whether it exited cleanly.
+    pub(super) async fn terminate(self) -> bool {
+        let control = Control::of(&ReplicaDirectory(self.copy.directory().to_owned()));
+        self.instance.terminate(control.wait_for_exit()).await
     }
 
     /// What the app does during one pause.

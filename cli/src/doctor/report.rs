@@ -2,11 +2,14 @@
 
 use std::path::PathBuf;
 
+use byzantine_resource::Determinism;
 use serde_json::{Value, json};
 
 use super::diagnosis::Diagnosis;
 use super::finding::{Finding, Kind};
 use super::instances::ROUNDS;
+use super::settings::Settings;
+use crate::app::options::StateOption;
 
 /// The most items in one line of the text, and the most lines in one list. The JSON has all.
 const IN_A_LINE: usize = 6;
@@ -30,7 +33,7 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
     })
 }
 
-pub(super) fn text(diagnosis: &Diagnosis) -> String {
+pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
     let (requests, host) = (requests(diagnosis).join(", "), &diagnosis.host);
     let mut lines = vec![format!(
         "requests   {requests}, {ROUNDS} times, as host {host}"
@@ -40,6 +43,11 @@ pub(super) fn text(diagnosis: &Diagnosis) -> String {
         statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
     );
     let replayed = diagnosis.replayed.as_deref().map(places);
+    let (restart, files_are) = if settings.replays() {
+        ("after a restart and replay", "reset")
+    } else {
+        ("after a restart", "kept")
+    };
     lines.extend([
         format!("unchanged  {}", places(&diagnosis.own)),
         format!(
@@ -47,7 +55,7 @@ pub(super) fn text(diagnosis: &Diagnosis) -> String {
             places(&diagnosis.provided)
         ),
         format!(
-            "after a restart and replay       {}",
+            "{restart:<33}{}",
             replayed.as_deref().unwrap_or("not tried")
         ),
     ]);
@@ -58,7 +66,7 @@ pub(super) fn text(diagnosis: &Diagnosis) -> String {
     if !diagnosis.files.is_empty() {
         let files = in_a_line(&names(&diagnosis.files));
         lines.push(format!(
-            "wrote      {files} (private to each replica, reset at a restart)"
+            "wrote      {files} (private to each replica, {files_are} at a restart)"
         ));
     }
     if !diagnosis.differing_files.is_empty() {
@@ -75,7 +83,7 @@ pub(super) fn text(diagnosis: &Diagnosis) -> String {
     let warnings = diagnosis.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
-    lines.push(format!("next       {}", next(diagnosis)));
+    lines.push(format!("next       {}", next(settings, diagnosis)));
     lines.join("\n")
 }
 
@@ -132,11 +140,18 @@ fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
     lines
 }
 
-fn next(diagnosis: &Diagnosis) -> &'static str {
-    if !diagnosis.findings.is_empty() {
+fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
+    let is_own = settings.determinism == Determinism::Own;
+    if is_own && !diagnosis.own.is_empty() && diagnosis.provided.is_empty() {
+        "the responses are equal with the agreed time and randomness: add --determinism provided, \
+         here and in `byz run`"
+    } else if !diagnosis.findings.is_empty() {
         "fix the problems above and run `byz doctor` again"
     } else if !diagnosis.warnings.is_empty() {
         "no response differed, but check the warnings above before you rely on that"
+    } else if is_own || settings.state != StateOption::Memory {
+        "run it with `byz run` and the same --state and --determinism; only these requests were \
+         checked, so add more with --request, especially writes"
     } else if diagnosis.own.is_empty() {
         "run it with `byz run`; only these requests were checked, so add more with --request, \
          especially writes"

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use byzantine_resource::Determinism;
 use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, header};
@@ -9,6 +10,7 @@ use http::{HeaderMap, HeaderValue, header};
 use super::DoctorArguments;
 use super::comparison::Comparison;
 use crate::app::command::Template;
+use crate::app::options::StateOption;
 use crate::error::CliError;
 use crate::exchange::Exchange;
 use crate::executable;
@@ -17,6 +19,9 @@ use crate::request::parse_headers;
 /// What to run, and what to send to it.
 pub(super) struct Settings {
     pub(super) template: Template,
+    pub(super) state: StateOption,
+    /// What `byz run` would give the app.
+    pub(super) determinism: Determinism,
     /// The user's requests, followed by one for the health path.
     pub(super) exchanges: Vec<Exchange>,
     pub(super) health: Option<Exchange>,
@@ -30,6 +35,11 @@ pub(super) struct Settings {
 }
 
 impl Settings {
+    /// Whether a restarted app gets earlier requests again. If not, it keeps its files.
+    pub(super) const fn replays(&self) -> bool {
+        matches!(self.state, StateOption::Memory | StateOption::Directory)
+    }
+
     pub(super) fn new(arguments: &DoctorArguments) -> Result<Self, CliError> {
         let template = Template::new(&arguments.command, &executable::directory())?;
         let health = arguments.health_path.as_ref();
@@ -41,7 +51,12 @@ impl Settings {
         for exchange in &exchanges {
             exchange.customized(1, &scheme, &host, &fields)?;
         }
+        let state = arguments.state.unwrap_or(StateOption::Memory);
         Ok(Self {
+            state,
+            determinism: arguments
+                .determinism
+                .map_or(state.default_determinism(), Into::into),
             template,
             exchanges,
             health,

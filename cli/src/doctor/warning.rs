@@ -45,6 +45,14 @@ impl Warning {
         Self::new("outside-file", message, KEEP_PRIVATE).about(path)
     }
 
+    pub(super) fn unclean_stop() -> Self {
+        let message = "the app failed, or did not exit within 10s, after SIGTERM".to_owned();
+        let advice = "make it save its state and exit with status 0 on SIGTERM, or no snapshot is \
+            taken; `byz run` has --stop-grace for a slow app, and --crash-safe for one whose files \
+            are always complete";
+        Self::new("unclean-stop", message, advice)
+    }
+
     pub(super) fn late_work(exchange: &Exchange, activity: &Activity) -> Self {
         let warning = |what: &str| {
             let message = format!("the app {what} after it has responded");

@@ -10,6 +10,8 @@ mod command_lines;
 mod curl_options;
 #[cfg(target_os = "linux")]
 mod dead_nodes;
+#[cfg(target_os = "linux")]
+mod doctor_state;
 mod epochs;
 mod evidence;
 #[cfg(target_os = "linux")]
