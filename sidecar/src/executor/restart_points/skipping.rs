@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use super::RestartPoints;
-use super::stops::Stops;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::Topic;
 
@@ -22,7 +21,8 @@ impl RestartPoints {
             return false;
         }
         if !self.store.has_warning(Topic::Shutdown) {
-            self.store.warn(Topic::Shutdown, Stops::skipped_warning());
+            self.store
+                .warn(Topic::Shutdown, self.stops.skipped_warning());
         }
         self.request_snapshot();
         self.passed = point;

@@ -90,7 +90,13 @@ impl Stops {
     }
 
     /// For a restart point that is skipped because of an earlier stop.
-    pub(super) fn skipped_warning() -> String {
+    pub(super) fn skipped_warning(&self) -> String {
+        if self.crash_safe {
+            return "a restart point that was skipped before the app was declared crash-safe is \
+                    skipped again, so history is not pruned yet. The next new restart point takes \
+                    a snapshot"
+                .to_owned();
+        }
         format!(
             "the app did not stop cleanly at a restart point. {SKIPPED}. Make it exit with status \
              0 on SIGTERM, and change --stop-grace or the annotation byzantine.dev/stop-grace to \
@@ -187,6 +193,19 @@ mod tests {
         ));
         let mut migrate = || stops.judge(Ending::Failed, Occasion::Migration, None);
         assert!((0..100).all(|_| matches!(migrate(), Verdict::Retry { .. })));
+    }
+
+    #[test]
+    fn an_app_that_is_declared_crash_safe_is_not_advised_to_declare_it() {
+        for crash_safe in [false, true] {
+            let stops = Stops {
+                grace: Duration::from_secs(1),
+                crash_safe,
+                is_strict: true,
+                failures: 0,
+            };
+            assert_eq!(stops.skipped_warning().contains(DECLARE), !crash_safe);
+        }
     }
 
     #[test]
