@@ -1,4 +1,6 @@
-//! Documents name what exists: each file in a code span, and each target of a link.
+//! Documents name what exists: each file in a code span, and each file and heading in a link.
+
+mod headings;
 
 use crate::Done;
 use crate::command::{files, read, root, unless_any};
@@ -9,21 +11,42 @@ const PARENTS: [&str; 3] = ["", "crates", "testing"];
 /// Parts of a path that only source files and documents have.
 const SOURCE_MARKS: [&str; 4] = ["/src/", "/tests/", ".rs", ".md"];
 
+/// Lists every page of the manual.
+const INDEX: &str = "docs/README.md";
+
 /// Looks at every Markdown file.
 pub(crate) fn check() -> Done {
     let mut missing = Vec::new();
     for document in files("*.md")? {
-        let path = root().join(&document);
         let text = read(&document)?;
         let spans = spans(&text, "`", "`").filter(|span| is_path(span));
-        let paths = spans
-            .flat_map(expanded)
-            .map(|span| (root().join(&span), span));
-        let links = spans_of_links(&text).map(|link| (path.with_file_name(link), link.to_owned()));
-        let absent = paths.chain(links).filter(|(target, _)| !target.exists());
-        missing.extend(absent.map(|(_, name)| format!("{document}: {name}")));
+        let paths = spans.flat_map(expanded);
+        let absent = paths.filter(|path| !root().join(path).exists());
+        let broken = links(&text).filter(|link| !leads_somewhere(&document, link));
+        let names = absent.chain(broken.map(str::to_owned));
+        missing.extend(names.map(|name| format!("{document}: {name}")));
     }
-    unless_any("documents name what does not exist", &missing)
+    unless_any("documents name what does not exist", &missing)?;
+
+    let index = read(INDEX)?;
+    let is_listed = |page: &String| links(&index).any(|link| format!("docs/{link}") == *page);
+    let mut unlisted = files("docs/*.md")?;
+    unlisted.retain(|page| page != INDEX && !is_listed(page));
+    unless_any(&format!("{INDEX} does not link to these pages"), &unlisted)
+}
+
+/// Whether the file that a link in `document` names exists, and has the heading that it names.
+fn leads_somewhere(document: &str, link: &str) -> bool {
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let mut target = root().join(document);
+    if !file.is_empty() {
+        target.set_file_name(file);
+    }
+    if anchor.is_empty() {
+        return target.exists();
+    }
+    let text = std::fs::read_to_string(target);
+    text.is_ok_and(|text| headings::anchors(&text).contains(anchor))
 }
 
 /// What stands between two marks on one line.
@@ -40,10 +63,9 @@ fn spans<'a>(text: &'a str, from: &'a str, to: &'a str) -> impl Iterator<Item = 
     })
 }
 
-/// Targets of links to files, without the heading in them.
-fn spans_of_links(text: &str) -> impl Iterator<Item = &str> {
-    let targets = spans(text, "](", ")").map(|link| link.split('#').next().unwrap_or(link));
-    targets.filter(|target| !target.is_empty() && !target.contains("://"))
+/// Targets of links within the repository.
+fn links(text: &str) -> impl Iterator<Item = &str> {
+    spans(text, "](", ")").filter(|target| !target.contains("://"))
 }
 
 /// A path is relative and has no spaces or placeholders. It begins with a directory of the
@@ -85,7 +107,22 @@ mod tests {
             expanded(paths[0]),
             ["xtask/src/main.rs", "xtask/src/none.rs"]
         );
-        assert_eq!(spans_of_links(text).collect::<Vec<_>>(), ["a.md"]);
+        assert_eq!(links(text).collect::<Vec<_>>(), ["a.md#b"]);
+    }
+
+    #[test]
+    fn a_link_needs_its_file_and_its_heading() {
+        for link in [
+            "README.md",
+            "#contributing",
+            "docs",
+            "ARCHITECTURE.md#architecture",
+        ] {
+            assert!(leads_somewhere("CONTRIBUTING.md", link), "{link}");
+        }
+        for link in ["NONE.md", "#none", "ARCHITECTURE.md#none"] {
+            assert!(!leads_somewhere("CONTRIBUTING.md", link), "{link}");
+        }
     }
 
     #[test]
