@@ -227,6 +227,15 @@ impl Reconciler {
             );
             self.console.announce(text).await;
         }
+        if let (Some(switch), None) = (current.switch(), &self.next) {
+            let limit = humantime::format_duration(Duration::from_millis(switch.max_pause_ms));
+            let text = format!(
+                "the replicas had already agreed to pause for the refused version; version {} \
+                 serves again within {limit}",
+                current.app()
+            );
+            self.console.complain(text).await;
+        }
         self.members.send_replace(members.clone());
         self.current = current.clone();
         Ok(())

@@ -214,8 +214,8 @@ fn paused(spec: &Spec, current: &Configuration, attempt: &SwitchStatus) -> Optio
     next.filter(|_| current.number() == attempt.configuration)
 }
 
-/// `spec.app.state` is not part of a version. A change of it reaches the old version's replicas
-/// before an attempt begins, so both versions have the spec's.
+/// `spec.app.state` is not part of a version. An attempt begins only once a change of it has
+/// reached all replicas, so the old version is asked for a snapshot if the spec has a path for one.
 fn terms(spec: &Spec) -> Terms {
     Terms::new(&spec.app.state, &spec.app.state, &spec.rollout)
 }

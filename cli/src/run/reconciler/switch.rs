@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_proof::{Configuration, Handover};
+use byzantine_proof::{Configuration, Handover, Switch};
 use byzantine_sidecar::telemetry::status::Status;
 use byzantine_switch::{Attempt, Planner, Replica, Stage, Terms};
 
@@ -40,12 +40,15 @@ impl From<CliError> for Refusal {
 }
 
 impl Reconciler {
-    /// Whether an earlier run has approved the switch that this one is to make.
+    /// Whether the switch that this run is to make has been approved, perhaps by an earlier run.
     pub(super) fn is_switch_approved(&self) -> bool {
+        self.approved_switch().is_some()
+    }
+
+    fn approved_switch(&self) -> Option<Switch> {
         let pending = self.pending().unwrap_or_default();
-        let switch = pending.as_ref().unwrap_or(&self.current).switch();
-        let both = switch.zip(self.next.as_ref());
-        both.is_some_and(|(switch, next)| switch.version == next.label)
+        let switch = pending.as_ref().unwrap_or(&self.current).switch()?;
+        (switch.version == self.next.as_ref()?.label).then(|| switch.clone())
     }
 
     /// Switches to the next version, if there is one, and reports the outcome.
@@ -79,24 +82,30 @@ impl Reconciler {
     }
 
     async fn attempt(&mut self, next: &Version) -> Result<(), Refusal> {
-        let is_approved = self.is_switch_approved();
-        let first = if is_approved {
-            self.current.clone()
-        } else {
-            self.settled().await?
+        let approved = self.approved_switch();
+        let terms = next.terms(&self.serving).allowing_replay();
+        let (terms, first) = match &approved {
+            Some(it) => (
+                terms.lasting(Duration::from_millis(it.max_pause_ms)),
+                self.current.clone(),
+            ),
+            None => (terms, self.settled().await?),
         };
         let switching = Switching {
             next,
-            terms: next.terms(&self.serving).allowing_replay(),
+            terms,
             first,
             started: Instant::now(),
         };
-        let mut attempt = if is_approved {
-            self.resume(&switching).await
-        } else {
-            self.begin(&switching).await?
+        let mut attempt = match approved {
+            Some(_) => self.resume(&switching).await,
+            None => self.begin(&switching).await?,
         };
         loop {
+            // After a restart, no pause can be ordered until the apps have been rebuilt.
+            if !self.supervisor.has_been_ready() {
+                attempt.since = switching.started.elapsed();
+            }
             let is_withdrawn = attempt.stage == Stage::Pausing && !self.is_switch_approved();
             let objection = is_withdrawn.then_some("the switch was withdrawn");
             let (replicas, before) = (self.replicas().await, attempt.stage);
@@ -107,7 +116,7 @@ impl Reconciler {
                 Stage::Switched => return Ok(()),
                 Stage::Refused => return Err(Refusal(attempt.detail)),
                 Stage::Loading => self.load(next).await?,
-                stage if stage != before => self.enter(&switching, &attempt).await?,
+                stage if stage != before => self.enter(&switching, &mut attempt).await?,
                 Stage::Pausing => self.report("switching: pausing the service".into()).await,
                 Stage::Preparing | Stage::Testing => {}
             }
@@ -120,7 +129,7 @@ impl Reconciler {
         if next.terms(&self.serving).handover().is_err() {
             self.console.announce(REPLAY_WARNING).await;
         }
-        let attempt = loop {
+        let mut attempt = loop {
             let replicas = self.replicas().await;
             let planner = self.planner(switching, &replicas);
             match planner.begin(&next.label) {
@@ -138,7 +147,7 @@ impl Reconciler {
             return Err(Refusal(why.to_owned()));
         }
         (0..self.size()).try_for_each(|replica| self.serving.forget_others(replica))?;
-        self.enter(switching, &attempt).await?;
+        self.enter(switching, &mut attempt).await?;
         Ok(attempt)
     }
 
@@ -152,8 +161,12 @@ impl Reconciler {
         planner.resume(&switching.next.label, &started)
     }
 
-    /// Does what a stage before the pause begins with.
-    async fn enter(&mut self, switching: &Switching<'_>, attempt: &Attempt) -> Result<(), Refusal> {
+    /// Does what a stage before the pause begins with, and then starts the stage's clock.
+    async fn enter(
+        &mut self,
+        switching: &Switching<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<(), Refusal> {
         let (next, trial) = (switching.next, attempt.trial as usize);
         let paused = switching.terms.pause(&switching.first, &next.label);
         let paused = paused.map_err(Refusal)?;
@@ -185,6 +198,7 @@ impl Reconciler {
             }
             Stage::Loading | Stage::Switched | Stage::Refused => {}
         }
+        attempt.since = switching.started.elapsed();
         Ok(())
     }
 
@@ -198,7 +212,7 @@ impl Reconciler {
     }
 
     fn planner<'a>(&'a self, switching: &'a Switching<'_>, replicas: &'a [Replica]) -> Planner<'a> {
-        // Only the sidecars know configuration 0 exactly, and `first` is theirs.
+        // Only the sidecars know configuration 0 exactly. A trial needs its digest, so it asked them.
         let is_first = self.current.number() == switching.first.number();
         let current = if is_first {
             &switching.first
@@ -254,15 +268,16 @@ impl Reconciler {
     /// Runs the version that has won, and forgets the attempt.
     async fn conclude(&mut self) -> Result<(), CliError> {
         versions::promote_if_serving(self.local.path(), &self.current)?;
-        if self.pending()?.is_some_and(|it| it.switch().is_some()) {
-            self.local.withdraw()?;
-        }
+        let withdrawn = match self.pending() {
+            Ok(Some(pending)) if pending.switch().is_some() => self.local.withdraw(),
+            other => other.map(drop),
+        };
         self.distribute(None)?;
         self.run_everywhere(&self.serving.clone()).await?;
         // A failure in the middle of the pause leaves the outcome to the next run.
         if self.current.switch().is_none() {
             versions::discard_next(self.local.path())?;
         }
-        Ok(())
+        withdrawn
     }
 }
