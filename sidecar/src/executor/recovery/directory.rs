@@ -80,7 +80,8 @@ impl Directory {
             } else {
                 let calls = next..end.min(last + 1);
                 if let Err(error) = tracker.replay_calls(app, &instance, calls).await {
-                    self.handle_setback(tracker, app, instance, error).await;
+                    self.handle_replay_error(tracker, app, instance, error)
+                        .await;
                 }
             }
         }
@@ -107,7 +108,7 @@ impl Directory {
             Ok(place) => place,
             Err(error) => {
                 return self
-                    .handle_setback(tracker, app, instance.clone(), error)
+                    .handle_replay_error(tracker, app, instance.clone(), error)
                     .await;
             }
         };
@@ -126,7 +127,7 @@ impl Directory {
         }
     }
 
-    async fn handle_setback(
+    async fn handle_replay_error(
         &mut self,
         tracker: &mut Tracker,
         app: &mut Caller,
@@ -141,7 +142,7 @@ impl Directory {
             ReplayError::Mismatch(_) => {
                 self.has_differed = true;
                 self.points.request_snapshot();
-                tracker.handle_setback(app, instance, error).await;
+                tracker.handle_replay_error(app, instance, error).await;
             }
             ReplayError::History(LedgerError::Pruned { first, .. }) => {
                 self.await_snapshot(tracker, Sequence(first)).await;
@@ -153,7 +154,7 @@ impl Directory {
                 tracker.snapshots.want(batch);
                 self.wants_snapshot = true;
             }
-            error => tracker.handle_setback(app, instance, error).await,
+            error => tracker.handle_replay_error(app, instance, error).await,
         }
     }
 

@@ -59,8 +59,8 @@ impl Tracker {
         self.wait_until_up(app).await;
     }
 
-    /// A error that no snapshot cures.
-    pub(super) async fn handle_setback(
+    /// An error that no snapshot cures.
+    pub(super) async fn handle_replay_error(
         &mut self,
         app: &mut Caller,
         instance: Instance,
@@ -80,7 +80,7 @@ impl Tracker {
     async fn replay_failed(&mut self, app: &mut Caller, instance: Instance, error: &ReplayError) {
         tracing::warn!(
             target: "byzantine_sidecar::executor::replay",
-            %error,
+            setback = %error,
             "bringing the app up to date failed"
         );
         let detail = format!("Replaying earlier calls failed: {error}.");

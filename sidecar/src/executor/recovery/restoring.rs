@@ -123,7 +123,11 @@ impl Rebuilder {
                 self.prepare(tracker, app, instance, progress).await;
             }
             Err(ReplayError::Mismatch(_)) if self.gives_up_failed_write(tracker) => {}
-            Err(error) => tracker.handle_setback(app, instance.clone(), error).await,
+            Err(error) => {
+                tracker
+                    .handle_replay_error(app, instance.clone(), error)
+                    .await;
+            }
         }
     }
 
