@@ -6,11 +6,12 @@ use std::path::Path;
 
 use byzantine_config::{Enrolment, Listen};
 use byzantine_resource::{Determinism, Http};
+use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
 use super::{Origins, Parts, Subject, launcher, pod, secret, seed, state_directory};
 use crate::names;
-use crate::object::{Kind, Object};
+use crate::object::Object;
 
 /// The key of the newest configuration.
 const NEWEST: &str = "sidecar.yaml";
@@ -83,13 +84,15 @@ fn determinism(subject: Subject<'_>, start: i64) -> Option<byzantine_config::Det
 /// The `ConfigMap` with every configuration that a replica may still be made with, the newest one,
 /// and the authority of the enrolment server.
 pub fn config_map(subject: Subject<'_>, newest: &str, assigned: &[&str]) -> Object {
-    let mut data: BTreeMap<String, &str> = BTreeMap::from([
-        (NEWEST.to_owned(), newest),
-        ("ca.crt".to_owned(), subject.settings.authority.as_str()),
+    let mut data = BTreeMap::from([
+        (NEWEST.to_owned(), newest.to_owned()),
+        ("ca.crt".to_owned(), subject.settings.authority.clone()),
     ]);
-    for config in assigned {
-        data.insert(key(config), config);
-    }
-    let body = json!({"metadata": subject.metadata(), "data": data});
-    Object::new(Kind::ConfigMap, names::config_map(&subject.name()), body)
+    data.extend(assigned.iter().map(|it| (key(it), (*it).to_owned())));
+    let map = ConfigMap {
+        metadata: subject.metadata(),
+        data: Some(data),
+        ..ConfigMap::default()
+    };
+    Object::of(names::config_map(&subject.name()), &map)
 }

@@ -31,6 +31,21 @@ pub(crate) fn open_peer_port(policy: &mut Object) {
 
 /// The address that a sidecar's configuration has for a replica.
 pub(crate) fn peer_in(config: &str, ordinal: u32) -> Option<String> {
-    let config: byzantine_config::Config = serde_yaml::from_str(config).ok()?;
-    config.peers.get(usize::try_from(ordinal).ok()?).cloned()
+    /// A later operator may have written settings that this one does not know.
+    #[derive(serde::Deserialize)]
+    struct Peers {
+        peers: Vec<String>,
+    }
+    let Peers { peers } = serde_yaml::from_str(config).ok()?;
+    peers.into_iter().nth(usize::try_from(ordinal).ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_address_is_found_beside_unknown_settings() {
+        let config = "later: true\npeers: ['a:1', 'b:1']";
+        assert_eq!(super::peer_in(config, 1).as_deref(), Some("b:1"));
+        assert_eq!(super::peer_in(config, 2), None);
+    }
 }
