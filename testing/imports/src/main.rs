@@ -45,21 +45,13 @@ fn main() -> ExitCode {
 }
 
 fn check() -> Result<(), String> {
-    let known = std::fs::read_to_string("testing/imports/known.txt").unwrap_or_default();
     let (mut problems, mut modules) = (Vec::new(), 0);
     let roots = crate_roots()?;
     for root in &roots {
         let source = Crate::read(root, &|file| std::fs::read_to_string(file).ok())?;
         let graph = Graph::of(&source);
         modules += source.modules().count();
-        for cycle in graph.cycles() {
-            let directory = cycle.lines().next().and_then(|it| it.split(':').next());
-            if known.lines().any(|line| Some(line) == directory) {
-                println!("known: {cycle}");
-            } else {
-                problems.push(cycle);
-            }
-        }
+        problems.extend(graph.cycles());
         if root == Path::new("sidecar/src/lib.rs") {
             problems.extend(graph.out_of_order(SIDECAR_ORDER));
         }
