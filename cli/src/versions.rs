@@ -29,9 +29,6 @@ pub(crate) struct Description {
     /// Whether the run had `--view copy`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) in_copy: bool,
-    /// What `byz run` keeps of its options for a restart. Earlier releases kept none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) options: Option<serde_json::Value>,
 }
 
 impl Description {

@@ -24,8 +24,8 @@ pub(super) struct Diagnosis {
     pub(super) statuses: Vec<(String, Vec<String>)>,
     /// Between instances with their own clock and random numbers.
     pub(super) own: Vec<Finding>,
-    /// Between instances with the agreed ones.
-    pub(super) provided: Vec<Finding>,
+    /// Between instances with the agreed ones, if the app runs with those.
+    pub(super) provided: Option<Vec<Finding>>,
     /// Between an instance and its replay, if there was one.
     pub(super) replayed: Option<Vec<Finding>>,
     /// All that would fail under `byz run`.
@@ -80,7 +80,7 @@ impl Diagnosis {
             host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
             statuses: statuses(settings, &pair.series[0]),
             own,
-            provided,
+            provided: (!examination.provided.has_failed).then_some(provided),
             replayed,
             findings,
             warnings: warnings(settings, examination),

@@ -57,6 +57,8 @@ pub(super) struct Pair {
     /// By index of the request.
     pub(super) rejections: BTreeMap<usize, Rejection>,
     pub(super) unreached: Option<Unreached>,
+    /// Whether the instances could not be run, so that nothing is known.
+    pub(super) has_failed: bool,
 }
 
 impl Examination {
@@ -88,7 +90,17 @@ pub(super) async fn examine(
     let own = pair(settings, Determinism::Own, &own_copies, &outside).await?;
     progress("comparing two instances with agreed time and randomness");
     let copies = ["replica-0", "replica-1"].map(copy);
-    let provided = pair(settings, Determinism::Provided, &copies, &outside).await?;
+    let provided = match pair(settings, Determinism::Provided, &copies, &outside).await {
+        // That is one of the reasons to choose `--determinism own`.
+        Err(error) if settings.determinism == Determinism::Own => {
+            output::note(format_args!("with the agreed time and randomness: {error}"));
+            Pair {
+                has_failed: true,
+                ..Pair::default()
+            }
+        }
+        other => other?,
+    };
     let (replicas, copies) = match settings.determinism {
         Determinism::Own => (&own, own_copies),
         Determinism::Provided => (&provided, copies),

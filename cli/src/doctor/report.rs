@@ -42,6 +42,7 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
     lines.extend(
         statuses.map(|(request, rounds)| format!("status     {request}: {}", status(rounds))),
     );
+    let provided = diagnosis.provided.as_deref().map(places);
     let replayed = diagnosis.replayed.as_deref().map(places);
     let (restart, files_are) = if settings.replays() {
         ("after a restart and replay", "reset")
@@ -52,7 +53,7 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
         format!("unchanged  {}", places(&diagnosis.own)),
         format!(
             "with agreed time and randomness  {}",
-            places(&diagnosis.provided)
+            provided.as_deref().unwrap_or("does not run")
         ),
         format!(
             "{restart:<33}{}",
@@ -142,7 +143,8 @@ fn list(title: &str, items: &[(String, &str)]) -> Vec<String> {
 
 fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
     let is_own = settings.determinism == Determinism::Own;
-    if is_own && !diagnosis.own.is_empty() && diagnosis.provided.is_empty() {
+    if is_own && !diagnosis.own.is_empty() && diagnosis.provided.as_ref().is_some_and(Vec::is_empty)
+    {
         "the responses are equal with the agreed time and randomness: add --determinism provided, \
          here and in `byz run`"
     } else if !diagnosis.findings.is_empty() {

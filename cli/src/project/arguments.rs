@@ -55,33 +55,6 @@ impl ProjectArguments {
         }
     }
 
-    /// Takes `--link` and `--view copy` from an earlier run, where they are not given. Returns the
-    /// words of what it has taken.
-    pub(crate) fn inherit(&mut self, link: Vec<PathBuf>, in_copy: bool) -> Vec<String> {
-        let mut words = Vec::new();
-        if in_copy && self.view.is_none() && !self.no_project {
-            self.view = Some(ViewOption::Copy);
-            words.extend(["--view", "copy"].map(String::from));
-        }
-        // A project that is named may be another one, without these directories.
-        let exists = |path: &PathBuf| {
-            self.project
-                .as_ref()
-                .is_none_or(|it| it.join(path).is_dir())
-        };
-        if self.link.is_empty() && !self.no_project {
-            self.link = link.into_iter().filter(exists).collect();
-            let option = |path: &PathBuf| ["--link".to_owned(), path.display().to_string()];
-            words.extend(self.link.iter().flat_map(option));
-        }
-        words
-    }
-
-    /// The values of `--link`.
-    pub(crate) fn links(&self) -> &[PathBuf] {
-        &self.link
-    }
-
     /// Whether `--view copy` was given.
     pub(crate) fn wants_copy(&self) -> bool {
         self.view == Some(ViewOption::Copy)

@@ -167,7 +167,6 @@ impl Description {
             app: plan.service.spec.app.clone(),
             overrides: plan.service.spec.overrides.clone(),
             in_copy: plan.project.wants_copy(),
-            options: serde_json::to_value(&plan.options).ok(),
         }
     }
 
@@ -176,10 +175,7 @@ impl Description {
         let (beside, project) = (executable::directory(), plan.project.directory());
         let mut plan = plan.clone();
         plan.command = Template::in_project(words, &beside, project)?;
-        Ok(Self {
-            options: None,
-            ..Self::of(&plan, label)
-        })
+        Ok(Self::of(&plan, label))
     }
 
     /// Whether files or variables were edited, and the user wants a switch for that. After a refused

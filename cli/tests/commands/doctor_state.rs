@@ -59,3 +59,9 @@ fn a_directory_app_is_replayed_and_must_stop_cleanly() {
         ["unclean-stop -"]
     );
 }
+
+#[test]
+fn an_app_with_its_own_determinism_need_not_run_with_the_library() {
+    let script = format!("test -z \"$LD_PRELOAD\" && {APP}");
+    assert_eq!(diagnose("--determinism own", &["/"], &script), [""; 0]);
+}
