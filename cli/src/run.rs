@@ -62,8 +62,9 @@ with the environment variables PORT and BYZANTINE_REPLICA. In the command, {port
 
 A run with the same data directory resumes the service. With --state memory, the app's files are
 reset and the stored requests are replayed. With --state directory, they are restored from the last
-snapshot, and only the later requests are replayed. Omitted options of the service, and an omitted
-command, are those of the last run; --crash-safe and a short --stop-grace are not kept.
+snapshot, and only the later requests are replayed. Without -f, it need not repeat --name, --state,
+--restart-every, --applied-path, --determinism or --public-ledger. The size, --host and
+--client-signatures are kept too, unless --reconfigure is given.
 
 If the options, the command or the project have changed since the last run, a terminal is asked
 whether to change the service; --reconfigure and --switch answer in advance.
@@ -73,11 +74,9 @@ Examples:
   byz run --state directory -- python manage.py runserver {port}
   byz run -- python3 -m http.server {port} --bind 127.0.0.1 --directory /usr/share/doc
   byz run --state directory --switch -- sh start.sh
-  byz run --data .byzantine/npm
   byz run -f byzantineservice.yaml
   byz run -f byzantineservice.yaml --fault 2=wrong-answer
   byz run --state none --health-path /healthz -- ./my-service --port {port}")]
-#[allow(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct RunArguments {
     /// The service's manifest, in YAML or JSON
     #[arg(short, long, value_name = "FILE")]
@@ -90,9 +89,6 @@ pub(crate) struct RunArguments {
     /// Delete the service's data and keys, and create a new service
     #[arg(long)]
     fresh: bool,
-    /// Give omitted options their defaults, instead of the values of the last run
-    #[arg(long)]
-    reset_options: bool,
     /// Inject a fault into replica I: crash, mute, slow, equivocate, wrong-answer, lying-gateway,
     /// corrupt-votes or false-snapshot; may be repeated
     #[arg(long = "fault", value_name = "I=KIND")]

@@ -2,11 +2,9 @@
 
 use byzantine_resource::{Application, Determinism, StateType};
 use clap::ValueEnum;
-use serde::{Deserialize, Serialize};
 
 /// `--state`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StateOption {
     /// The app is stateless
     None,
@@ -19,8 +17,7 @@ pub(crate) enum StateOption {
 }
 
 /// `--determinism`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum DeterminismOption {
     /// A preloaded library provides agreed values; the app gets one request at a time
     Provided,

@@ -94,7 +94,12 @@ pub(super) fn never_served(directory: &Path) -> bool {
             Err(_) => false,
         }
     };
-    directory.join(STARTING_FILE).exists() && (0..=u8::MAX).zip(replicas(directory)).all(is_unused)
+    is_starting(directory) && (0..=u8::MAX).zip(replicas(directory)).all(is_unused)
+}
+
+/// Whether the service has yet to be ready for the first time.
+pub(super) fn is_starting(directory: &Path) -> bool {
+    directory.join(STARTING_FILE).exists()
 }
 
 /// Records that the service has been ready.

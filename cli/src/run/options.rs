@@ -1,26 +1,16 @@
-//! The options of `byz run` that describe a service, and how those of two runs combine.
+//! The options of `byz run` that describe a service.
 
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
-use byzantine_resource::{Application, ByzantineService, DurationText, Http};
+use byzantine_resource::{Application, ByzantineService};
 use clap::{Args, ValueEnum};
-use serde::{Deserialize, Serialize};
 
 use crate::app::options::{DeterminismOption, StateOption};
-use crate::data::ServiceRecord;
-
-pub(super) const DEFAULT_PORT: u16 = 15080;
-
-const DEFAULT_STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// The image of a service that has no manifest.
 pub(super) const LOCAL_IMAGE: &str = "local";
 
-// Each is stored under the name of its flag. `--crash-safe` is not stored: it also accepts files that
-// may lack writes, which must be a decision of each run.
-#[derive(Debug, Clone, Default, Args, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
+#[derive(Debug, Clone, Args)]
 #[allow(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(super) struct ServiceOptions {
     /// The service's name; with -f, selects one of several services [default: the program's name]
@@ -32,9 +22,9 @@ pub(super) struct ServiceOptions {
     /// The number of faulty replicas to tolerate, f; 0 runs a single provider [default: 1]
     #[arg(long, value_name = "F")]
     pub(super) faults: Option<u32>,
-    /// The first gateway's port [default: 15080]
-    #[arg(long)]
-    pub(super) port: Option<u16>,
+    /// The first gateway's port
+    #[arg(long, default_value_t = 15080)]
+    pub(super) port: u16,
     /// Where the app keeps its state; not with -f [default: memory]
     #[arg(long, value_enum)]
     pub(super) state: Option<StateOption>,
@@ -57,7 +47,6 @@ pub(super) struct ServiceOptions {
     /// With --state directory: declare that the app's files hold every acknowledged write at every
     /// moment, so that a snapshot is trusted however the app stopped
     #[arg(long)]
-    #[serde(skip)]
     pub(super) crash_safe: bool,
     /// The source of the app's time and random numbers [default: provided with --state memory
     /// or directory, otherwise own]
@@ -74,7 +63,6 @@ pub(super) struct ServiceOptions {
     /// A path under which GET and HEAD change nothing, so that clients may read without ordering;
     /// needs --determinism own; may be repeated, and replaces the manifest's readOnlyPaths
     #[arg(long = "read-only-path", value_name = "PATH")]
-    #[serde(rename = "read-only-path")]
     pub(super) read_only_paths: Vec<String>,
     /// With --state none: call the app before a request commits, which lowers latency; the app may
     /// receive requests that never commit, so it must have no outside effects
@@ -87,7 +75,6 @@ pub(super) struct ServiceOptions {
     /// A host by which clients reach the service, such as shop.example; may be repeated [default:
     /// loopback]
     #[arg(long = "host", value_name = "HOST")]
-    #[serde(rename = "host")]
     pub(super) hosts: Vec<String>,
     /// The size limit of request and response bodies, such as 500MB, up to 1GiB; can be
     /// changed later [default: 128MiB for new services]
@@ -105,112 +92,12 @@ pub(super) struct ServiceOptions {
 }
 
 /// `--replay`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum ReplayOption {
     /// The replica stays unready and names the request
     Strict,
     /// The replica reports the difference and continues
     Report,
-}
-
-/// What a run leaves for the next one.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub(super) struct RecordedOptions {
-    pub(super) has_manifest: bool,
-    pub(super) service: ServiceOptions,
-    pub(super) link: Vec<PathBuf>,
-    pub(super) in_copy: bool,
-    /// The words after `--`.
-    pub(super) command: Vec<String>,
-}
-
-impl ServiceOptions {
-    /// These options, with the `recorded` ones for those that are not given.
-    pub(super) fn or(self, mut recorded: Self) -> Self {
-        recorded.drop_dependents(&self);
-        let list = |given: Vec<String>, recorded| if given.is_empty() { recorded } else { given };
-        Self {
-            name: self.name.or(recorded.name),
-            replicas: self.replicas.or(recorded.replicas),
-            faults: self.faults.or(recorded.faults),
-            port: self.port.or(recorded.port),
-            state: self.state.or(recorded.state),
-            restart_every: self.restart_every.or(recorded.restart_every),
-            state_exclude: list(self.state_exclude, recorded.state_exclude),
-            state_logs: list(self.state_logs, recorded.state_logs),
-            stop_grace: self
-                .stop_grace
-                .or(recorded.stop_grace.filter(|it| is_long_grace(it))),
-            crash_safe: self.crash_safe,
-            determinism: self.determinism.or(recorded.determinism),
-            applied_path: self.applied_path.or(recorded.applied_path),
-            health_path: self.health_path.or(recorded.health_path),
-            read_only_paths: list(self.read_only_paths, recorded.read_only_paths),
-            tentative_execution: self.tentative_execution || recorded.tentative_execution,
-            replay: self.replay.or(recorded.replay),
-            hosts: list(self.hosts, recorded.hosts),
-            max_body_bytes: self.max_body_bytes.or(recorded.max_body_bytes),
-            client_signatures: self.client_signatures || recorded.client_signatures,
-            public_ledger: self.public_ledger || recorded.public_ledger,
-        }
-    }
-
-    /// Whether it has an option whose change needs `--reconfigure`.
-    pub(super) fn has_reconfigurable(&self) -> bool {
-        self.replicas.or(self.faults).is_some()
-            || !self.hosts.is_empty()
-            || self.client_signatures
-            || self.max_body_bytes.is_some()
-    }
-
-    /// Whether a service without a manifest has got the size and the HTTP settings that these options
-    /// ask for. It has not if a reconfiguration was interrupted.
-    pub(super) fn is_applied_in(&self, record: &ServiceRecord) -> bool {
-        let size = record.requested_size.unwrap_or(record.identity.size());
-        let faults = self.faults.unwrap_or(1);
-        let wanted = [faults, self.replicas.unwrap_or(3 * faults + 1)].map(|it| it as usize);
-        let http: Http = serde_json::from_str(&record.identity.http).unwrap_or_default();
-        let hosts = self.hosts.iter().map(|host| host.to_ascii_lowercase());
-        wanted == [size.faults, size.replicas]
-            && hosts.eq(http.hosts)
-            && self.client_signatures == http.client_signatures
-            && self
-                .max_body_bytes
-                .is_none_or(|it| it == http.max_body_bytes)
-    }
-
-    /// Removes the size, the hosts and client signatures.
-    pub(super) fn drop_reconfigurable(&mut self) {
-        (self.replicas, self.faults) = (None, None);
-        (self.hosts, self.client_signatures) = (Vec::new(), false);
-    }
-
-    /// Removes the options that only make sense with one that `given` changes.
-    fn drop_dependents(&mut self, given: &Self) {
-        let changes = |new: Option<u32>, old| new.is_some() && new != old;
-        if changes(given.replicas, self.replicas) || changes(given.faults, self.faults.or(Some(1)))
-        {
-            (self.replicas, self.faults) = (None, None);
-        }
-        let state = self.state.unwrap_or(StateOption::Memory);
-        let changes_state = given.state.is_some_and(|it| it != state);
-        if changes_state {
-            (self.state_exclude, self.state_logs) = (Vec::new(), Vec::new());
-            (self.restart_every, self.stop_grace) = (None, None);
-            (self.applied_path, self.replay) = (None, None);
-        }
-        if changes_state || given.determinism == Some(DeterminismOption::Provided) {
-            (self.read_only_paths, self.tentative_execution) = (Vec::new(), false);
-        }
-    }
-}
-
-/// A short grace period is not kept: it could kill an app that is still saving.
-fn is_long_grace(text: &str) -> bool {
-    let grace = DurationText::new(text).duration();
-    grace.is_some_and(|grace| grace > DEFAULT_STOP_GRACE)
 }
 
 /// A service's name from its program's.
@@ -240,62 +127,7 @@ pub(super) fn name_of(program: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use clap::{Command, FromArgMatches as _};
-
     use super::*;
-
-    fn parse(line: &str) -> ServiceOptions {
-        let command = ServiceOptions::augment_args(Command::new("run").no_binary_name(true));
-        ServiceOptions::from_arg_matches(&command.get_matches_from(line.split_whitespace()))
-            .unwrap()
-    }
-
-    #[test]
-    fn recorded_options_are_kept_unless_they_are_unsafe_or_depend_on_a_changed_one() {
-        for (recorded, given, expected) in [
-            (
-                "--faults 2 --replicas 8",
-                "--faults 2",
-                "--faults 2 --replicas 8",
-            ),
-            ("--faults 2 --replicas 8", "--faults 3", "--faults 3"),
-            (
-                "--faults 2 --host a",
-                "--replicas 4",
-                "--replicas 4 --host a",
-            ),
-            (
-                "--state directory --stop-grace 1m",
-                "--state none",
-                "--state none",
-            ),
-            ("--stop-grace 1m", "", "--stop-grace 1m"),
-            ("--stop-grace 1s", "", ""),
-            ("--state directory --crash-safe", "", "--state directory"),
-        ] {
-            let merged = parse(given).or(parse(recorded));
-            assert_eq!(format!("{merged:?}"), format!("{:?}", parse(expected)));
-        }
-    }
-
-    #[test]
-    fn an_interrupted_reconfiguration_is_not_applied() {
-        let identity = serde_json::json!({
-            "name": "a", "namespace": "b", "domain": "c", "replicas": 7, "faultTolerance": 2,
-            "replyQuorum": 5, "state": "Memory", "determinism": "Own", "http": "{}", "command": [],
-        });
-        let record = serde_json::json!({"identity": identity, "port": 0, "created": 0});
-        let record = serde_json::from_value(record).unwrap();
-        assert!(parse("--faults 2").is_applied_in(&record));
-        for change in [
-            "--replicas 8",
-            "--host a",
-            "--client-signatures",
-            "--max-body 9",
-        ] {
-            assert!(!parse(&format!("--faults 2 {change}")).is_applied_in(&record));
-        }
-    }
 
     #[test]
     fn names_come_from_programs() {

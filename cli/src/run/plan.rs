@@ -9,9 +9,7 @@ use byzantine_resource::{
     STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
 };
 
-use super::options::{
-    DEFAULT_PORT, LOCAL_IMAGE, RecordedOptions, ReplayOption, ServiceOptions, name_of,
-};
+use super::options::{LOCAL_IMAGE, ReplayOption, ServiceOptions, name_of};
 use super::{RunArguments, creation, flags, restart};
 use crate::app::AppError;
 use crate::app::command::Template;
@@ -35,7 +33,6 @@ pub(super) struct Plan {
     pub(super) faults: BTreeMap<usize, Fault>,
     pub(super) log_level: String,
     pub(super) consent: Consent,
-    pub(super) options: RecordedOptions,
 }
 
 /// What the options say about changing an existing service. `None` leaves it to a question.
@@ -88,8 +85,7 @@ impl Plan {
             project: arguments.project.clone(),
             has_manifest: arguments.file.is_some(),
             fresh: arguments.fresh,
-            port: arguments.service.port.unwrap_or(DEFAULT_PORT),
-            options: restart::to_record(arguments),
+            port: arguments.service.port,
             faults: faults(arguments, service.spec.replica_count())?,
             log_level: arguments.log_level.clone(),
             consent: arguments.changes.consent(),

@@ -1,93 +1,167 @@
-//! A restart takes the options that it is not given from the last run.
+//! A restart takes from the service's record the options without which it would be refused.
+//!
+//! Every other option applies to one run. Omitting `--state-exclude` or `--replay report` must end
+//! its effect.
 
+use std::fmt::Display;
 use std::path::Path;
 
-use serde_json::{Value, json};
+use byzantine_resource::{Application, Determinism, Http, State};
+use clap::ValueEnum as _;
 
-use super::options::{RecordedOptions, ServiceOptions};
-use super::{RunArguments, creation, legacy};
+use super::options::{LOCAL_IMAGE, ServiceOptions, name_of};
+use super::{RunArguments, creation};
+use crate::app::options::{DeterminismOption, StateOption};
 use crate::data::ServiceRecord;
+use crate::output;
 use crate::paths::SERVING_FILE;
 use crate::versions::Description;
-use crate::{activity, output};
+
+/// Options that are being completed.
+struct Completion {
+    options: ServiceOptions,
+    /// What has been added, as it would be typed.
+    added: Vec<String>,
+}
 
 /// `given`, completed from the service in `directory`. Says what it has added.
 pub(super) fn complete(given: &RunArguments, directory: &Path) -> RunArguments {
     let mut all = given.clone();
-    let Some(mut recorded) = recorded(given, directory) else {
+    let (Some(program), Some((record, app))) = (given.command.first(), recorded(given, directory))
+    else {
         return all;
     };
-    // With nothing else to apply, `--reconfigure` can only ask for a return to the defaults.
-    let is_alone = given.file.is_none() && !given.service.has_reconfigurable();
-    let is_applied = |record| recorded.service.is_applied_in(&record);
-    if given.changes.reconfigure && is_alone && ServiceRecord::read(directory).is_ok_and(is_applied)
-    {
-        recorded.service.drop_reconfigurable();
+    let http = serde_json::from_str(&record.identity.http).unwrap_or_default();
+    let mut fixed = Completion::of(&given.service);
+    fixed.name(&record, program);
+    fixed.state(&record, &app);
+    fixed.public_ledger(&http);
+    let mut changeable = Completion::of(&fixed.options);
+    changeable.size(&record);
+    changeable.http(http);
+    if !fixed.added.is_empty() {
+        let words = fixed.added.join(" ");
+        output::note(format_args!("using the service's recorded {words}"));
     }
-    all.service = all.service.or(recorded.service);
-    let mut added = added_flags(&given.service, &all.service);
-    added.extend(all.project.inherit(recorded.link, recorded.in_copy));
-    let switches_to_manifest = given.changes.switch && recorded.has_manifest;
-    if given.command.is_empty() && !recorded.command.is_empty() && !switches_to_manifest {
-        added.push("--".to_owned());
-        added.extend_from_slice(&recorded.command);
-        all.command = recorded.command;
-    }
-    if !added.is_empty() {
-        let words = shlex::try_join(added.iter().map(String::as_str));
-        output::note(format_args!(
-            "using the options of the last run, unless you add --reset-options: {}",
-            words.unwrap_or_default()
-        ));
-    }
+    let words = changeable.added.join(" ");
+    all.service = match (words.is_empty(), given.changes.reconfigure) {
+        (true, _) => fixed.options,
+        (false, true) => {
+            output::warn(format_args!(
+                "--reconfigure removes {words} from the service, because it was not repeated"
+            ));
+            fixed.options
+        }
+        (false, false) => {
+            output::note(format_args!(
+                "keeping {words}; to keep that with --reconfigure too, repeat it"
+            ));
+            changeable.options
+        }
+    };
     all
 }
 
-/// What a later run inherits from this one.
-pub(super) fn to_record(arguments: &RunArguments) -> RecordedOptions {
-    RecordedOptions {
-        has_manifest: arguments.file.is_some(),
-        service: arguments.service.clone(),
-        link: arguments.project.links().to_vec(),
-        in_copy: arguments.project.wants_copy(),
-        command: arguments.command.clone(),
-    }
-}
-
-/// An unreadable record gives nothing here, and is reported when the directory is claimed.
-fn recorded(given: &RunArguments, directory: &Path) -> Option<RecordedOptions> {
-    if given.fresh || given.reset_options || !directory.join("membership").exists() {
+/// The record and the app of a service that options alone describe. An unreadable record gives
+/// nothing here, and is reported when the directory is claimed.
+fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, Application)> {
+    // A corrected command line replaces a service that never became ready, without its mistake.
+    if given.fresh || given.file.is_some() || creation::is_starting(directory) {
         return None;
     }
-    // A corrected command line replaces a service that never served, and must not inherit its mistake.
-    if !activity::is_running(directory) && creation::never_served(directory) {
+    let app = Description::read(&directory.join(SERVING_FILE)).ok()??.app;
+    // The service of a manifest must not start without it.
+    if app.image != LOCAL_IMAGE || !app.env.is_empty() || app.state.snapshot_path.is_some() {
         return None;
     }
-    let serving = Description::read(&directory.join(SERVING_FILE)).ok()?;
-    let recorded = match serving.as_ref().and_then(|it| it.options.clone()) {
-        Some(options) => serde_json::from_value(options).ok()?,
-        None => legacy::options(directory, serving)?,
-    };
-    (recorded.has_manifest == given.file.is_some()).then_some(recorded)
+    Some((ServiceRecord::read(directory).ok()?, app))
 }
 
-/// The words of a command line that `all` has and `given` lacks.
-fn added_flags(given: &ServiceOptions, all: &ServiceOptions) -> Vec<String> {
-    let (given, all) = (json!(given), json!(all));
-    let options = all.as_object().into_iter().flatten();
-    let mut words = Vec::new();
-    for (name, value) in options.filter(|(name, value)| given[*name] != **value) {
-        for one in value
-            .as_array()
-            .map_or(std::slice::from_ref(value), Vec::as_slice)
-        {
-            words.push(format!("--{name}"));
-            match one {
-                Value::Bool(_) => {}
-                Value::String(text) => words.push(text.clone()),
-                number => words.push(number.to_string()),
-            }
+impl Completion {
+    fn of(options: &ServiceOptions) -> Self {
+        Self {
+            options: options.clone(),
+            added: Vec::new(),
         }
     }
-    words
+
+    fn name(&mut self, record: &ServiceRecord, program: &str) {
+        let name = &record.identity.name;
+        if self.options.name.is_none() && *name != name_of(program) {
+            self.options.name = Some(self.add("--name", name.clone()));
+        }
+    }
+
+    fn state(&mut self, record: &ServiceRecord, app: &Application) {
+        let identity = &record.identity;
+        let Ok(state) = StateOption::from_str(&identity.state, true) else {
+            return;
+        };
+        match self.options.state {
+            Some(given) if given != state => return,
+            None if state != StateOption::Memory => {
+                self.add("--state", identity.state.to_lowercase());
+                self.options.state = Some(state);
+            }
+            _ => {}
+        }
+        let interval = identity.restart_every;
+        let interval = interval.filter(|it| *it != State::DEFAULT_RESTART_EVERY);
+        if let (None, Some(calls)) = (self.options.restart_every, interval) {
+            self.options.restart_every = Some(self.add("--restart-every", calls));
+        }
+        if let (None, Some(path)) = (&self.options.applied_path, &app.state.applied_path) {
+            self.options.applied_path = Some(self.add("--applied-path", path.clone()));
+        }
+        let is_usual = identity.determinism == state.default_determinism();
+        if self.options.determinism.is_none() && !is_usual {
+            let (option, word) = match identity.determinism {
+                Determinism::Own => (DeterminismOption::Own, "own"),
+                Determinism::Provided => (DeterminismOption::Provided, "provided"),
+            };
+            self.add("--determinism", word);
+            self.options.determinism = Some(option);
+        }
+    }
+
+    fn public_ledger(&mut self, http: &Http) {
+        if http.public_ledger && !self.options.public_ledger {
+            self.added.push("--public-ledger".to_owned());
+            self.options.public_ledger = true;
+        }
+    }
+
+    /// A given number that differs asks for another size, and gets nothing added.
+    fn size(&mut self, record: &ServiceRecord) {
+        let size = record.requested_size.unwrap_or(record.identity.size());
+        let (Ok(faults), Ok(replicas)) = (size.faults.try_into(), size.replicas.try_into()) else {
+            return;
+        };
+        let agrees = |given: Option<u32>, recorded| given.is_none_or(|it| it == recorded);
+        if !agrees(self.options.faults, faults) || !agrees(self.options.replicas, replicas) {
+            return;
+        }
+        if self.options.faults.is_none() && faults != 1 {
+            self.options.faults = Some(self.add("--faults", faults));
+        }
+        if self.options.replicas.is_none() && replicas != 3 * faults + 1 {
+            self.options.replicas = Some(self.add("--replicas", replicas));
+        }
+    }
+
+    fn http(&mut self, http: Http) {
+        if self.options.hosts.is_empty() {
+            let hosts = http.hosts.into_iter();
+            self.options.hosts = hosts.map(|host| self.add("--host", host)).collect();
+        }
+        if http.client_signatures && !self.options.client_signatures {
+            self.added.push("--client-signatures".to_owned());
+            self.options.client_signatures = true;
+        }
+    }
+
+    fn add<T: Display>(&mut self, flag: &str, value: T) -> T {
+        self.added.push(format!("{flag} {value}"));
+        value
+    }
 }

@@ -1,15 +1,23 @@
-//! A restart of `byz run` takes the options that it is not given from the last run.
+//! A restart of `byz run` takes from the service's record the options that it would be refused without.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::local::{Project, free_ports};
 
-const RECORDED: &str = "--faults 0 --name shop --state directory --restart-every 70 --determinism own \
-    --state-exclude *.pid --health-path /up --read-only-path /clock --replay report --view copy \
-    --host shop.example --client-signatures --public-ledger --max-body-bytes 5000";
+const APP: &str = "-- python3 app.py";
 
-fn settings(project: &Project) -> [String; 2] {
-    ["data/service.json", "data/replica-0/sidecar.json"].map(|name| project.read(name))
+const FIXED: &str =
+    "--name shop --state directory --restart-every 70 --determinism own --public-ledger";
+
+const CHANGEABLE: &str = "--faults 0 --host shop.example --client-signatures";
+
+/// Each of these would be a danger if it outlasted its run.
+const FOR_ONE_RUN: &str = "--state-exclude *.pid --state-logs *.log --replay report --crash-safe \
+    --health-path /up --read-only-path /clock --stop-grace 1s";
+
+fn settings(project: &Project) -> [Value; 2] {
+    let names = ["data/service.json", "data/replica-0/sidecar.json"];
+    names.map(|name| serde_json::from_str(&project.read(name)).unwrap())
 }
 
 fn assert_refused(project: &Project, options: &str, words: &str) {
@@ -18,52 +26,56 @@ fn assert_refused(project: &Project, options: &str, words: &str) {
 }
 
 #[test]
-fn a_restart_needs_only_the_data_directory_and_refuses_a_conflict() {
+fn a_restart_keeps_what_is_recorded_and_nothing_else() {
     let (project, port) = (Project::new(), free_ports());
-    drop(project.run(&format!(
-        "--port {port} {RECORDED} --state-logs *.log --stop-grace 30s -- python3 app.py"
-    )));
-    let first = settings(&project);
-    drop(project.run(""));
-    assert_eq!(settings(&project), first);
-    assert!(project.read("run.log").contains("--state directory"));
+    drop(project.run(&format!("--port {port} {FIXED} {CHANGEABLE} {APP}")));
+    let plain = settings(&project);
+    drop(project.run(&format!("--port {port} {FOR_ONE_RUN} {APP}")));
+    let log = project.read("run.log");
+    assert!(log.contains(FIXED) && log.contains(CHANGEABLE), "{log}");
+    assert_eq!(
+        settings(&project)[1]["directory"]["exclude"],
+        json!(["*.pid"])
+    );
+    drop(project.run(&format!("--port {port} {APP}")));
+    assert_eq!(settings(&project), plain);
     for (options, words) in [
         ("--state memory", "--state was directory, now it is memory"),
         ("--determinism provided", "--determinism was own"),
         ("--restart-every 80", "--restart-every was 70, now it is 80"),
         ("--faults 1", "add --reconfigure"),
-        ("-- python3 ./app.py", "add --switch"),
-        ("--reset-options -- python3 app.py", "--host was"),
+        ("--host other.example", "add --reconfigure"),
     ] {
-        assert_refused(&project, options, words);
+        assert_refused(&project, &format!("{options} {APP}"), words);
     }
+    assert_refused(&project, "-- python3 ./app.py", "add --switch");
+
+    let _run = project.run(&format!("--port {port} --faults 0 --reconfigure {APP}"));
+    assert!(
+        project
+            .read("run.log")
+            .contains("removes --host shop.example")
+    );
+    crate::stand_in::until("the default HTTP settings", || {
+        let http = settings(&project)[0]["identity"]["http"].to_string();
+        !http.contains("shop.example") && !http.contains("clientSignatures")
+    });
 }
 
 #[test]
-fn the_options_of_an_earlier_release_follow_from_its_records() {
-    let (project, port) = (Project::new(), free_ports());
-    drop(project.run(&format!("--port {port} {RECORDED} -- python3 app.py")));
-    let (first, file) = (settings(&project), "data/versions/serving.json");
-    let mut serving: Value = serde_json::from_str(&project.read(file)).unwrap();
-    serving.as_object_mut().unwrap().remove("options");
-    project.write(file, &serving.to_string());
-    drop(project.run("-- python3 app.py"));
-    assert_eq!(settings(&project), first);
-}
-
-#[test]
-fn options_beside_a_manifest_are_kept_and_edits_of_the_manifest_still_count() {
+fn the_service_of_a_manifest_takes_nothing_from_its_record() {
     let (project, port) = (Project::new(), free_ports());
     let manifest = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
-        metadata: {name: shop}\nspec:\n  app: {image: shop}\n";
-    let signed = format!("{manifest}  http: {{clientSignatures: true}}\n");
-    project.write("shop.yaml", &signed);
-    drop(project.run(&format!(
-        "-f ../shop.yaml --port {port} --faults 0 --public-ledger -- python3 app.py"
-    )));
-    let first = settings(&project);
-    drop(project.run("-f ../shop.yaml"));
-    assert_eq!(settings(&project), first);
+        metadata: {name: shop}\nspec:\n  faultTolerance: 0\n  \
+        app: {image: local, env: [{name: MODE, value: live}]}\n";
+    let public = format!("{manifest}  http: {{publicLedger: true}}\n");
+    project.write("shop.yaml", &public);
+    drop(project.run(&format!("-f ../shop.yaml --port {port} {APP}")));
+    assert_refused(&project, APP, "the data of another service");
     project.write("shop.yaml", manifest);
-    assert_refused(&project, "-f ../shop.yaml", "clientSignatures was true");
+    assert_refused(
+        &project,
+        &format!("-f ../shop.yaml {APP}"),
+        "publicLedger was true",
+    );
 }
