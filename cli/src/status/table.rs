@@ -265,10 +265,8 @@ fn observations(statuses: &[Option<Status>], is_overruled: bool) -> Vec<String> 
     all.retain(|one| !is_view_change(one));
     all.extend(most.filter(|(_, seen)| seen.count > 1));
     all.sort_by_key(|(_, seen)| Reverse(seen.last_unix_ms));
-    let claim = |(_, seen): &(u8, &Observation)| {
-        let texts = (seen.detail.clone(), seen.next_step.clone());
-        (kind(seen.kind), seen.replica, texts)
-    };
+    let claim =
+        |(_, seen): &(u8, &Observation)| (kind(seen.kind), seen.replica, seen.next_step.clone());
     let groups = grouped(all, claim);
     groups
         .iter()
@@ -296,7 +294,7 @@ fn reporters<T>(reports: &[(u8, T)]) -> String {
     named(&replicas.iter().map(u8::to_string).collect::<Vec<_>>())
 }
 
-/// Equal reports, of which the first is the latest.
+/// Reports of one kind about one replica, of which the first is the latest.
 fn observation(reports: &[(u8, &Observation)], is_overruled: bool) -> String {
     let (_, seen) = reports[0];
     let about = seen
@@ -313,13 +311,18 @@ fn observation(reports: &[(u8, &Observation)], is_overruled: bool) -> String {
     } else {
         &seen.next_step
     };
-    format!(
-        "{}{about}, {count}×, seen by {}, last at {}\n    {}\n    next: {next}",
-        kind(seen.kind),
-        reporters(reports),
-        rfc3339(seen.last_unix_ms),
-        seen.detail,
-    )
+    let mut head = format!("{}{about}, {count}×", kind(seen.kind));
+    let mut details = Vec::new();
+    for (detail, group) in grouped(reports.to_vec(), |(_, seen)| seen.detail.clone()) {
+        if group.len() == reports.len() {
+            let _ = write!(head, ", seen by {}", reporters(&group));
+            details.push(detail);
+        } else {
+            details.push(format!("{detail} (seen by {})", reporters(&group)));
+        }
+    }
+    let (time, details) = (rfc3339(seen.last_unix_ms), details.join("\n    "));
+    format!("{head}, last at {time}\n    {details}\n    next: {next}")
 }
 
 fn kind(kind: ObservationKind) -> &'static str {
@@ -352,20 +355,35 @@ fn divergences(statuses: &[Option<Status>]) -> Vec<String> {
             one.settled,
         )
     };
+    // Each line, with what makes it the same difference as that of another request.
     let mut lines = Vec::new();
     for (_, reports) in grouped(all, subject) {
         if reports
             .iter()
             .any(|(_, one)| one.replica != reports[0].1.replica)
         {
-            lines.push(disagreement(&reports));
+            let line = disagreement(&reports);
+            lines.push((line.clone(), line));
             continue;
         }
-        for (text, group) in grouped(reports, |(by, one)| divergence(*by, one)) {
-            lines.push(format!("{text}; seen by {}", reporters(&group)));
+        for (how, group) in grouped(reports, |(by, one)| divergence(*by, one)) {
+            let (one, by) = (group[0].1, reporters(&group));
+            let sameness = format!("{} {how} {}", one.differs.place(), one.settled);
+            lines.push((
+                sameness,
+                format!("{}; seen by {by}", divergence_text(one, &how)),
+            ));
         }
     }
-    lines
+    let latest = |(_, same): (String, Vec<(String, String)>)| match same.len() as u64 - 1 {
+        0 => same[0].1.clone(),
+        more => {
+            let earlier = output::counted(more, "earlier request", "earlier requests");
+            format!("{}; the same in {earlier}", same[0].1)
+        }
+    };
+    let groups = grouped(lines, |(sameness, _)| sameness.clone());
+    groups.into_iter().map(latest).collect()
 }
 
 /// One difference in the responses of several replicas, with each value that is reported.
@@ -406,17 +424,16 @@ fn sides(by: u8, one: &Divergence) -> (&str, &str) {
     }
 }
 
-/// The text is the same from both sides of the difference.
+/// How a value differs. The text is the same from both sides of the difference.
 fn divergence(by: u8, one: &Divergence) -> String {
     let (differs, replica) = (&one.differs, one.replica);
     let (its, others) = sides(by, one);
     // Only the service's owner is shown the contents.
-    let how = if differs.ours.is_empty() {
+    if differs.ours.is_empty() {
         format!("differs in the response of replica {replica}")
     } else {
         format!("is {its} in the response of replica {replica}, and {others} elsewhere")
-    };
-    divergence_text(one, &how)
+    }
 }
 
 fn divergence_text(one: &Divergence, how: &str) -> String {
@@ -551,6 +568,29 @@ mod tests {
         ] {
             assert_eq!(text.matches(start).count(), 1, "{text}");
             assert!(text.contains(&format!("{start}{rest}")), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_repeated_difference_and_its_observation_are_listed_once() {
+        let text = render(|status| {
+            (0..3).for_each(|_| report_tampering(status));
+            status.observations.truncate(1);
+            status.observations[0].detail = format!("as replica {} puts it", status.replica);
+            (
+                status.divergences[1].sequence,
+                status.divergences[2].sequence,
+            ) = (5, 4);
+        });
+        for once in [
+            "wrong response",
+            "    next: ",
+            "as replica 1 puts it (seen by replica 1)",
+            "header `etag`",
+            "(request 5.0)",
+            "; the same in 2 earlier requests\n",
+        ] {
+            assert_eq!(text.matches(once).count(), 1, "{once}: {text}");
         }
     }
 
