@@ -3,6 +3,7 @@
 // before an upgrade, or from an older replica during one. Do not extend it.
 //
 // SPDX-License-Identifier: Apache-2.0
+/* eslint no-unused-vars: ["error", { "args": "none" }] -- Tree shaking leaves some parameters. */
 
 import * as bundle from './byzantine.js'
 import { ByzantineError } from './byzantine.js'
