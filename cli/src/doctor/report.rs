@@ -151,6 +151,9 @@ fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
         "fix the problems above and run `byz doctor` again"
     } else if !diagnosis.warnings.is_empty() {
         "no response differed, but check the warnings above before you rely on that"
+    } else if settings.state == StateOption::Directory {
+        "make sure that the app keeps all of its state in files, which was not checked: a restart \
+         point loses what is only in memory; then run it with `byz run` and the same options"
     } else if is_own || settings.state != StateOption::Memory {
         "run it with `byz run` and the same --state and --determinism; only these requests were \
          checked, so add more with --request, especially writes"

@@ -54,7 +54,7 @@ pub(super) fn complete(given: &RunArguments, directory: &Path) -> RunArguments {
         }
         (false, false) => {
             output::note(format_args!(
-                "keeping {words}; to keep that with --reconfigure too, repeat it"
+                "keeping {words} (a run with --reconfigure keeps only what it repeats)"
             ));
             changeable.options
         }

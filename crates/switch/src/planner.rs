@@ -1,4 +1,13 @@
-//! Rules 45 and 46: when a trial begins, when it has passed, and when the old version may stop.
+//! What decides each step of a switch. `docs/internals/app-switch.md` has the numbered rules.
+//!
+//! | Step | Is taken when |
+//! |---|---|
+//! | Begin | The [`Terms`] allow the handover, and a quorum would still serve without one backup |
+//! | Try the new version on that backup | Its old version has seen the proposal, and taken a snapshot if one is needed |
+//! | Approve the pause | The trial has passed |
+//! | Start the new version everywhere | The members have paused, and a quorum has the same snapshot if one is needed |
+//! | Refuse, before the pause | The trial's replica fails, a stage takes too long, or the caller objects |
+//! | End the pause | The members have voted for one of the versions |
 
 use std::collections::BTreeMap;
 use std::time::Duration;

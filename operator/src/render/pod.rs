@@ -1,6 +1,11 @@
 //! The pod of a replica: a native sidecar, and the app beside it.
 //!
-//! It passes the restricted Pod Security Standard, unless the app runs as root. The app sees none of
+//! The sidecar starts first. The app's container then runs its image's command, or that of the spec,
+//! with the variables of [`environment`]: `PORT`, `BYZANTINE_REPLICA` and those of the preloaded
+//! library. For a `Directory` app, or with `app.launcher`, [`launcher`] puts the launcher in front of
+//! that command. [`application`] builds the container, and [`template`] the whole pod.
+//!
+//! The pod passes the restricted Pod Security Standard, unless the app runs as root. The app sees none of
 //! the sidecar's volumes.
 
 use std::collections::BTreeMap;

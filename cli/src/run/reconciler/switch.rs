@@ -17,9 +17,9 @@ const SPARE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Whoever starts a switch here runs both versions, so asking for it is consent to a replay.
 const REPLAY_WARNING: &str = "warning: this switch replays every request into the new version, \
-    which thereby gets the old version's random numbers\n  On Kubernetes it would be refused without \
-    spec.rollout.replay: true.\n  next: set that field in the manifest, or give both versions a \
-    snapshot path";
+    which thereby gets the old version's random numbers\n  On Kubernetes it would be held back \
+    without spec.rollout.replay: true.\n  next: nothing, if you trust the new version with them; in a \
+    manifest (-f), that field ends this warning, and spec.app.state.snapshotPath avoids the replay";
 
 /// What stays the same during an attempt.
 struct Switching<'a> {
