@@ -49,6 +49,9 @@ const STEPS: &[Step] = &[
     step("api", 15, "cargo xtask api"),
     step("windows", 15, "cargo clippy --locked --package byz --target x86_64-pc-windows-gnu -- \
         --deny warnings"),
+    step("imports", 5, "cd testing/imports && export CARGO_TARGET_DIR=../../target/imports && \
+        cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
+        cargo test --locked"),
     step("check", 5, "cargo xtask check").needs(BUILT),
     step("tests", 25, "cargo test").needs(BUILT),
     step("preload-musl", 5, "cargo test --locked --workspace --test preload -- --ignored musl::")

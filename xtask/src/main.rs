@@ -88,7 +88,8 @@ Usage: cargo xtask TASK
   settlement [OPTIONS]           5,000 random orders among three banks, under faults and kills
   chaos [OPTIONS]                real replicas under seeded faults of apps, disks and clocks";
 
-const IMPORTS: &str = "cargo run --locked --quiet --package byzantine-imports";
+const IMPORTS: &str = "cargo run --locked --quiet --manifest-path testing/imports/Cargo.toml \
+    --target-dir target/imports";
 
 const MODELS: &str = "cargo run --locked --release --package byzantine-models";
 

@@ -22,8 +22,7 @@ const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
 /// Leaves the crates of the workspace that are shipped.
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
      --exclude byzantine-benchmarks --exclude byzantine-demos --exclude byzantine-harness \
-     --exclude 'byzantine-e2e*' --exclude byzantine-fuzzing --exclude byzantine-imports \
-     --exclude byzantine-models \
+     --exclude 'byzantine-e2e*' --exclude byzantine-fuzzing --exclude byzantine-models \
      --exclude byzantine-simulator --exclude index --exclude bank --exclude wallet --exclude xtask";
 
 /// Runs or lists the steps that `arguments` name, or all steps.
