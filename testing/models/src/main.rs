@@ -6,9 +6,11 @@
 mod beginning;
 mod disputes;
 mod ending;
+mod horizon;
 mod reasons;
 mod restarts;
 mod search;
+mod survivors;
 
 use std::env::args;
 use std::process::ExitCode;
@@ -18,12 +20,14 @@ use search::{Model, search};
 /// The small and the large searches of a model.
 type Searches = [fn(); 2];
 
-const MODELS: [(&str, Searches); 5] = [
+const MODELS: [(&str, Searches); 7] = [
     ("restarts", [restarts::small, restarts::large]),
     ("reasons", [reasons::small, reasons::large]),
     ("disputes", [disputes::small, disputes::large]),
     ("ending", [ending::small, ending::large]),
     ("beginning", [beginning::small, beginning::large]),
+    ("horizon", [horizon::small, horizon::large]),
+    ("survivors", [survivors::small, survivors::large]),
 ];
 
 /// Searches the models that the arguments name, or all of them.
