@@ -12,8 +12,14 @@ pub fn path(relative: &str) -> PathBuf {
 /// Every document of the repository, by its path: those at the root, and all below `docs/`.
 pub fn documents() -> Vec<String> {
     let mut found = Vec::new();
-    let manual =
-        ["guides", "internals", "operations", "reference"].map(|part| format!("docs/{part}/"));
+    let manual = [
+        "earlier-releases",
+        "guides",
+        "internals",
+        "operations",
+        "reference",
+    ]
+    .map(|part| format!("docs/{part}/"));
     let others = ["", "docs/", "helm/byzantine-operator/"].map(str::to_owned);
     for directory in others.iter().chain(&manual) {
         let entries = std::fs::read_dir(path(directory));

@@ -11,7 +11,11 @@ pub const RECORDED: [&str; 2] = [
 ];
 
 /// Crates, images and labels that begin like a metric.
-const NO_METRICS: [&str; 2] = ["byzantine_dev_service", "byzantine_dev_replica"];
+const NO_METRICS: [&str; 3] = [
+    "byzantine_dev_service",
+    "byzantine_dev_replica",
+    "byzantine_proof",
+];
 
 /// The names in the recorded files, histograms without their suffixes.
 pub fn recorded() -> BTreeSet<String> {
