@@ -74,7 +74,7 @@ impl Reconciler {
             Err(Refusal(why)) => {
                 let text = format!(
                     "version {label} was refused: {why}\n  Version {old} keeps serving with all its \
-                     data.\n  next: fix the new version, and start again with --switch"
+                     data.\n  next: fix that, and start again with --switch"
                 );
                 self.console.complain(text).await;
             }
@@ -114,6 +114,14 @@ impl Reconciler {
                 .advance(attempt, objection);
             match attempt.stage {
                 Stage::Switched => return Ok(()),
+                Stage::Refused
+                    if before == Stage::Pausing
+                        && self.current.number() == attempt.configuration =>
+                {
+                    let hint =
+                        "The replicas did not order the pause; `byz status` shows their state.";
+                    return Err(Refusal(format!("{}\n  {hint}", attempt.detail)));
+                }
                 Stage::Refused => return Err(Refusal(attempt.detail)),
                 Stage::Loading => self.load(next).await?,
                 stage if stage != before => self.enter(&switching, &mut attempt).await?,
