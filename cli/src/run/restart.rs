@@ -69,12 +69,28 @@ fn recorded(given: &RunArguments, directory: &Path) -> Option<(ServiceRecord, Ap
     if given.fresh || given.file.is_some() || creation::is_starting(directory) {
         return None;
     }
-    let app = Description::read(&directory.join(SERVING_FILE)).ok()??.app;
+    let Description { app, overrides, .. } =
+        Description::read(&directory.join(SERVING_FILE)).ok()??;
     // The service of a manifest must not start without it.
-    if app.image != LOCAL_IMAGE || !app.env.is_empty() || app.state.snapshot_path.is_some() {
+    if !overrides.is_empty() || app != as_options_describe(&app) {
         return None;
     }
     Some((ServiceRecord::read(directory).ok()?, app))
+}
+
+/// `app` without the fields that only a manifest can set.
+fn as_options_describe(app: &Application) -> Application {
+    Application {
+        health_path: app.health_path.clone(),
+        read_only_paths: app.read_only_paths.clone(),
+        tentative_execution: app.tentative_execution,
+        determinism: app.determinism,
+        state: State {
+            snapshot_path: None,
+            ..app.state.clone()
+        },
+        ..Application::new(LOCAL_IMAGE)
+    }
 }
 
 impl Completion {

@@ -64,10 +64,21 @@ fn a_restart_keeps_what_is_recorded_and_nothing_else() {
 
 #[test]
 fn the_service_of_a_manifest_takes_nothing_from_its_record() {
+    for fields in [
+        "app: {image: local, env: [{name: MODE, value: live}]}",
+        "app: {image: local, timeout: 5m}",
+        "app: {image: local}\n  overrides: [{ordinal: 0, env: [{name: STORE, value: a}]}]",
+    ] {
+        assert_needs_manifest(fields);
+    }
+}
+
+fn assert_needs_manifest(fields: &str) {
     let (project, port) = (Project::new(), free_ports());
-    let manifest = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
-        metadata: {name: shop}\nspec:\n  faultTolerance: 0\n  \
-        app: {image: local, env: [{name: MODE, value: live}]}\n";
+    let manifest = &format!(
+        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
+        metadata: {{name: shop}}\nspec:\n  faultTolerance: 0\n  {fields}\n"
+    );
     let public = format!("{manifest}  http: {{publicLedger: true}}\n");
     project.write("shop.yaml", &public);
     drop(project.run(&format!("-f ../shop.yaml --port {port} {APP}")));
