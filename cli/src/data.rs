@@ -201,7 +201,7 @@ impl ServiceRecord {
 
 /// Where a sidecar on this machine has its admin port.
 #[cfg(target_os = "linux")]
-pub(crate) fn admin_of(config: &byzantine_sidecar::Config) -> String {
+pub(crate) fn admin_of(config: &byzantine_config::Config) -> String {
     let mut address = config.listen.admin;
     if address.ip().is_unspecified() {
         address.set_ip(std::net::Ipv4Addr::LOCALHOST.into());

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 #[cfg(target_os = "linux")]
-use byzantine_sidecar::{Config, SidecarError};
+use byzantine_config::Config;
+#[cfg(target_os = "linux")]
+use byzantine_sidecar::SidecarError;
 use clap::Args;
 
 #[cfg(target_os = "linux")]

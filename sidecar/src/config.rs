@@ -6,9 +6,9 @@ pub(crate) mod limits;
 
 pub use behavior::Behavior;
 pub use byzantine_config::{
-    APP_VOLUME_VARIABLE, App, AppState, ConfigError, Consensus, Determinism, Enrolment, Http,
-    Listen, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, ReplayCheck, StateDirectory,
-    StateKind, StateRoot, Storage,
+    APP_VOLUME_VARIABLE, App, AppState, ConfigError, Consensus, Determinism, Enrolment, History,
+    Http, Ledger, Listen, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, ReplayCheck,
+    StateDirectory, StateKind, StateRoot, Storage,
 };
 pub use document::Config;
 

@@ -14,10 +14,11 @@ mod volume;
 
 use std::time::Duration;
 
+use byzantine_config::Config;
 use byzantine_proof::{Enrolment, Membership, ReplicaId};
 use tokio::sync::watch;
 
-use crate::config::{self, Config, ConfigError};
+use crate::config::{self, ConfigError};
 use crate::runtime::backoff::Backoff;
 use crate::runtime::tasks::jittered;
 use crate::storage::keystore::Keystore;
@@ -58,7 +59,7 @@ pub struct Enroller {
 
 impl Enroller {
     /// Prepares it; `progress` hears how it goes.
-    pub fn new(
+    pub fn configured(
         config: &Config,
         settings: &config::Enrolment,
         progress: watch::Sender<EnrolmentStatus>,

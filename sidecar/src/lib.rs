@@ -2,7 +2,7 @@
 //!
 //! A client's request enters at the [`gateway`], is ordered by the [`driver`] and executed on the
 //! app by the [`executor`]. The response is sent once a quorum has cosigned the
-//! [`storage::ledger`] that holds it. [`sidecar::run`] wires these together.
+//! [`storage::ledger`] that holds it. [`sidecar::serve_until`] wires these together.
 //!
 //! Each module imports only those after it in this order, which `cargo xtask check` enforces:
 //! [`sidecar`], [`admin`], [`gateway`], [`driver`], [`peers`], [`transfer`], [`enrolment`],

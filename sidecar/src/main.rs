@@ -2,9 +2,10 @@
 
 use std::process::ExitCode;
 
+use byzantine_config::Config;
 use byzantine_sidecar::sidecar::copy;
 use byzantine_sidecar::sidecar::program::{self, Arguments};
-use byzantine_sidecar::{Config, Honest, Interposer, SidecarError};
+use byzantine_sidecar::{Honest, Interposer, SidecarError};
 use clap::Parser;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.
@@ -31,7 +32,7 @@ fn main() -> ExitCode {
     if command.fingerprint {
         return program::print_fingerprint("byzantine-sidecar", &command.arguments);
     }
-    program::run("byzantine-sidecar", &command.arguments, correct)
+    program::serve("byzantine-sidecar", &command.arguments, correct)
 }
 
 #[allow(

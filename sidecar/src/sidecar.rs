@@ -3,6 +3,7 @@
 //! Command matters at both ends: nothing listens before disk and keys are known to be good, and
 //! the gateway ends first, the driver second, so that what was accepted is answered.
 
+mod compat;
 mod configuration;
 pub mod copy;
 mod fingerprint;
@@ -25,6 +26,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_config::Config;
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
 use tokio::net::TcpListener;
@@ -32,8 +34,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::admin::{ConfiguredAdmin, WaitingAdmin, while_opening};
-use crate::config::Behavior;
-use crate::config::{self, Config};
+use crate::config::{self, Behavior};
 use crate::driver::{Backlog, CallHistory, Inheritance, Offers, Proposal, Snapshot};
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
@@ -44,7 +45,6 @@ use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::interposer::Interposer;
 use crate::runtime::listeners::{self, Listeners, bind};
 use crate::runtime::process;
-use crate::runtime::shutdown::Signals;
 use crate::runtime::worker::Worker;
 use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
@@ -66,7 +66,7 @@ use crate::telemetry::Telemetry;
 use crate::telemetry::status::{AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint};
 use configuration::{ActiveConfiguration, Opened};
 
-pub use fingerprint::fingerprint;
+pub use compat::{fingerprint, run, run_until};
 pub use full_disk::run_as_process;
 
 /// How long the gateway may take to answer what it has accepted.
@@ -75,14 +75,8 @@ const DRAIN: Duration = Duration::from_secs(10);
 /// Batches and outcomes between driver and executor; the driver keeps what does not fit.
 const EXECUTION_QUEUE: usize = 64;
 
-/// Runs a sidecar until SIGINT or SIGTERM, or until it cannot go on.
-pub async fn run(config: Config, interposer: Box<dyn Interposer>) -> Result<(), SidecarError> {
-    let signals = Signals::new()?;
-    run_until(config, interposer, signals.first()).await
-}
-
 /// Runs a sidecar until `stop` resolves, or until it cannot go on.
-pub async fn run_until(
+pub async fn serve_until(
     config: Config,
     interposer: Box<dyn Interposer>,
     stop: impl Future<Output = ()> + Send + 'static,
@@ -96,7 +90,7 @@ pub async fn run_until(
         () = &mut stop => return Ok(()),
     }
     let config = inputs_record::apply(config)?;
-    let behavior = Behavior::of(&config)?;
+    let behavior = Behavior::configured(&config)?;
     let lock = directory::claim(&config.data, behavior)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open_version(&config.app, behavior, executor::has_own_keys(&config))?;
@@ -140,7 +134,7 @@ async fn enrolled(
     listener: &TcpListener,
 ) -> Result<Credentials, SidecarError> {
     let (progress, seen) = watch::channel(EnrolmentStatus::default());
-    let enroller = Enroller::new(config, settings, progress.clone())?;
+    let enroller = Enroller::configured(config, settings, progress.clone())?;
     let admin = WaitingAdmin {
         service: settings.service.clone(),
         replica: config.replica,
@@ -154,7 +148,7 @@ async fn enrolled(
     }
     tokio::select! {
         credentials = enroller.run(), if foreign.is_none() => Ok(credentials),
-        () = admin.serve_with(fingerprint(config)?, listener) => Err(SidecarError::AdministrationLost),
+        () = admin.serve_with(fingerprint::configured(config)?, listener) => Err(SidecarError::AdministrationLost),
     }
 }
 
@@ -162,7 +156,7 @@ async fn enrolled(
 fn affirming(config: &Config, credentials: &Credentials) -> Result<JoinSet<()>, SidecarError> {
     let mut affirming = JoinSet::new();
     if let Some(settings) = &config.enrolment {
-        let enroller = || Enroller::new(config, settings, watch::Sender::default());
+        let enroller = || Enroller::configured(config, settings, watch::Sender::default());
         affirming.spawn(enroller()?.follow(credentials.membership.clone()));
         if !credentials.confirmed {
             affirming.spawn(enroller()?.affirm(credentials.clone()));
@@ -243,7 +237,7 @@ impl Foundation {
         membership: Membership,
         lock: File,
     ) -> Result<(Self, Chain), SidecarError> {
-        let http = config.http_settings(behavior);
+        let http = behavior.http_settings(&config.http);
         let chain = Configurations::new(&config.keys).load(membership, http.clone())?;
         identity::check_addresses(&config, chain.current())?;
         identity::keys_for(&config, &chain)?;
@@ -254,7 +248,7 @@ impl Foundation {
         if chain.configurations().all(|it| *it.http() != http) {
             tracing::info!("the agreed HTTP settings apply in place of those in the file");
         }
-        config.check_behavior(behavior)?;
+        behavior.check(&config)?;
         behavior.pin(&config.keys)?;
         inputs_record::pin(&config)?;
         let foundation = Self {
@@ -263,7 +257,7 @@ impl Foundation {
             stores: Stores::open(&config, &chain, behavior)?,
             replica: ReplicaId(config.replica),
             rules: Arc::new(rules),
-            fingerprint: fingerprint(&config)?,
+            fingerprint: fingerprint::configured(&config)?,
             config: Arc::new(config),
             _lock: lock,
         };

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_config::Config;
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
-use byzantine_sidecar::Config;
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::telemetry::status::Status;
 

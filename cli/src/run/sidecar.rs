@@ -4,9 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_adversary::{Fault, Seed, interposer};
+use byzantine_config::Config;
 use byzantine_sidecar::runtime::shutdown::Signals;
 use byzantine_sidecar::telemetry::logging;
-use byzantine_sidecar::{Config, Honest, Interposer, sidecar};
+use byzantine_sidecar::{Honest, Interposer, SidecarError, sidecar};
 use clap::Args;
 use tokio::io::AsyncReadExt as _;
 
@@ -24,7 +25,7 @@ pub(crate) struct SidecarArguments {
 }
 
 pub(crate) async fn execute(arguments: SidecarArguments) -> Result<ExitCode, CliError> {
-    let config = Config::load(&arguments.config).map_err(byzantine_sidecar::SidecarError::from)?;
+    let config = Config::load_for(&arguments.config, None).map_err(SidecarError::from)?;
     logging::start(&config.log)?;
     let interposer: Box<dyn Interposer> = match arguments.fault {
         Some(fault) => interposer(fault, Seed(config.replica.into())),

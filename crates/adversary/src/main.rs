@@ -7,12 +7,13 @@ mod isolation;
 
 use std::error::Error;
 use std::fs;
+use std::path::Path;
 use std::process::ExitCode;
 
 use byzantine_adversary::{Seed, interposer};
 use byzantine_sidecar::sidecar::copy;
 use byzantine_sidecar::sidecar::program::{self, Arguments};
-use byzantine_sidecar::{Config, Honest, Interposer};
+use byzantine_sidecar::{Honest, Interposer};
 use clap::Parser as _;
 
 use isolation::Isolated;
@@ -23,16 +24,18 @@ fn main() -> ExitCode {
     program::run_volume_tool()
         .or_else(program::run_void_tool)
         .or_else(copy::run_if_asked)
-        .unwrap_or_else(|| program::run(NAME, &Arguments::parse(), faulty))
+        .unwrap_or_else(|| {
+            program::serve(NAME, &Arguments::parse(), |it| faulty(&it.data, it.replica))
+        })
 }
 
-fn faulty(config: &Config) -> Result<Box<dyn Interposer>, Box<dyn Error>> {
-    let volume = config.data.parent().unwrap_or(&config.data);
+fn faulty(data: &Path, replica: u8) -> Result<Box<dyn Interposer>, Box<dyn Error>> {
+    let volume = data.parent().unwrap_or(data);
     let fault = fs::read_to_string(volume.join("fault")).unwrap_or_default();
     eprintln!("{NAME}: this is a sidecar for tests; fault: {fault:?}");
     let inner: Box<dyn Interposer> = match fault.trim() {
         "" => Box::new(Honest),
-        fault => interposer(fault.parse()?, Seed(config.replica.into())),
+        fault => interposer(fault.parse()?, Seed(replica.into())),
     };
     Ok(Box::new(Isolated::by(volume.join("isolate"), inner)))
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::app::{App, ReplayCheck};
 use crate::enrolment::Enrolment;
 use crate::error::{ConfigError, MAX_CONFIG_BYTES};
+use crate::ledger::Ledger;
 use crate::sections::{Consensus, Http, Log, Proofs, Storage};
 use crate::state_directory::StateDirectory;
 
@@ -47,6 +48,9 @@ pub struct Config {
     /// What is kept on disk.
     #[serde(default)]
     pub storage: Storage,
+    /// How much of its history the ledger keeps.
+    #[serde(default, skip_serializing_if = "Ledger::is_default")]
+    pub ledger: Ledger,
     /// What happens when a replayed write gives another response than the certified one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<ReplayCheck>,
@@ -96,12 +100,24 @@ impl Config {
             consensus: Consensus::default(),
             proofs: Proofs::default(),
             storage: Storage::default(),
+            ledger: Ledger::default(),
             replay: None,
             directory: None,
             launcher: None,
             log: Log::default(),
             enrolment: None,
         }
+    }
+
+    /// Reads and checks a configuration file. All replicas may share one if `replica` is given.
+    ///
+    /// # Errors
+    /// Any [`ConfigError`].
+    pub fn load_for(path: &Path, replica: Option<u8>) -> Result<Self, ConfigError> {
+        let mut config: Self = read(path)?;
+        config.replica = replica.unwrap_or(config.replica);
+        config.check()?;
+        Ok(config)
     }
 }
 

@@ -11,6 +11,7 @@ mod duration_text;
 mod enrolment;
 mod error;
 mod file;
+mod ledger;
 mod read_only;
 mod sections;
 mod state_directory;
@@ -21,6 +22,7 @@ pub use config::{Config, Listen, UNNUMBERED, read};
 pub use enrolment::Enrolment;
 pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
+pub use ledger::{History, Ledger};
 pub use sections::{
     Consensus, Http, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, Storage,
 };

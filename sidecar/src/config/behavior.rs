@@ -6,6 +6,9 @@
 
 use std::fmt;
 
+use byzantine_config::{Config, ConfigError, Http, StateKind};
+use byzantine_proof::HttpSettings;
+
 /// A behavior version. `docs/reference/http-api.md` lists the differences.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -38,6 +41,35 @@ impl Behavior {
             Self::V2 => 2,
             Self::V3 => 3,
         }
+    }
+
+    /// The HTTP settings of configuration 0, for a service of this version.
+    pub fn http_settings(self, http: &Http) -> HttpSettings {
+        let retention = http.key_retention.as_millis();
+        let hosts = http.hosts.iter().filter(|_| self >= Self::V2);
+        let settings = HttpSettings {
+            behavior: self.number(),
+            max_body_bytes: http.max_body_bytes as u64,
+            key_retention_ms: u64::try_from(retention).unwrap_or(u64::MAX),
+            drop_request_headers: http.drop_request_headers.clone(),
+            drop_response_headers: http.drop_response_headers.clone(),
+            hosts: hosts.cloned().collect(),
+            client_signatures: http.client_signatures,
+        };
+        settings.normalized()
+    }
+
+    /// Checks that a service of this version can use the settings.
+    pub(crate) fn check(self, config: &Config) -> Result<(), ConfigError> {
+        if config.app.state.kind == StateKind::Directory && self < Self::V2 {
+            return Err(ConfigError::Field {
+                field: "app.state.type",
+                found: "Directory".to_owned(),
+                rule: "it needs behavior version 2 or later; for a new service, write 3 to the \
+                       file `behavior` beside app.secret",
+            });
+        }
+        Ok(())
     }
 }
 

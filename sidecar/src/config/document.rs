@@ -1,13 +1,12 @@
-//! The top level of the configuration, as the sidecar's API has it.
+//! The top level of the configuration as it was released, which is frozen.
 //!
-//! Its sections and rules are those of `byzantine-config`. The struct itself cannot move there:
-//! its released methods take a [`Behavior`], whose own methods return this crate's errors.
+//! The programs use its successor, [`byzantine_config::Config`], which has later sections too.
 
 use std::path::{Path, PathBuf};
 
 use byzantine_config::{
     App, ConfigError, Consensus, Enrolment, Http, Listen, Log, Proofs, ReplayCheck, StateDirectory,
-    StateKind, Storage, UNNUMBERED,
+    Storage, UNNUMBERED,
 };
 use byzantine_proof::HttpSettings;
 use serde::{Deserialize, Serialize};
@@ -88,36 +87,16 @@ impl Config {
     /// # Errors
     /// [`ConfigError::Field`] names the first field that cannot work.
     pub fn check(&self) -> Result<(), ConfigError> {
-        byzantine_config::Config::from(self.clone()).check()
+        self.successor().check()
     }
 
     /// The HTTP settings of configuration 0, for a service of this behavior version.
     pub fn http_settings(&self, behavior: Behavior) -> HttpSettings {
-        let (http, retention) = (&self.http, self.http.key_retention.as_millis());
-        let hosts = http.hosts.iter().filter(|_| behavior >= Behavior::V2);
-        let settings = HttpSettings {
-            behavior: behavior.number(),
-            max_body_bytes: http.max_body_bytes as u64,
-            key_retention_ms: u64::try_from(retention).unwrap_or(u64::MAX),
-            drop_request_headers: http.drop_request_headers.clone(),
-            drop_response_headers: http.drop_response_headers.clone(),
-            hosts: hosts.cloned().collect(),
-            client_signatures: http.client_signatures,
-        };
-        settings.normalized()
+        behavior.http_settings(&self.http)
     }
 
-    /// Checks that a service of this behavior version can use the settings.
-    pub(crate) fn check_behavior(&self, behavior: Behavior) -> Result<(), ConfigError> {
-        if self.app.state.kind == StateKind::Directory && behavior < Behavior::V2 {
-            return Err(ConfigError::Field {
-                field: "app.state.type",
-                found: "Directory".to_owned(),
-                rule: "it needs behavior version 2 or later; for a new service, write 3 to the \
-                       file `behavior` beside app.secret",
-            });
-        }
-        Ok(())
+    pub(crate) fn successor(&self) -> byzantine_config::Config {
+        self.clone().into()
     }
 }
 
@@ -151,7 +130,7 @@ fn unnumbered() -> u8 {
 mod tests {
     use std::time::Duration;
 
-    use byzantine_config::ProofTransport;
+    use byzantine_config::{ProofTransport, StateKind};
 
     use super::*;
 
@@ -190,12 +169,9 @@ app: {address: '127.0.0.1:8080', secret: s}
     }
 
     #[test]
-    fn the_sidecar_reads_the_fields_that_its_writers_know() {
-        // The error lists all fields.
-        let ours = serde_yaml::from_str::<Config>("unknown: 1").unwrap_err();
-        let theirs = serde_yaml::from_str::<byzantine_config::Config>("unknown: 1").unwrap_err();
-        assert!(ours.to_string().contains("`enrolment`"), "{ours}");
-        assert_eq!(ours.to_string(), theirs.to_string());
+    fn the_successor_reads_a_released_file_alike_and_a_later_section_is_not_dropped() {
+        let later = load(&format!("{LEAST}ledger: {{history: Bounded}}")).unwrap_err();
+        assert!(later.to_string().contains("`ledger`"), "{later}");
         let converted = byzantine_config::Config::from(load(LEAST).unwrap());
         assert_eq!(converted, serde_yaml::from_str(LEAST).unwrap());
     }

@@ -6,11 +6,12 @@
 
 use std::io;
 
+use byzantine_config::Config;
 use byzantine_determinism::{Page, Secret, Start};
 use byzantine_proof::Digest;
 
 use crate::config::Behavior;
-use crate::config::{App, Config, StateKind};
+use crate::config::{App, StateKind};
 use crate::error::SidecarError;
 use crate::storage::directory_snapshots::RestartPoint;
 

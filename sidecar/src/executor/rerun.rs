@@ -47,6 +47,7 @@ impl Rerun {
 
     /// Lays out what the app starts with: its time and randomness, and the files of a `Directory` app.
     pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
+        let config = &config.successor();
         config.check()?;
         let rules = Arc::new(RulesHistory::new(HttpRules::of(config, chain.at(0))?));
         rules.follow(config, chain)?;

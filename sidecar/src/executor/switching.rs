@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
+use byzantine_config::Config;
 use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::{Configuration, Handover};
 use tokio::sync::watch;
@@ -18,7 +19,6 @@ use tokio::sync::watch;
 use super::Executor;
 use super::outcome_log::OutcomeLog;
 use super::stamp::ordinal;
-use crate::config::Config;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::Ledger;
 use crate::storage::versions::{self, Versions};

@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, Mutex};
 
+use byzantine_config::Config;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Chain, Configuration, FieldNames};
 
 use super::request::{ClientSignatures, Hosts, RequestRules};
 use super::response::Responder;
-use crate::config::{Config, ConfigError};
+use crate::config::ConfigError;
 use crate::runtime::tasks::lock;
 
 /// What one configuration makes of requests and responses.

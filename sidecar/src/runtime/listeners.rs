@@ -4,10 +4,11 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use byzantine_config::Config;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use crate::config::{Config, Listen};
+use crate::config::Listen;
 use crate::error::SidecarError;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.

@@ -3,10 +3,11 @@
 //! Fingerprints of different releases are compared with each other, so the value of a part must
 //! never change for the same input.
 
+use byzantine_config::Config;
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 
-use crate::config::{Behavior, Config};
+use crate::config::Behavior;
 use crate::error::SidecarError;
 use crate::telemetry::status::Fingerprint;
 
@@ -17,16 +18,16 @@ const DIGITS: usize = 16;
 ///
 /// # Errors
 /// When the secret or the behavior version cannot be read.
-pub fn fingerprint(config: &Config) -> Result<Fingerprint, SidecarError> {
+pub(super) fn configured(config: &Config) -> Result<Fingerprint, SidecarError> {
     let secret = Secret::read(&config.app.secret)?;
-    Ok(of(config, Behavior::of(config)?, &secret))
+    Ok(of(config, Behavior::configured(config)?, &secret))
 }
 
 fn of(config: &Config, behavior: Behavior, secret: &Secret) -> Fingerprint {
     let start = config.app.determinism.as_ref().map(|it| it.start);
     let start = start.map_or_else(|| "none".to_owned(), |it| it.to_string());
     let derived = secret.seed(Digest::of(b"byzantine-fingerprint").as_bytes());
-    let http = config.http_settings(behavior).to_string();
+    let http = behavior.http_settings(&config.http).to_string();
     let parts = [
         ("secret", short(&derived)),
         ("start", start),

@@ -10,11 +10,11 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, io};
 
+use byzantine_config::Config;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::admin::serve_full_disk;
-use crate::config::Config;
 use crate::error::{LedgerError, SidecarError};
 use crate::runtime::interposer::Interposer;
 use crate::runtime::listeners::{addresses, bind};
@@ -23,7 +23,7 @@ use crate::storage::disk_space::{DiskMonitor, FreeSpace, RETRY_INTERVAL, Space, 
 /// The pause before the process replaces itself.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
-/// Like [`run_until`](super::run_until), for a process that is nothing but this sidecar: if a full
+/// Like [`serve_until`](super::serve_until), for a process that is nothing but this sidecar: if a full
 /// disk stops it, the program is executed again with the same arguments.
 pub async fn run_as_process(
     config: Config,
@@ -37,7 +37,7 @@ pub async fn run_as_process(
     });
     let (mut stop, data) = (stopping.clone(), config.data.clone());
     let stop = async move { while stop.changed().await.is_ok() {} };
-    match super::run_until(config, interposer, stop).await {
+    match super::serve_until(config, interposer, stop).await {
         Err(error) if is_cause(&error, &data) => {
             tracing::warn!(%error, "the disk is full: this replica restarts when space is freed");
             if timeout(RESTART_DELAY, stopping.changed()).await.is_err() {

@@ -1,8 +1,8 @@
 //! Whether a replica's keys make it a member of a configuration, or a guest.
 
+use byzantine_config::Config;
 use byzantine_proof::{Chain, Configuration, Member, ReplicaId};
 
-use crate::config::Config;
 use crate::error::SidecarError;
 use crate::storage::directory::VOTE_MARK;
 use crate::storage::keystore::Keystore;

@@ -4,9 +4,10 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_config::Config;
 use clap::Parser;
 
-use crate::config::Config;
+use crate::config;
 use crate::error::SidecarError;
 use crate::runtime::interposer::Interposer;
 use crate::runtime::shutdown::Signals;
@@ -30,7 +31,7 @@ pub struct Arguments {
 }
 
 /// Runs the sidecar that `interposer` makes of a correct one, until it is stopped.
-pub fn run<E: Display + From<SidecarError>>(
+pub fn serve<E: Display + From<SidecarError>>(
     name: &str,
     arguments: &Arguments,
     interposer: impl FnOnce(&Config) -> Result<Box<dyn Interposer>, E>,
@@ -44,13 +45,25 @@ pub fn run<E: Display + From<SidecarError>>(
     }
 }
 
+/// [`serve`] for the released configuration, which refuses a file with a later section.
+pub fn run<E: Display + From<SidecarError>>(
+    name: &str,
+    arguments: &Arguments,
+    interposer: impl FnOnce(&config::Config) -> Result<Box<dyn Interposer>, E>,
+) -> ExitCode {
+    serve(name, arguments, |_| {
+        let released = config::Config::load_for(&arguments.config, arguments.replica);
+        interposer(&released.map_err(SidecarError::from)?)
+    })
+}
+
 /// Prints the fingerprint of the configured replica as JSON.
 pub fn print_fingerprint(name: &str, arguments: &Arguments) -> ExitCode {
     let config = Config::load_for(&arguments.config, arguments.replica);
     let config = config.map_err(SidecarError::from);
     match config
         .and_then(inputs_record::apply)
-        .and_then(|it| sidecar::fingerprint(&it))
+        .and_then(|it| sidecar::fingerprint::configured(&it))
     {
         Ok(fingerprint) => {
             println!("{}", serde_json::json!(fingerprint));

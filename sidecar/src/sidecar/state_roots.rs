@@ -8,7 +8,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::config::Config;
+use byzantine_config::Config;
+
 use crate::error::SidecarError;
 
 pub(super) fn create(config: &Config) -> Result<(), SidecarError> {

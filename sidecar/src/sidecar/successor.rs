@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_config::Config;
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::identity::address_of;
-use crate::config::Config;
 use crate::driver::{Proposal, Snapshot, Successor};
 use crate::message::rules::HttpRules;
 use crate::peers::fetch_proofs;

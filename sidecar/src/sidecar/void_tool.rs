@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_config::Config;
 use byzantine_recovery::Position;
 use clap::Parser;
 
-use crate::config::Config;
 use crate::storage::void_approval::VoidApproval;
 
 /// Approve voiding the request at which this replica's replay has stopped.

@@ -8,8 +8,10 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use byzantine_config::Config;
+
 use super::disk_space::Space;
-use crate::config::{APP_VOLUME_VARIABLE, Config, StateKind};
+use crate::config::{APP_VOLUME_VARIABLE, StateKind};
 use crate::runtime::tasks::lock;
 
 /// `byz status` and the operator recognize the start of this text.

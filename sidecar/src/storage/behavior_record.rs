@@ -7,7 +7,9 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use crate::config::{Behavior, Config};
+use byzantine_config::Config;
+
+use crate::config::Behavior;
 use crate::error::SidecarError;
 use crate::storage::directory::{self, VOTE_MARK};
 
@@ -51,7 +53,7 @@ impl Behavior {
     ///
     /// # Errors
     /// [`SidecarError::BehaviorRecord`].
-    pub fn of(config: &Config) -> Result<Self, SidecarError> {
+    pub fn configured(config: &Config) -> Result<Self, SidecarError> {
         let service = config.app.secret.parent().unwrap_or(Path::new("."));
         Self::of_replica(service, &config.keys, &config.data)
     }

@@ -7,10 +7,10 @@
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
+use byzantine_config::Config;
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 
-use crate::config::Config;
 use crate::error::SidecarError;
 use crate::storage::directory::{self, VOTE_MARK};
 

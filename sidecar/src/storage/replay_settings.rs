@@ -111,11 +111,11 @@ impl LedgerDescription {
 
 impl ReplaySettings {
     /// Those of the replica with this configuration. Changes nothing on disk.
-    pub fn of(config: &Config) -> Result<Self, SidecarError> {
+    pub fn configured(config: &byzantine_config::Config) -> Result<Self, SidecarError> {
         let config = inputs_record::apply(config.clone())?;
         let directory = config.directory.as_ref();
         Ok(Self {
-            behavior: Behavior::of(&config)?.number(),
+            behavior: Behavior::configured(&config)?.number(),
             start: config.app.determinism.as_ref().map(|it| it.start),
             restart_every: directory.map(|it| it.restart_every),
             exclude: directory.map(|it| it.exclude.clone()).unwrap_or_default(),
@@ -130,7 +130,9 @@ impl ReplaySettings {
 
     /// Those that a gateway publishes. A service with a secret of its own was not created with a
     /// public ledger, and its clients have not agreed to one.
-    pub(crate) fn published(config: &Config) -> Result<Option<Self>, SidecarError> {
+    pub(crate) fn published(
+        config: &byzantine_config::Config,
+    ) -> Result<Option<Self>, SidecarError> {
         if !config.http.public_ledger {
             return Ok(None);
         }
@@ -142,7 +144,7 @@ impl ReplaySettings {
                        or create a new service whose app.secret is 64 zeros",
             }));
         }
-        Self::of(config).map(Some)
+        Self::configured(config).map(Some)
     }
 
     /// The behavior version that the service was created with.

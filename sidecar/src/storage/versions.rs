@@ -9,11 +9,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use byzantine_config::Config;
 use byzantine_proof::{Chain, Configuration, Handover, INITIAL_VERSION};
 
 use super::directory_snapshots::{self, DirectorySnapshots};
 use super::snapshots::Snapshots;
-use crate::config::{Config, StateDirectory};
+use crate::config::StateDirectory;
 use crate::error::SnapshotError;
 use crate::runtime::tasks::lock;
 

@@ -5,13 +5,14 @@ use std::io::{Read as _, Take};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_config::Config;
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
+use byzantine_sidecar::SidecarError;
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
 use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
-use byzantine_sidecar::{Config, SidecarError};
 
 use super::super::outcome::{Cause, Stop, invalid};
 use super::unavailable;
@@ -122,7 +123,7 @@ impl Stopped {
     }
 
     pub(super) fn description(&self) -> Result<LedgerDescription, Stop> {
-        let settings = ReplaySettings::of(&self.config).map_err(|it| unusable(&it))?;
+        let settings = ReplaySettings::configured(&self.config).map_err(|it| unusable(&it))?;
         Ok(LedgerDescription::new(&self.ledger, settings))
     }
 
@@ -159,7 +160,7 @@ impl Stopped {
 }
 
 fn load(file: &Path) -> Result<Config, Stop> {
-    Config::load(file).map_err(|error| unusable(&error.into()))
+    Config::load_for(file, None).map_err(|error| unusable(&error.into()))
 }
 
 /// Refuses pipes, devices and huge settings, which a reader would wait for or fill its memory with.
