@@ -16,6 +16,7 @@ mod follower;
 mod judge;
 pub mod limits;
 mod log;
+mod lull;
 mod notice;
 mod order;
 mod outbox;

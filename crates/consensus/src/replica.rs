@@ -15,6 +15,7 @@ use std::time::Duration;
 use crate::answers::Answers;
 use crate::batches::Batches;
 use crate::limits::WINDOW;
+use crate::lull::Lull;
 use crate::order::Order;
 use crate::pace::Pace;
 use crate::peers::Peers;
@@ -44,6 +45,7 @@ pub struct Replica {
     /// The last batch that was considered for tentative execution.
     tentative: Option<BatchId>,
     reads: Reads,
+    lull: Lull,
 
     // Leaving a primary.
     views: Views,
@@ -83,6 +85,7 @@ impl Replica {
             answers: Answers::default(),
             tentative: None,
             reads: Reads::default(),
+            lull: Lull::new(recovered.ledger.sequence, now.monotonic),
             views: Views::default(),
             timeouts: Timeouts::default(),
             pace: Pace::default(),

@@ -1,5 +1,7 @@
 //! What happens to a replica, and what it needs of its surroundings.
 
+use std::time::Duration;
+
 use byzantine_proof::ClientSignature;
 
 use crate::{
@@ -144,6 +146,12 @@ pub trait World {
     /// [`Held`](crate::Held).
     fn run_tentatively(&mut self, _execution: Execution) -> Result<(), Stopped> {
         Ok(())
+    }
+
+    /// Rule 67: if a restart point is due after so many calls, for how long no other call must come
+    /// before the primary proposes an empty batch. Members need not agree on it.
+    fn quiet_time(&self, _calls: u64) -> Option<Duration> {
+        None
     }
 
     /// Answers clients and appends to the ledger, all or nothing. It need not be durable before

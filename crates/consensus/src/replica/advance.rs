@@ -12,8 +12,8 @@ use crate::repair::Lack;
 use crate::timeouts::Owed;
 use crate::{
     Abstention, Ask, Batch, BatchId, Certified, Content, Demands, Execution, Follower, Frame, Give,
-    NewView, Notice, Reason, Record, Rejection, ReplicaId, Result, Run, Sequence, Signed, Stopped,
-    Suspicions, UnixMillis, ViewChange, Vote, WholeBatch, World, ensure,
+    Judgement, NewView, Notice, Reason, Record, Rejection, ReplicaId, Result, Run, Sequence,
+    Signed, Stopped, Suspicions, UnixMillis, ViewChange, Vote, WholeBatch, World, ensure,
 };
 
 impl Replica {
@@ -54,6 +54,8 @@ impl Replica {
         }
         self.follow_ending();
         self.start_committed(world)?;
+        let quiet_time = world.quiet_time(self.state.calls());
+        self.lull.set_quiet_time(quiet_time);
         match (self.takes_part(), self.cx.is_primary()) {
             (true, true) if self.views.is_changing() => self.open_view(),
             (true, true) => self.propose(),
@@ -137,6 +139,9 @@ impl Replica {
         {
             cx.tell(Notice::Proposed(sequence, ids.len()));
             return Some(Content::Requests { time, ids });
+        }
+        if idle && self.requests.len() == 0 && self.lull.wants_empty_batch(cx, sequence) {
+            return Some(Content::Empty);
         }
         (idle && self.peers.grant_empty_batch(cx, sequence)).then_some(Content::Empty)
     }
@@ -277,6 +282,10 @@ impl Replica {
     fn run(&mut self, execution: Execution) {
         if execution.items.is_empty() {
             return;
+        }
+        let mut judgements = execution.items.iter().map(|it| it.judgement);
+        if judgements.any(|it| matches!(it, Judgement::Call(_))) {
+            self.lull.end(&self.cx, execution.sequence);
         }
         if execution.recorded.is_none() {
             self.state.running(execution.sequence);

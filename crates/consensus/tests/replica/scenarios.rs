@@ -71,6 +71,12 @@ fn act(group: &mut Group, words: &[&str]) {
         "wipe" => ids.iter().for_each(|id| group.wipe(*id)),
         "start" => ids.iter().for_each(|id| group.start(*id)),
         "odd" | "even" => group.odd(&ids, words[0] == "odd"),
+        "due" => {
+            for node in &mut group.nodes {
+                node.host.due = Some((ids[0] as u64, millis(last())));
+            }
+        }
+        "undue" => group.nodes[ids[0]].host.due = None,
         "split" => group.split(&ids),
         "pause" | "resume" => group.pause(&ids, words[0] == "pause"),
         other => panic!("no command {other}"),

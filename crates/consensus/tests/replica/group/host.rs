@@ -26,6 +26,8 @@ pub struct Host {
     pub extended: bool,
     /// Requests whose target starts with this have no effect.
     pub harmless: Option<&'static str>,
+    /// The call from which on a restart point is due, and the quiet time.
+    pub due: Option<(u64, Duration)>,
     /// What it gives as the outcomes of any certified sequence.
     pub remembered: Option<Vec<Outcome>>,
     /// How its gateway's unordered reads have ended.
@@ -118,6 +120,11 @@ impl World for Host {
     fn run_tentatively(&mut self, execution: Execution) -> Result<(), Stopped> {
         self.app.offer(execution, self.clock);
         Ok(())
+    }
+
+    fn quiet_time(&self, calls: u64) -> Option<Duration> {
+        let due = self.due.filter(|(call, _)| *call <= calls);
+        due.map(|(_, quiet_time)| quiet_time)
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {
