@@ -14,6 +14,10 @@ pub(crate) const DEFAULT_RESTART_EVERY: u64 = 5000;
 /// The fewest calls between two restart points.
 const MIN_RESTART_EVERY: u64 = 10;
 
+/// How long no call must have come before a due restart point is placed: at least and at most.
+const MIN_QUIET_TIME: Duration = Duration::from_millis(10);
+const MAX_QUIET_TIME: Duration = Duration::from_hours(1);
+
 /// How long the app may take to exit after SIGTERM: at least and at most.
 const MIN_STOP_GRACE: Duration = Duration::from_millis(100);
 const MAX_STOP_GRACE: Duration = Duration::from_mins(10);
@@ -35,9 +39,16 @@ pub struct StateDirectory {
     /// Patterns of log files. They are in no snapshot, and stay where they are.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<String>,
-    /// The calls between two restart points; equal on all replicas, for the life of the service.
+    /// The calls after which a restart point is due; equal on all replicas.
     #[serde(default = "default_restart_every")]
     pub restart_every: u64,
+    /// The calls after which a restart point waits no longer for an idle moment; equal on all replicas.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_at_most: Option<u64>,
+    /// How long no call must have come before this replica, as the primary, places a due point.
+    #[serde(default = "default_quiet_time", with = "crate::duration_text")]
+    #[serde(skip_serializing_if = "is_default_quiet_time")]
+    pub quiet_time: Duration,
     /// How long the app may take to exit after SIGTERM before it is killed.
     #[serde(default = "default_stop_grace", with = "crate::duration_text")]
     #[serde(skip_serializing_if = "is_default_stop_grace")]
@@ -79,6 +90,8 @@ impl Default for StateDirectory {
             exclude: Vec::new(),
             logs: Vec::new(),
             restart_every: DEFAULT_RESTART_EVERY,
+            restart_at_most: None,
+            quiet_time: Self::DEFAULT_QUIET_TIME,
             stop_grace: Self::DEFAULT_STOP_GRACE,
             crash_safe: false,
         }
@@ -86,13 +99,43 @@ impl Default for StateDirectory {
 }
 
 impl StateDirectory {
+    /// The name of a file beside the secret. Whoever creates a service may write a number to it: the
+    /// default of `restart_at_most` while `restart_every` has its own default.
+    pub const AT_MOST_RECORD: &str = "restart-at-most";
+
+    /// The number that a new service gets there.
+    pub const DEFAULT_RESTART_AT_MOST: u64 = 10 * DEFAULT_RESTART_EVERY;
+
+    const DEFAULT_QUIET_TIME: Duration = Duration::from_secs(30);
     const DEFAULT_STOP_GRACE: Duration = Duration::from_secs(10);
 
-    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+    /// The calls after which a restart point is forced, given the number that the service was
+    /// created with; `None` under the exact rule.
+    pub fn forced_after(&self, recorded: Option<u64>) -> Option<u64> {
+        let default = recorded.filter(|_| self.restart_every == DEFAULT_RESTART_EVERY);
+        let calls = self.restart_at_most.or(default);
+        calls.filter(|calls| *calls > self.restart_every)
+    }
+
+    fn check_restart_rule(&self) -> Result<(), ConfigError> {
         if self.restart_every < MIN_RESTART_EVERY {
             let rule = "at least 10 calls must lie between two restart points";
             return Err(refused("directory.restartEvery", &self.restart_every, rule));
         }
+        if let Some(calls) = self.restart_at_most.filter(|it| *it < self.restart_every) {
+            let rule = "it must be at least directory.restartEvery";
+            return Err(refused("directory.restartAtMost", &calls, rule));
+        }
+        if !(MIN_QUIET_TIME..=MAX_QUIET_TIME).contains(&self.quiet_time) {
+            let found = humantime::format_duration(self.quiet_time);
+            let rule = "10ms to 1h are supported";
+            return Err(refused("directory.quietTime", &found, rule));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+        self.check_restart_rule()?;
         if !(MIN_STOP_GRACE..=MAX_STOP_GRACE).contains(&self.stop_grace) {
             let found = humantime::format_duration(self.stop_grace);
             return Err(refused(
@@ -138,6 +181,14 @@ fn pattern_for_everything(patterns: &[String]) -> Option<&String> {
     })
 }
 
+const fn default_quiet_time() -> Duration {
+    StateDirectory::DEFAULT_QUIET_TIME
+}
+
+fn is_default_quiet_time(time: &Duration) -> bool {
+    *time == default_quiet_time()
+}
+
 const fn default_stop_grace() -> Duration {
     StateDirectory::DEFAULT_STOP_GRACE
 }
@@ -153,6 +204,41 @@ const fn default_restart_every() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn with(settings: &str) -> StateDirectory {
+        let text =
+            format!("{{roots: [{{name: a, path: a}}], control: c, displaced: d, {settings}}}");
+        serde_yaml::from_str(&text).unwrap()
+    }
+
+    #[test]
+    fn the_recorded_limit_applies_only_to_the_default_interval() {
+        for (settings, recorded, forced) in [
+            ("", None, None),
+            ("", Some(50_000), Some(50_000)),
+            ("restartEvery: 100", Some(50_000), None),
+            ("restartAtMost: 5000", Some(50_000), None),
+            ("restartAtMost: 6000", Some(50_000), Some(6000)),
+            ("restartEvery: 100, restartAtMost: 101", None, Some(101)),
+        ] {
+            assert_eq!(with(settings).forced_after(recorded), forced, "{settings}");
+        }
+    }
+
+    #[test]
+    fn an_impossible_restart_rule_is_refused() {
+        with("restartAtMost: 5000, quietTime: 10ms")
+            .check()
+            .unwrap();
+        for (settings, field) in [
+            ("restartAtMost: 4999", "restartAtMost"),
+            ("quietTime: 0s", "quietTime"),
+            ("quietTime: 2h", "quietTime"),
+        ] {
+            let error = with(settings).check().unwrap_err().to_string();
+            assert!(error.contains(field), "{error}");
+        }
+    }
 
     #[test]
     fn a_pattern_that_would_delete_all_data_is_refused() {

@@ -2,13 +2,14 @@
 //!
 //! A [`Catalog`] decides which snapshots are used, and [`Retention`] what may be pruned and deleted.
 //! [`Offers`] chooses the snapshot to fetch, and a [`Downloader`] the peer for each chunk.
-//! [`Rebuild`] orders restores and replays. The sidecar and the simulator both run them. Nothing here
-//! uses files, sockets, clocks or randomness.
+//! [`Rebuild`] orders restores and replays, and a [`RestartSchedule`] places restart points. The sidecar
+//! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 
 mod catalog;
 mod downloader;
 mod offers;
 mod rebuild;
+mod restarts;
 mod restore;
 mod retention;
 mod schedule;
@@ -19,6 +20,7 @@ pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use offers::Offers;
 pub use rebuild::{Progress, Rebuild, Restore};
+pub use restarts::{RestartPlace, RestartSchedule};
 pub use restore::RestoreFailure;
 pub use retention::{
     CERTIFIED_SNAPSHOTS, DirectoryRetention, DirectoryStanding, MAX_SNAPSHOTS, Retention, Standing,

@@ -1,0 +1,158 @@
+//! Where the restart points of a `Directory` app lie in the order.
+
+use std::ops::Range;
+
+use byzantine_consensus::{Sequence, UnixMillis};
+
+/// Finds the next restart point from the committed order alone.
+///
+/// It may be shown any committed batches, in any order and repeatedly. It uses those that continue
+/// what it knows, so a missing batch can delay a point but never move it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RestartSchedule {
+    every: u64,
+    at_most: u64,
+    origin: u64,
+    seen: Seen,
+}
+
+/// The place of a restart point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct RestartPlace {
+    /// The last call before it.
+    pub ordinal: u64,
+    /// A sequence up to which all calls precede it.
+    pub sequence: Sequence,
+    /// The agreed time at which the app stops and starts.
+    pub time: UnixMillis,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Seen {
+    Nothing,
+    /// The point lies here, unless the next sequence has a call.
+    Candidate(RestartPlace),
+    Point(RestartPlace),
+}
+
+impl RestartSchedule {
+    /// A point is due `every` calls after the call `origin`, and forced `at_most` calls after it.
+    /// Unless `at_most` is the larger number, the rule is exact.
+    pub fn new(every: u64, at_most: Option<u64>, origin: u64) -> Self {
+        Self {
+            every,
+            at_most: at_most.unwrap_or(every).max(every),
+            origin,
+            seen: Seen::Nothing,
+        }
+    }
+
+    /// Counts from this call: that of a point, of a snapshot, or of a version's floor. From
+    /// `u64::MAX` on there is no point.
+    pub const fn count_from(&mut self, origin: u64) {
+        self.origin = origin;
+        self.seen = Seen::Nothing;
+    }
+
+    /// The call from which it counts.
+    pub const fn origin(&self) -> u64 {
+        self.origin
+    }
+
+    /// The fewest calls between two points.
+    pub const fn every(&self) -> u64 {
+        self.every
+    }
+
+    /// Whether points do not wait for idle moments.
+    pub const fn is_exact(&self) -> bool {
+        self.every == self.at_most
+    }
+
+    /// The call from which on the next point is due.
+    pub const fn due(&self) -> u64 {
+        self.origin.saturating_add(self.every)
+    }
+
+    /// The next point, once it is known.
+    pub const fn point(&self) -> Option<RestartPlace> {
+        match self.seen {
+            Seen::Point(place) => Some(place),
+            _ => None,
+        }
+    }
+
+    /// The last call that is known to precede the next point.
+    pub const fn last_call(&self) -> u64 {
+        match self.seen {
+            Seen::Nothing => self.due(),
+            Seen::Candidate(place) | Seen::Point(place) => place.ordinal,
+        }
+    }
+
+    /// The first call whose batch it must be shown.
+    pub const fn first_needed_call(&self) -> u64 {
+        if self.is_exact() {
+            self.due().saturating_add(1)
+        } else {
+            self.due()
+        }
+    }
+
+    /// After that batch, and until the point is known: the sequence that it must be shown next.
+    pub fn needed_sequence(&self) -> Option<Sequence> {
+        match self.seen {
+            Seen::Candidate(place) => Some(place.sequence.next()),
+            _ => None,
+        }
+    }
+
+    /// Whether this call, as the first of this sequence, would precede the next point.
+    pub fn admits(&self, sequence: Sequence, ordinal: u64) -> bool {
+        let continues = self.needed_sequence() == Some(sequence)
+            && ordinal - 1 == self.last_call()
+            && ordinal <= self.forced();
+        ordinal <= self.last_call() || continues
+    }
+
+    /// Whether the end of this sequence, after so many calls, is known to precede the next point.
+    pub fn covers(&self, sequence: Sequence, calls: u64) -> bool {
+        let is_candidate = self.needed_sequence() == Some(sequence.next());
+        calls < self.last_call() || (is_candidate && calls == self.last_call())
+    }
+
+    /// Rule 66: takes note of the calls of a committed sequence, or of some consecutive ones. For a
+    /// sequence without any, the range is empty and starts at the number of the next call.
+    pub fn observe(&mut self, sequence: Sequence, time: UnixMillis, calls: &Range<u64>) {
+        match self.seen {
+            Seen::Nothing if calls.contains(&self.first_needed_call()) => {}
+            Seen::Candidate(last) if calls.start == last.ordinal + 1 => {
+                let has_gap = sequence > last.sequence.next();
+                if has_gap || (calls.is_empty() && sequence > last.sequence) {
+                    self.seen = Seen::Point(last);
+                    return;
+                }
+            }
+            _ => return,
+        }
+        if calls.is_empty() {
+            return;
+        }
+        let (last, forced) = (calls.end - 1, self.forced());
+        let place = |ordinal, sequence| RestartPlace {
+            ordinal,
+            sequence,
+            time,
+        };
+        self.seen = if last > forced {
+            Seen::Point(place(forced, sequence.previous()))
+        } else {
+            Seen::Candidate(place(last, sequence))
+        };
+    }
+
+    const fn forced(&self) -> u64 {
+        self.origin.saturating_add(self.at_most)
+    }
+}
