@@ -295,6 +295,13 @@ spec:
                           x-kubernetes-int-or-string: true
                         type: object
                     type: object
+                  secretGeneration:
+                    description: |-
+                      Increase to replace the secret from which the app's random numbers are derived. The change
+                      is applied by a switch. Defaults to 0.
+                    maximum: 1000000.0
+                    minimum: 0.0
+                    type: integer
                   securityContext:
                     default: {}
                     description: Security settings of the app container.
@@ -371,6 +378,13 @@ spec:
                         - Strict
                         - Report
                         type: string
+                      restartAtMost:
+                        description: |-
+                          If set, a restart point that is due after `restartEvery` calls waits for an idle moment, but
+                          for no more than this number of calls in all. Only for `Directory` state.
+                        maximum: 1000000000.0
+                        minimum: 10.0
+                        type: integer
                       restartEvery:
                         description: |-
                           Number of calls to the app between restart points, at which every replica stops its app,
@@ -413,6 +427,10 @@ spec:
                       rule: '!has(self.path) || !has(oldSelf.path) || self.path == oldSelf.path'
                     - message: app.state.restartEvery is immutable because all replicas must restart their apps at the same sequences; create a new service
                       rule: '(has(self.restartEvery) ? self.restartEvery : 5000) == (has(oldSelf.restartEvery) ? oldSelf.restartEvery : 5000)'
+                    - message: 'app.state.restartAtMost: it limits how long a Directory app''s restart point may wait once restartEvery calls have made it due; set it to at least restartEvery, or remove it'
+                      rule: '!has(self.restartAtMost) || (self.type == ''Directory'' && self.restartAtMost >= (has(self.restartEvery) ? self.restartEvery : 5000))'
+                    - message: app.state.restartAtMost is immutable because all replicas must restart their apps at the same sequences; create a new service
+                      rule: has(self.restartAtMost) == has(oldSelf.restartAtMost) && (!has(self.restartAtMost) || self.restartAtMost == oldSelf.restartAtMost)
                     - message: app.state.type is immutable because it determines what the volumes hold; create a new service
                       rule: self.type == oldSelf.type
                     - message: 'app.state.appliedPath: a Durable app must report the last request that it applied; set the path that returns {"ordinal": N}, or choose Memory'
@@ -960,6 +978,19 @@ spec:
                     - Switch
                     - Rolling
                     type: string
+                  comparePaths:
+                    description: |-
+                      Paths whose responses to GET must be equal before and after a restart of the app, in the
+                      trial of a switch from `Memory` to `Directory` state.
+                    items:
+                      maxLength: 1024
+                      type: string
+                      x-kubernetes-validations:
+                      - message: the path must be absolute and have no query, dot segments or spaces; write a path such as `/healthz`
+                        rule: self.matches('^/[!-~]*$') && !self.matches('[?#]|(^|/)[.][.]?(/|$)')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   maxPause:
                     default: 2m
                     description: |-
@@ -1158,6 +1189,30 @@ spec:
                         - ReadWriteOncePod
                         - ReadWriteMany
                         type: string
+                      archive:
+                        description: Where entries are written before they are deleted. Requires `Bounded` history.
+                        properties:
+                          claimName:
+                            description: |-
+                              An existing claim that all replicas can mount, usually with `ReadWriteMany`. Replica I writes
+                              to its subdirectory `NAME-I`. `byz run` uses `--archive`, or `archive` in its data directory.
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - message: it is not a lower-case DNS name; write a DNS name such as `cluster.local` or `bank.example`
+                              rule: self.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?([.][a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$')
+                        required:
+                        - claimName
+                        type: object
+                      history:
+                        description: |-
+                          Whether old entries are deleted. `Keep`, the default, stores every entry, so the volume
+                          eventually fills up. `Bounded` deletes those that no replay and no retry can need, and is not
+                          allowed with `http.publicLedger`.
+                        enum:
+                        - Keep
+                        - Bounded
+                        type: string
                       keepBodies:
                         default: 24h
                         description: |-
@@ -1182,6 +1237,8 @@ spec:
                         type: string
                     type: object
                     x-kubernetes-validations:
+                    - message: 'storage.ledger.archive: only entries that are deleted are archived; set `history: Bounded`, or remove the archive'
+                      rule: '!has(self.archive) || (has(self.history) && self.history == ''Bounded'')'
                     - message: 'storage: storageClassName and accessMode are immutable; restore the previous values, or create a new service'
                       rule: self.accessMode == oldSelf.accessMode && has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
                   retention:
@@ -1788,6 +1845,8 @@ spec:
               rule: '!has(self.members) || !has(self.overrides) || self.members.all(m, self.overrides.all(o, o.ordinal != m.ordinal))'
             - message: 'members: at least one replica must run here; list only the replicas that run elsewhere'
               rule: '!has(self.members) || size(self.members) < 3 * self.faultTolerance + 1 || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)'
+            - message: 'storage.ledger.history: a public ledger serves every entry from the first; remove it, or create a service without http.publicLedger'
+              rule: '!has(self.storage.ledger.history) || self.storage.ledger.history == ''Keep'' || !has(self.http.publicLedger) || !self.http.publicLedger'
           status:
             default:
               observedGeneration: -1

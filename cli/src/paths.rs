@@ -20,6 +20,12 @@ pub(crate) const UNPROVEN_FILE: &str = "versions/unproven";
 /// Describes the version that a switch leads to, until that has ended.
 pub(crate) const NEXT_VERSION_FILE: &str = "versions/next.json";
 
+/// The additions to the spec, and `--archive`, of the last run; absent if no run had any.
+pub(crate) const LAST_RUN_FILE: &str = "options.json";
+
+/// In the directory of `--archive`: which service writes there.
+pub(crate) const ARCHIVE_MARK: &str = "BYZANTINE-ARCHIVE";
+
 /// `DIR/replica-I`.
 #[derive(Debug, Clone)]
 pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);

@@ -4,6 +4,8 @@
 //! guard. All of them end with this process, however it ends: sidecars and guards stop when
 //! their standard input, a pipe from here, ends. See [`crate::app::guard`] for what an app can do about that.
 
+mod additions;
+mod archive;
 mod backoff;
 mod changes;
 mod configuration;
@@ -63,8 +65,9 @@ with the environment variables PORT and BYZANTINE_REPLICA. In the command, {port
 A run with the same data directory resumes the service. With --state memory, the app's files are
 reset and the stored requests are replayed. With --state directory, they are restored from the last
 snapshot, and only the later requests are replayed. Without -f, it need not repeat --name, --state,
---restart-every, --applied-path, --determinism, --public-ledger or --max-body-bytes. The size, --host
-and --client-signatures are kept too, unless --reconfigure is given.
+--restart-every, --restart-at-most, --applied-path, --determinism, --public-ledger, --history,
+--secret-generation, --compare-path or --max-body-bytes. The size, --host and --client-signatures are
+kept too, unless --reconfigure is given. --archive is kept with and without -f.
 
 If the options, the command or the project have changed since the last run, a terminal is asked
 whether to change the service; --reconfigure and --switch answer in advance.

@@ -105,6 +105,7 @@ pub fn problems(service: &ByzantineService) -> Vec<Problem> {
         .annotations
         .clone_from(service.annotations());
     manifest.spec = service.spec.0.clone();
+    *manifest.additions_mut() = service.additions();
     [manifest.problems(), manifest.pod_problems()].concat()
 }
 

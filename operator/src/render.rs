@@ -9,6 +9,7 @@
 
 mod additions;
 mod app_version;
+mod archive;
 mod claim;
 mod config;
 mod epoch;

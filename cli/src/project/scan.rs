@@ -10,7 +10,7 @@ use walkdir::{DirEntry, WalkDir};
 
 use crate::files::read_error;
 use crate::paths::LOCK_FILE;
-use crate::paths::{DEFAULT_PARENT, SERVICE_FILE};
+use crate::paths::{ARCHIVE_MARK, DEFAULT_PARENT, SERVICE_FILE};
 use crate::project::ProjectError;
 
 /// The most files and directories that are copied for each replica.
@@ -99,13 +99,14 @@ pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listi
 }
 
 impl Source<'_> {
-    /// Data directories of `byz run` hold keys, and Python's caches change with every run.
+    /// Data directories of `byz run` hold keys. Its archives and Python's caches change with every run.
     fn omits(&self, directory: &Path) -> bool {
         let is_data =
             || directory.join(SERVICE_FILE).exists() && directory.join(LOCK_FILE).exists();
         matches!(self, Self::Project { .. })
             && (directory.ends_with(DEFAULT_PARENT)
                 || directory.ends_with("__pycache__")
+                || directory.join(ARCHIVE_MARK).exists()
                 || is_data())
     }
 

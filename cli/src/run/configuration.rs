@@ -29,6 +29,7 @@ pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<
         directory.control = Control::of(&home).socket().into();
         directory.displaced = home.0.join("displaced");
     }
+    config.ledger.archive = super::archive::prepare(plan, replica)?;
     let checked = config.check();
     checked.map_err(byzantine_sidecar::SidecarError::from)?;
     let behavior = super::creation::behavior(&plan.directory)?;
@@ -42,7 +43,11 @@ pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<
 fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16) -> ConfigFile {
     let (home, spec) = (run.replica(replica), &plan.service.spec);
     let local = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let mut file = spec.sidecar_config(&spec.http, &plan.service.metadata.annotations);
+    let mut file = spec.sidecar_config(
+        plan.service.additions(),
+        &spec.http,
+        &plan.service.metadata.annotations,
+    );
     let config = &mut file.config;
     config.app.address = local(app_port).to_string();
     config.app.instance_file = Some(home.instance());

@@ -70,6 +70,7 @@ impl Claim {
         check_ours(&path)?;
         create(&path)?;
         let lock = lock(&path)?;
+        super::archive::check(plan)?;
         let (mut replaces, mut changes) = (false, None);
         if !plan.fresh && path.join(SERVICE_FILE).exists() {
             let (theirs, ours) = (ServiceRecord::read(&path)?.identity, identity(plan));
@@ -112,7 +113,6 @@ impl Claim {
         } else if replaces {
             creation::retire(&path)?;
         }
-        let scan = creation::record(&plan.service.spec.http, &plan.project, &path)?;
         let known = changes.as_ref().map(|changes| changes.record.clone());
         let mut record = known.unwrap_or_else(|| ServiceRecord {
             identity: identity(plan),
@@ -121,7 +121,10 @@ impl Claim {
             requested_size: None,
         });
         record.port = plan.port;
+        super::archive::mark(plan, record.created)?;
+        let scan = creation::record(&plan.service.spec.http, &plan.project, &path)?;
         record.write(&path)?;
+        super::additions::LastRun::write(&path, plan.service.additions(), plan.archive.as_deref())?;
         for replica in 0..plan.replicas() {
             let directory = ReplicaDirectory::of(&path, replica);
             create(&directory.0)?;

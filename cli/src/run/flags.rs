@@ -72,6 +72,7 @@ fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliErro
         path if path.ends_with("/crash-safe]") => directory_only("--crash-safe"),
         path if path.ends_with("/state-logs]") => directory_only("--state-logs"),
         "spec.app.state.restartEvery" => directory_only("--restart-every"),
+        "spec.app.state.restartAtMost" => directory_only("--restart-at-most"),
         path if path.starts_with("spec.app.state.exclude") => directory_only("--state-exclude"),
         "spec.app.state.replay" => error(
             "--replay",
@@ -86,8 +87,20 @@ fn explain(spec: &Spec, problem: &Problem, has_manifest: bool) -> Option<CliErro
             "choose a size from 1 byte to 1GiB",
         ),
         path if path.starts_with("spec.http.hosts") => unchanged("--host"),
-        _ => return None,
+        _ => return explain_addition(problem),
     })
+}
+
+fn explain_addition(problem: &Problem) -> Option<CliError> {
+    let (given, next) = (problem.given.as_str(), problem.next_step.as_str());
+    let (option, given, next) = match problem.path.as_str() {
+        "spec.app.secretGeneration" => ("--secret-generation", given, next),
+        path if path.starts_with("spec.rollout.comparePaths") => ("--compare-path", given, next),
+        "spec.storage.ledger.history" => ("--history", "bounded", "use --history keep"),
+        "spec.storage.ledger.archive" => ("--history", "keep", "add --no-archive"),
+        _ => return None,
+    };
+    Some(error(option, given, &problem.why, next))
 }
 
 fn error(option: &'static str, given: &str, why: &str, next: &str) -> CliError {

@@ -5,6 +5,7 @@ use std::path::Path;
 use byzantine_resource::{Application, ByzantineService};
 use clap::{Args, ValueEnum};
 
+use super::additions::AdditionOptions;
 use crate::app::options::{DeterminismOption, StateOption};
 
 /// The image of a service that has no manifest.
@@ -89,6 +90,8 @@ pub(super) struct ServiceOptions {
     /// numbers become public; cannot be changed later
     #[arg(long)]
     pub(super) public_ledger: bool,
+    #[command(flatten)]
+    pub(super) additions: AdditionOptions,
 }
 
 /// `--replay`.

@@ -9,6 +9,7 @@ use byzantine_resource::{
     STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
 };
 
+use super::additions::LastRun;
 use super::options::{LOCAL_IMAGE, ReplayOption, ServiceOptions, name_of};
 use super::{RunArguments, creation, flags, restart};
 use crate::app::AppError;
@@ -26,6 +27,8 @@ pub(super) struct Plan {
     pub(super) service: ByzantineService,
     pub(super) command: Template,
     pub(super) directory: PathBuf,
+    /// `--archive`, of this run or an earlier one.
+    pub(super) archive: Option<PathBuf>,
     pub(super) project: ProjectArguments,
     pub(super) has_manifest: bool,
     pub(super) fresh: bool,
@@ -51,18 +54,15 @@ impl Plan {
             .map(|file| manifest::read(file, name))
             .transpose()?;
         let directory = data_directory(given, manifest.as_ref())?;
-        let arguments = &restart::complete(given, &directory);
+        let last = LastRun::read(&directory, given.fresh)?;
+        let arguments = &restart::complete(given, &directory, &last.additions);
         let (mut service, words) = match manifest.zip(given.file.as_ref()) {
             Some((service, file)) => from_manifest(service, file, arguments)?,
             None => from_command(arguments)?,
         };
         override_sizes(&mut service, &arguments.service);
-        if arguments.service.health_path.is_some() {
-            service
-                .spec
-                .app
-                .health_path
-                .clone_from(&arguments.service.health_path);
+        if let Some(path) = &arguments.service.health_path {
+            service.spec.app.health_path = Some(path.clone());
         }
         if let Some(determinism) = arguments.service.determinism {
             service.spec.app.determinism = Some(determinism.into());
@@ -72,6 +72,7 @@ impl Plan {
         if let Some(limit) = &arguments.changes.max_pause {
             service.spec.rollout.max_pause = DurationText::new(limit);
         }
+        let archive = arguments.service.additions.apply(&mut service, last)?;
         flags::check(&service, arguments.file.is_some())?;
         arguments.project.check()?;
         let beside = executable::directory();
@@ -81,6 +82,7 @@ impl Plan {
         }
         let plan = Self {
             command,
+            archive,
             directory: std::path::absolute(&directory).unwrap_or(directory),
             project: arguments.project.clone(),
             has_manifest: arguments.file.is_some(),

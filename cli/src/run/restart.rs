@@ -1,4 +1,5 @@
-//! A restart takes from the service's record the options without which it would be refused.
+//! A restart takes from the service's record the options without which it would be refused, and
+//! those of [`super::additions`].
 //!
 //! Every other option applies to one run. Omitting `--state-exclude` or `--replay report` must end
 //! its effect.
@@ -6,9 +7,10 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use byzantine_resource::{Application, Determinism, Http, State};
+use byzantine_resource::{Additions, Application, Determinism, History, Http, State};
 use clap::ValueEnum as _;
 
+use super::additions::HistoryOption;
 use super::options::{LOCAL_IMAGE, ServiceOptions, name_of};
 use super::{RunArguments, creation};
 use crate::app::options::{DeterminismOption, StateOption};
@@ -25,7 +27,7 @@ struct Completion {
 }
 
 /// `given`, completed from the service in `directory`. Says what it has added.
-pub(super) fn complete(given: &RunArguments, directory: &Path) -> RunArguments {
+pub(super) fn complete(given: &RunArguments, directory: &Path, last: &Additions) -> RunArguments {
     let mut all = given.clone();
     let (Some(program), Some((record, app))) = (given.command.first(), recorded(given, directory))
     else {
@@ -36,6 +38,7 @@ pub(super) fn complete(given: &RunArguments, directory: &Path) -> RunArguments {
     fixed.name(&record, program);
     fixed.state(&record, &app);
     fixed.public_ledger(&http);
+    fixed.additions(last);
     let mut changeable = Completion::of(&fixed.options);
     changeable.size(&record);
     changeable.http(http);
@@ -145,6 +148,27 @@ impl Completion {
             self.added.push("--public-ledger".to_owned());
             self.options.public_ledger = true;
         }
+    }
+
+    fn additions(&mut self, last: &Additions) {
+        let mut given = self.options.additions.clone();
+        // Without its manifest, a service must not delete what that manifest archives.
+        if given.history.is_none() && last.history == History::Bounded && last.archive.is_none() {
+            self.add("--history", "bounded");
+            given.history = Some(HistoryOption::Bounded);
+        }
+        if given.restart_at_most.is_none() && self.options.state == Some(StateOption::Directory) {
+            let calls = last.restart_at_most;
+            given.restart_at_most = calls.map(|it| self.add("--restart-at-most", it));
+        }
+        if given.secret_generation.is_none() && last.secret_generation > 0 {
+            given.secret_generation = Some(self.add("--secret-generation", last.secret_generation));
+        }
+        if given.compare_paths.is_empty() {
+            let paths = last.compare_paths.iter().cloned();
+            given.compare_paths = paths.map(|it| self.add("--compare-path", it)).collect();
+        }
+        self.options.additions = given;
     }
 
     /// A given number that differs asks for another size, and gets nothing added.

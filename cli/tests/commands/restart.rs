@@ -63,6 +63,46 @@ fn a_restart_keeps_what_is_recorded_and_nothing_else() {
 }
 
 #[test]
+fn history_and_its_archive_last_until_they_are_changed() {
+    let (project, port) = (Project::new(), free_ports());
+    let ledger_after = |options: &str| {
+        drop(project.run(&format!("--port {port} --faults 0 {options} {APP}")));
+        settings(&project)[1]["ledger"].clone()
+    };
+    assert_eq!(ledger_after(""), Value::Null);
+    // The archive is inside the project, which must not seem edited because of it.
+    let archived = ledger_after("--history bounded --archive old");
+    assert_eq!(archived["history"], "Bounded");
+    let archive = std::path::Path::new(archived["archive"].as_str().unwrap());
+    assert!(archive.ends_with("old/replica-0") && archive.is_dir());
+    std::fs::write(archive.join("entries"), "of this service").unwrap();
+    assert_eq!(ledger_after("--history keep"), Value::Null);
+    assert_eq!(ledger_after("--history bounded"), archived);
+    assert_eq!(ledger_after(""), archived);
+    let log = project.read("run.log");
+    assert!(
+        log.contains("--history bounded") && !log.contains("changed"),
+        "{log}"
+    );
+
+    for (options, words) in [
+        ("--fresh --history bounded --archive old", "another service"),
+        ("--archive .", "other files"),
+        ("--history keep --archive old", "--history bounded"),
+        (
+            "--fresh --history bounded --public-ledger",
+            "--history keep",
+        ),
+        ("--restart-at-most 9000", "add --state directory"),
+        ("--compare-path rows", "--compare-path"),
+        ("--secret-generation 1000001", "--secret-generation"),
+    ] {
+        assert_refused(&project, &format!("{options} {APP}"), words);
+    }
+    assert_eq!(ledger_after("--no-archive"), json!({"history": "Bounded"}));
+}
+
+#[test]
 fn the_service_of_a_manifest_takes_nothing_from_its_record() {
     for fields in [
         "app: {image: local, env: [{name: MODE, value: live}]}",

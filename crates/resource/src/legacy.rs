@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+use crate::additions::Additions;
 use crate::http::Http;
 use crate::spec::Spec;
 
@@ -41,7 +42,7 @@ impl Spec {
     /// The parts `app`, `http`, `consensus`, `proofs` and `storage` of [`Spec::sidecar_config`] as
     /// JSON, without addresses, and what the spec sets of `replay` and `directory`.
     pub fn sidecar_settings(&self, http: &Http) -> Value {
-        let file = self.sidecar_config(http, &BTreeMap::new());
+        let file = self.sidecar_config(&Additions::default(), http, &BTreeMap::new());
         let mut settings = serde_json::to_value(file).expect("it has no paths yet");
         for pointer in OMITTED {
             remove(&mut settings, pointer);

@@ -5,6 +5,7 @@
 //! [`ByzantineService::problems`]. Errors name the field, what was given, why it is refused and
 //! what to do next.
 
+mod additions;
 pub mod app_detail;
 mod application;
 mod consensus;
@@ -32,10 +33,12 @@ mod storage;
 mod template;
 mod text;
 mod validation;
+mod whole_spec;
 mod workload;
 mod writable_paths;
 mod write_ahead_logs;
 
+pub use additions::{Additions, Archive, History};
 pub use application::{
     Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
 };
@@ -61,5 +64,6 @@ pub use stopping::{CRASH_SAFE_ANNOTATION, STOP_GRACE_ANNOTATION};
 pub use storage::{LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};
+pub use whole_spec::WholeSpec;
 pub use workload::WorkloadRef;
 pub use writable_paths::{WRITABLE_PATHS_ANNOTATION, writable_paths};

@@ -6,8 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::additions::Additions;
 use crate::application::Application;
 use crate::spec::Spec;
+use crate::whole_spec::WholeSpec;
 
 /// The only API version.
 pub const API_VERSION: &str = "byzantine.dev/v1alpha1";
@@ -23,7 +25,7 @@ pub const OWN_PORTS: [u32; 3] = [15080, 15081, 15082];
 
 /// A service whose answers a quorum of its replicas certifies.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(from = "Document", into = "Document")]
 pub struct ByzantineService {
     /// [`API_VERSION`].
     pub api_version: String,
@@ -31,11 +33,54 @@ pub struct ByzantineService {
     pub kind: String,
     /// Name, namespace, labels and annotations.
     pub metadata: Metadata,
-    /// What is wanted.
+    /// What is wanted, apart from the [additions](Self::additions).
     pub spec: Spec,
     /// What is, as the operator reports it; ignored in a manifest.
-    #[serde(default, skip_serializing)]
     pub status: Option<Value>,
+}
+
+/// A service whose answers a quorum of its replicas certifies.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Document {
+    /// [`API_VERSION`].
+    api_version: String,
+    /// [`KIND`].
+    kind: String,
+    /// Name, namespace, labels and annotations.
+    metadata: Metadata,
+    /// What is wanted.
+    spec: WholeSpec,
+    /// What is, as the operator reports it; ignored in a manifest.
+    #[serde(default, skip_serializing)]
+    status: Option<Value>,
+}
+
+impl From<Document> for ByzantineService {
+    fn from(document: Document) -> Self {
+        Self {
+            api_version: document.api_version,
+            kind: document.kind,
+            metadata: Metadata {
+                additions: document.spec.additions,
+                ..document.metadata
+            },
+            spec: document.spec.spec,
+            status: document.status,
+        }
+    }
+}
+
+impl From<ByzantineService> for Document {
+    fn from(service: ByzantineService) -> Self {
+        Self {
+            api_version: service.api_version,
+            kind: service.kind,
+            spec: WholeSpec::new(service.spec, service.metadata.additions.clone()),
+            metadata: service.metadata,
+            status: service.status,
+        }
+    }
 }
 
 impl ByzantineService {
@@ -51,6 +96,16 @@ impl ByzantineService {
             spec: Spec::new(app),
             status: None,
         }
+    }
+
+    /// The fields of the spec that [`Spec`] lacks.
+    pub const fn additions(&self) -> &Additions {
+        &self.metadata.additions
+    }
+
+    /// The same, to be changed.
+    pub const fn additions_mut(&mut self) -> &mut Additions {
+        &mut self.metadata.additions
     }
 
     /// The namespace; absent means `default`.
@@ -110,4 +165,7 @@ pub struct Metadata {
     finalizers: Option<Value>,
     #[serde(default, skip_serializing)]
     self_link: Option<Value>,
+    /// They belong to the spec, but no other part of the released resource can gain a field.
+    #[serde(skip)]
+    additions: Additions,
 }

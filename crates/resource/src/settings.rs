@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use byzantine_config::{self as config, Config, ConfigFile, Spelling};
 
+use crate::additions::{Additions, History};
 use crate::application::{Application, Replay, State, StateType};
 use crate::http::Http;
 use crate::proofs::Transport;
@@ -15,12 +16,13 @@ use crate::text::DurationText;
 use crate::{state_logs, stopping};
 
 impl Spec {
-    /// A sidecar's configuration with all that the spec and the manifest's annotations decide.
+    /// A sidecar's configuration with all that the spec, its additions and the annotations decide.
     /// Paths, addresses and the replica's number are empty: they depend on where it runs.
     ///
     /// `http` may be older than the spec's, because it changes for all replicas at once.
     pub fn sidecar_config(
         &self,
+        additions: &Additions,
         http: &Http,
         annotations: &BTreeMap<String, String>,
     ) -> ConfigFile {
@@ -34,6 +36,7 @@ impl Spec {
         };
         config.proofs.transport = self.proofs.transport.into();
         config.storage.keep_bodies = duration(&self.storage.ledger.keep_bodies);
+        config.ledger.history = additions.history.into();
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
         config.directory = has_directory.then(|| directory(state, annotations));
@@ -116,6 +119,15 @@ impl From<StateType> for config::StateKind {
             StateType::Memory => Self::Memory,
             StateType::Durable => Self::Durable,
             StateType::Directory => Self::Directory,
+        }
+    }
+}
+
+impl From<History> for config::History {
+    fn from(history: History) -> Self {
+        match history {
+            History::Keep => Self::Keep,
+            History::Bounded => Self::Bounded,
         }
     }
 }

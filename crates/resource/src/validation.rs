@@ -1,5 +1,6 @@
 //! Every rule that a manifest must obey besides having known fields of the right type.
 
+mod additions;
 mod application;
 mod durations;
 mod fields;
@@ -29,7 +30,8 @@ impl ByzantineService {
         application::check(&mut findings, &self.spec);
         http::check(&mut findings, &self.spec.http);
         members::check(&mut findings, &self.spec);
-        fields::check(&mut findings, &self.spec);
+        additions::check(&mut findings, &self.spec, self.additions());
+        fields::check(&mut findings, self);
         findings.problems
     }
 
@@ -45,7 +47,7 @@ impl ByzantineService {
     /// Durations that are valid here but that the API server rejects, such as `2days` or `10M`.
     pub fn warnings(&self) -> Vec<Problem> {
         let mut findings = Findings::default();
-        fields::check(&mut findings, &self.spec);
+        fields::check(&mut findings, self);
         findings.warnings
     }
 }

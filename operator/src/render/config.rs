@@ -9,7 +9,7 @@ use byzantine_resource::{Determinism, Http};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
-use super::{Origins, Parts, Subject, launcher, pod, secret, seed, state_directory};
+use super::{Origins, Parts, Subject, archive, launcher, pod, secret, seed, state_directory};
 use crate::names;
 use crate::object::Object;
 
@@ -40,7 +40,8 @@ pub(crate) fn peer_address(subject: Subject<'_>, ordinal: u32) -> String {
 pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origins<'_>) -> String {
     let (spec, metadata) = (&subject.service.spec, &subject.service.metadata);
     let annotations = metadata.annotations.clone().unwrap_or_default();
-    let mut file = spec.sidecar_config(origins.http, &annotations);
+    let additions = subject.service.additions();
+    let mut file = spec.sidecar_config(&additions, origins.http, &annotations);
     let config = &mut file.config;
     config.app.address = format!("127.0.0.1:{}", spec.app.port);
     config.app.secret = Path::new(secret::DIRECTORY).join(secret::KEY);
@@ -54,6 +55,7 @@ pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origin
     config.membership = "/var/lib/byzantine/membership".into();
     config.keys = "/var/lib/byzantine/keys".into();
     config.data = "/var/lib/byzantine/data".into();
+    config.ledger.archive = additions.archive.map(|_| archive::MOUNT.into());
     let everywhere = |port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
     config.listen = Listen {
         http: everywhere(names::HTTP_PORT),

@@ -22,8 +22,8 @@ use serde_json::{Value, json};
 
 use super::specs::{self, ReplicaPod, mount, read_only_mount};
 use super::{
-    AppVersion, Parts, Subject, launcher, placement, secret, seed, state_directory, verbatim,
-    writable,
+    AppVersion, Parts, Subject, archive, launcher, placement, secret, seed, state_directory,
+    verbatim, writable,
 };
 use crate::names;
 use crate::object::compact;
@@ -84,6 +84,7 @@ fn pod_spec(subject: Subject<'_>, ordinal: u32, app: &AppVersion, sources: &Sour
     if spec.app.state.kind == StateType::Directory {
         state_directory::add(&mut pod, &spec.app);
     }
+    archive::add(&mut pod, subject, ordinal);
     writable::add_paths(&mut pod, subject);
     writable::allow_root(&mut pod, &spec.app);
     let template = &spec.template;

@@ -170,6 +170,35 @@ fn the_launcher_starts_a_command_only_when_it_is_asked_for() {
 }
 
 #[test]
+fn only_the_sidecar_mounts_the_archive_and_only_its_own_part() {
+    let mut observed = observed(DIRECTORY_APP);
+    let mut stored = serde_json::json!(observed.service);
+    stored["spec"]["storage"]["ledger"]["history"] = "Bounded".into();
+    stored["spec"]["storage"]["ledger"]["archive"] = serde_json::json!({"claimName": "old"});
+    let without = first_pod(&observed);
+    observed.service = serde_json::from_value(stored).unwrap();
+    let pod = first_pod(&observed);
+    assert_eq!(pod["containers"], without["containers"]);
+    let named = |list: &serde_json::Value| {
+        let mut items = list.as_array().unwrap().iter();
+        items.find(|it| it["name"] == "archive").unwrap().clone()
+    };
+    let claim = &named(&pod["volumes"])["persistentVolumeClaim"];
+    assert_eq!(claim["claimName"], "old");
+    let mount = named(&pod["initContainers"][0]["volumeMounts"]);
+    let name = observed.service.metadata.name.as_deref().unwrap();
+    assert_eq!(mount["subPath"], format!("{name}-0"));
+    let subject = byzantine_operator::render::Subject {
+        service: &observed.service,
+        settings: &observed.settings,
+    };
+    let config = byzantine_operator::render::sidecar_config(subject, &observed.service.spec.http);
+    let config: serde_json::Value = serde_yaml::from_str(&config).unwrap();
+    let expected = serde_json::json!({"history": "Bounded", "archive": mount["mountPath"]});
+    assert_eq!(config["ledger"], expected);
+}
+
+#[test]
 fn sidecars_get_read_only_paths_only_if_there_are_any() {
     let is_rendered = |observed: &Observed| {
         plan(observed).actions.iter().any(|action| match action {

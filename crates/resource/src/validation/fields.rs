@@ -4,12 +4,12 @@ use serde_json::Value;
 
 use super::Findings;
 use crate::schema;
-use crate::spec::Spec;
+use crate::service::ByzantineService;
 
-pub(super) fn check(findings: &mut Findings, spec: &Spec) {
-    let spec = serde_json::to_value(spec).expect("a manifest is plain data");
+pub(super) fn check(findings: &mut Findings, service: &ByzantineService) {
+    let service = serde_json::to_value(service).expect("a manifest is plain data");
     let schema = &schema::of_service()["properties"]["spec"];
-    value(findings, "spec", schema, &spec);
+    value(findings, "spec", schema, &service["spec"]);
 }
 
 fn value(findings: &mut Findings, path: &str, schema: &Value, given: &Value) {

@@ -230,6 +230,20 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec.app.state",
+        "!has(self.restartAtMost) || (self.type == 'Directory' \
+             && self.restartAtMost >= (has(self.restartEvery) ? self.restartEvery : 5000))",
+        "app.state.restartAtMost: it limits how long a Directory app's restart point may wait once \
+         restartEvery calls have made it due; set it to at least restartEvery, or remove it",
+    ),
+    (
+        "spec.app.state",
+        "has(self.restartAtMost) == has(oldSelf.restartAtMost) \
+         && (!has(self.restartAtMost) || self.restartAtMost == oldSelf.restartAtMost)",
+        "app.state.restartAtMost is immutable because all replicas must restart their apps at the \
+         same sequences; create a new service",
+    ),
+    (
+        "spec.app.state",
         "self.type == oldSelf.type",
         "app.state.type is immutable because it determines what the volumes hold; \
          create a new service",
@@ -335,6 +349,19 @@ const RULES: &[(&str, &str, &str)] = &[
          == (has(oldSelf.publicLedger) && oldSelf.publicLedger)",
         "http.publicLedger is immutable because it decides whether past requests and the app's \
          random numbers are secret; create a new service",
+    ),
+    (
+        "spec",
+        "!has(self.storage.ledger.history) || self.storage.ledger.history == 'Keep' \
+         || !has(self.http.publicLedger) || !self.http.publicLedger",
+        "storage.ledger.history: a public ledger serves every entry from the first; remove it, or \
+         create a service without http.publicLedger",
+    ),
+    (
+        "spec.storage.ledger",
+        "!has(self.archive) || (has(self.history) && self.history == 'Bounded')",
+        "storage.ledger.archive: only entries that are deleted are archived; set \
+         `history: Bounded`, or remove the archive",
     ),
     ("spec.storage.ledger", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
     ("spec.storage.app", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),

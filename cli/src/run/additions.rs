@@ -1,0 +1,132 @@
+//! The options for the additions to the spec, and the file in which they outlast a run.
+//!
+//! A restart that forgot `--history` would fill the disk, and one that forgot `--archive` would
+//! delete entries without a copy.
+
+use std::path::{Path, PathBuf};
+
+use byzantine_resource::{Additions, ByzantineService, History};
+use clap::{Args, ValueEnum};
+use serde::{Deserialize, Serialize};
+
+use crate::error::CliError;
+use crate::paths::LAST_RUN_FILE;
+use crate::{files, output};
+
+#[derive(Debug, Clone, Args)]
+pub(super) struct AdditionOptions {
+    /// Whether old entries of the ledger are deleted; can be changed later [default: keep]
+    #[arg(long, value_enum)]
+    pub(super) history: Option<HistoryOption>,
+    /// With --history bounded: write entries to a directory per replica below DIR before they are
+    /// deleted
+    #[arg(long, value_name = "DIR")]
+    archive: Option<PathBuf>,
+    /// Stop writing to the archive of an earlier run or of the manifest
+    #[arg(long, conflicts_with = "archive")]
+    no_archive: bool,
+    /// With --state directory: let a snapshot that is due wait for an idle moment, until N requests
+    /// have passed since the last one [default: it does not wait]
+    #[arg(long, value_name = "N")]
+    pub(super) restart_at_most: Option<u64>,
+    /// Increase to replace the secret from which the app's random numbers are derived, by a switch
+    /// [default: 0]
+    #[arg(long, value_name = "N")]
+    pub(super) secret_generation: Option<u64>,
+    /// In a switch from --state memory to directory: a path whose response to GET must survive a
+    /// restart of the app; may be repeated, and replaces the manifest's comparePaths
+    #[arg(long = "compare-path", value_name = "PATH")]
+    pub(super) compare_paths: Vec<String>,
+}
+
+/// `--history`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum HistoryOption {
+    /// Every entry stays, so the disk eventually fills up
+    Keep,
+    /// Entries are deleted once no replay and no retry can need them
+    Bounded,
+}
+
+/// What the last run used.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct LastRun {
+    pub(super) additions: Additions,
+    archive: Option<PathBuf>,
+}
+
+impl AdditionOptions {
+    /// Sets the additions that were given, and returns `--archive` of this run or the last.
+    pub(super) fn apply(
+        &self,
+        service: &mut ByzantineService,
+        last: LastRun,
+    ) -> Result<Option<PathBuf>, CliError> {
+        let additions = service.additions_mut();
+        additions.history = match self.history {
+            Some(HistoryOption::Keep) => History::Keep,
+            Some(HistoryOption::Bounded) => History::Bounded,
+            None => additions.history,
+        };
+        additions.restart_at_most = self.restart_at_most.or(additions.restart_at_most);
+        if let Some(generation) = self.secret_generation {
+            additions.secret_generation = generation;
+        }
+        if !self.compare_paths.is_empty() {
+            additions.compare_paths.clone_from(&self.compare_paths);
+        }
+        if self.no_archive {
+            additions.archive = None;
+            return Ok(None);
+        }
+        let is_bounded = additions.history == History::Bounded;
+        match (&self.archive, last.archive) {
+            (Some(given), _) if !is_bounded => Err(CliError::Option {
+                option: "--archive",
+                given: given.display().to_string(),
+                why: "only entries that are deleted are archived".to_owned(),
+                next: "add --history bounded, or remove the option".to_owned(),
+            }),
+            (Some(given), _) => {
+                let absolute = std::path::absolute(given).map_err(files::write_error(given))?;
+                Ok(Some(absolute))
+            }
+            (None, Some(earlier)) if is_bounded => {
+                let path = earlier.display();
+                output::note(format_args!(
+                    "using the service's recorded --archive {path}"
+                ));
+                Ok(Some(earlier))
+            }
+            (None, earlier) => Ok(earlier),
+        }
+    }
+}
+
+impl LastRun {
+    /// That of the service in `directory`, unless it is about to be deleted.
+    pub(super) fn read(directory: &Path, is_fresh: bool) -> Result<Self, CliError> {
+        if is_fresh {
+            return Ok(Self::default());
+        }
+        Ok(files::read_record(&directory.join(LAST_RUN_FILE))?.unwrap_or_default())
+    }
+
+    pub(super) fn write(
+        directory: &Path,
+        additions: &Additions,
+        archive: Option<&Path>,
+    ) -> Result<(), CliError> {
+        let path = directory.join(LAST_RUN_FILE);
+        if additions.is_empty() && archive.is_none() && !path.exists() {
+            return Ok(());
+        }
+        let last = Self {
+            additions: additions.clone(),
+            archive: archive.map(Path::to_owned),
+        };
+        let text = serde_json::to_vec_pretty(&last);
+        let text = text.map_err(|error| files::write_error(&path)(error.into()))?;
+        Ok(files::write_atomically(&path, &text)?)
+    }
+}

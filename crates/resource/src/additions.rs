@@ -1,0 +1,79 @@
+//! The fields of the spec that are newer than the released types of their sections.
+//!
+//! Those types are exhaustive, so they cannot gain a field. In a manifest, each addition is a field
+//! like any other, at the path that is its name here.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The fields of a spec that [`Spec`](crate::Spec) lacks.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Additions {
+    /// Increase to replace the secret from which the app's random numbers are derived. The change
+    /// is applied by a switch. Defaults to 0.
+    #[serde(rename = "app.secretGeneration", skip_serializing_if = "is_default")]
+    #[schemars(range(min = 0, max = 1_000_000))]
+    pub secret_generation: u64,
+    /// If set, a restart point that is due after `restartEvery` calls waits for an idle moment, but
+    /// for no more than this number of calls in all. Only for `Directory` state.
+    #[serde(rename = "app.state.restartAtMost", skip_serializing_if = "is_default")]
+    #[schemars(range(min = 10, max = 1_000_000_000))]
+    pub restart_at_most: Option<u64>,
+    /// Paths whose responses to GET must be equal before and after a restart of the app, in the
+    /// trial of a switch from `Memory` to `Directory` state.
+    #[serde(rename = "rollout.comparePaths", skip_serializing_if = "is_default")]
+    #[schemars(schema_with = "crate::format::paths")]
+    pub compare_paths: Vec<String>,
+    /// Whether old entries are deleted. `Keep`, the default, stores every entry, so the volume
+    /// eventually fills up. `Bounded` deletes those that no replay and no retry can need, and is not
+    /// allowed with `http.publicLedger`.
+    #[serde(rename = "storage.ledger.history", skip_serializing_if = "is_default")]
+    pub history: History,
+    /// Where entries are written before they are deleted. Requires `Bounded` history.
+    #[serde(rename = "storage.ledger.archive", skip_serializing_if = "is_default")]
+    pub archive: Option<Archive>,
+}
+
+/// Whether a ledger deletes old entries.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum History {
+    /// Every entry stays.
+    #[default]
+    Keep,
+    /// Entries are deleted once no replay and no retry can need them.
+    Bounded,
+}
+
+/// `spec.storage.ledger.archive`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Archive {
+    /// An existing claim that all replicas can mount, usually with `ReadWriteMany`. Replica I writes
+    /// to its subdirectory `NAME-I`. `byz run` uses `--archive`, or `archive` in its data directory.
+    #[schemars(extend("format" = "domain"))]
+    pub claim_name: String,
+}
+
+impl Additions {
+    /// Whether none is used.
+    pub fn is_empty(&self) -> bool {
+        is_default(self)
+    }
+}
+
+impl Archive {
+    /// The archive on that claim.
+    pub fn new(claim_name: impl Into<String>) -> Self {
+        Self {
+            claim_name: claim_name.into(),
+        }
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

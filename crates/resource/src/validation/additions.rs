@@ -1,0 +1,38 @@
+//! Rules between the additions and the other fields of a spec.
+
+use super::Findings;
+use crate::additions::{Additions, History};
+use crate::application::{State, StateType};
+use crate::spec::Spec;
+
+pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions) {
+    if let Some(most) = additions.restart_at_most {
+        restart_at_most(findings, &spec.app.state, most);
+    }
+    match (additions.history, &additions.archive) {
+        (History::Bounded, _) if spec.http.public_ledger => {
+            let why = "a public ledger serves every entry from the first";
+            let next = "remove it, or create a service without http.publicLedger";
+            findings.add("spec.storage.ledger.history", "Bounded", why, next);
+        }
+        (History::Keep, Some(archive)) => {
+            let why = "only entries that are deleted are archived";
+            let next = "set `history: Bounded`, or remove the archive";
+            let path = "spec.storage.ledger.archive";
+            findings.add(path, &archive.claim_name, why, next);
+        }
+        _ => {}
+    }
+}
+
+fn restart_at_most(findings: &mut Findings, state: &State, most: u64) {
+    let path = "spec.app.state.restartAtMost";
+    let due = state.restart_every.unwrap_or(State::DEFAULT_RESTART_EVERY);
+    if state.kind != StateType::Directory {
+        let why = format!("it does not apply to state of type {:?}", state.kind);
+        findings.add(path, most, why, "remove it, or choose Directory");
+    } else if most < due {
+        let why = format!("a restart point is due only after {due} calls");
+        findings.add(path, most, why, format!("choose at least {due}"));
+    }
+}

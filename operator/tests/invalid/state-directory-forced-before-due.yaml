@@ -1,0 +1,7 @@
+# set it to at least restartEvery
+apiVersion: byzantine.dev/v1alpha1
+kind: ByzantineService
+metadata:
+  name: refused
+spec:
+  app: {image: wallet:1, command: [/wallet], state: {type: Directory, path: /data, restartAtMost: 100}}
