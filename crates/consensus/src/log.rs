@@ -9,7 +9,7 @@ use byzantine_proof::{BatchLeaf, LeafKind};
 
 use crate::{
     Answer, BatchId, CheckpointCertificate, Digest, Entry, Execution, ExecutionItem, Judgement,
-    Place, Request, RequestId, Sequence, UnixMillis, parse_leaf,
+    Members, Place, Request, RequestId, Sequence, UnixMillis, parse_leaf,
 };
 
 /// The end of a certified log.
@@ -25,6 +25,26 @@ pub struct LedgerState {
     pub frontier: Frontier,
     /// The certificate of exactly this tree; `None` in an empty log.
     pub checkpoint: Option<CheckpointCertificate>,
+}
+
+impl LedgerState {
+    /// Rule 64: the end of the log that a peer's certificate shows; `None` unless that is valid.
+    pub fn proved(checkpoint: CheckpointCertificate, members: &Members) -> Option<Self> {
+        checkpoint.check(members).ok()?;
+        Self::stored(checkpoint)
+    }
+
+    /// The same for a certificate whose cosignatures were checked before it was stored.
+    pub fn stored(checkpoint: CheckpointCertificate) -> Option<Self> {
+        let (leaf, frontier) = checkpoint.tree()?;
+        Some(Self {
+            sequence: Sequence(leaf.sequence),
+            time: UnixMillis(leaf.time_ms),
+            ordinal: leaf.calls,
+            frontier,
+            checkpoint: Some(checkpoint),
+        })
+    }
 }
 
 /// Sequences that continue a log, and the certificate at their end.

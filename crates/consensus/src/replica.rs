@@ -29,7 +29,7 @@ use crate::views::Views;
 use crate::{
     Abstention, Approvals, Authority, BatchId, Blob, Config, Context, Demands, Ending, Event,
     Follower, Members, Prepared, Record, Recovered, Sequence, Standing, Status, Statuses, Stopped,
-    Time, World,
+    Time, UnixMillis, World,
 };
 
 /// One member of the group. All methods are synchronous and deterministic.
@@ -96,6 +96,14 @@ impl Replica {
         };
         replica.recover(recovered);
         replica
+    }
+
+    /// Rule 65: for a ledger that began at an anchor, and so lacks the keys before it. The replica
+    /// judges no batch until the agreed time is past `expiry`, and only follows certified entries.
+    #[must_use]
+    pub const fn judging_after(mut self, expiry: Option<UnixMillis>) -> Self {
+        self.state.lack_keys_until(expiry);
+        self
     }
 
     /// Handles `events`, and does all that is possible or due at `now`, with one sync at most.

@@ -23,6 +23,8 @@ pub(crate) struct State {
     refusals: BTreeMap<RequestId, Remembered>,
     /// The sequences that the app was given and has not reported, ascending.
     running: VecDeque<Sequence>,
+    /// The last agreed time at which a leaf that the ledger lacks may be remembered.
+    lacks_keys_until: Option<UnixMillis>,
 }
 
 impl State {
@@ -33,6 +35,15 @@ impl State {
             calls: ledger.ordinal,
             ..Self::default()
         }
+    }
+
+    pub(crate) const fn lack_keys_until(&mut self, expiry: Option<UnixMillis>) {
+        self.lacks_keys_until = expiry;
+    }
+
+    /// Rule 65: whether it knows every request that is still remembered.
+    pub(crate) fn can_judge(&self) -> bool {
+        self.lacks_keys_until < Some(self.time)
     }
 
     /// Rule 10: starts the next batch at its own time, or at the one before if that is later.

@@ -4,9 +4,12 @@
 //! [`Offers`] chooses the snapshot to fetch, and a [`Downloader`] the peer for each chunk.
 //! [`Rebuild`] orders restores and replays, and a [`RestartSchedule`] places restart points. The sidecar
 //! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
+//!
+//! [`key_expiry`] and [`choose_anchor`] decide where a bounded ledger begins.
 
 mod catalog;
 mod downloader;
+mod horizon;
 mod offers;
 mod rebuild;
 mod restarts;
@@ -18,6 +21,7 @@ mod voids;
 
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
+pub use horizon::{choose_anchor, key_expiry};
 pub use offers::Offers;
 pub use rebuild::{Progress, Rebuild, Restore};
 pub use restarts::{RestartPlace, RestartSchedule};

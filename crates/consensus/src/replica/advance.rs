@@ -234,6 +234,7 @@ impl Replica {
     fn start_committed(&mut self, world: &mut dyn World) -> Result<(), Stopped> {
         while let Some(id) = self.order.committed(self.state.started().next())
             && let Some(whole) = self.batches.whole(&id).cloned()
+            && self.state.can_judge()
             && !self.answers.is_resolving(&self.cx)
             && self.succession.starts(&self.cx, &whole.batch)
         {

@@ -8,7 +8,7 @@ impl Replica {
     /// effect. This comes before the COMMIT, so that it does not wait for the sync.
     pub(super) fn start_tentatively(&mut self, world: &mut dyn World) -> Result<(), Stopped> {
         let must_wait = self.succession.has_started() || self.answers.is_resolving(&self.cx);
-        if !world.executes_tentatively() || must_wait {
+        if !world.executes_tentatively() || must_wait || !self.state.can_judge() {
             return Ok(());
         }
         let next = self.state.started().next();

@@ -1,7 +1,7 @@
 //! What a quorum signed, checked as a whole.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use byzantine_proof::tree::verify_inclusion;
+use byzantine_proof::tree::{Frontier, verify_inclusion};
 use byzantine_proof::{BatchLeaf, Cosignature, MAX_MEMBERS};
 
 use crate::{
@@ -86,6 +86,17 @@ impl CheckpointCertificate {
     /// The sequence that it claims.
     pub const fn sequence(&self) -> Sequence {
         self.certificate.sequence
+    }
+
+    /// Its batch leaf and the tree that ends with it, if they give its root. The path of a tree's
+    /// last leaf is the frontier before that leaf.
+    pub(crate) fn tree(&self) -> Option<(BatchLeaf, Frontier)> {
+        let leaf = BatchLeaf::parse(&self.batch_leaf).ok()?;
+        let before = self.path.iter().rev().copied().collect();
+        let mut tree = Frontier::from_parts(self.certificate.size.checked_sub(1)?, before).ok()?;
+        tree.append(leaf.hash());
+        let fits = tree.root() == self.certificate.root && leaf.sequence == self.sequence().0;
+        fits.then_some((leaf, tree))
     }
 
     /// Checks that enough distinct members, of the configuration that ordered its sequence,
