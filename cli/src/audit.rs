@@ -96,30 +96,34 @@ pub(crate) async fn execute(arguments: &AuditArguments) -> Result<ExitCode, CliE
 
 /// Compares what every two replicas have; returns how many sequences at least two of them have.
 fn compare(audited: &[Audited], findings: &mut Vec<String>) -> Result<u64, CliError> {
-    let (mut from, mut compared) = (Sequence(1), 0);
-    loop {
+    let lowest = audited.iter().map(|it| it.ledger.horizon().0).min();
+    let last = audited.iter().map(|it| it.ledger.sequence().0).max();
+    let mut compared = 0;
+    for from in (lowest.unwrap_or(0) + 1..=last.unwrap_or(0)).step_by(STRIDE) {
         let mut parts = Vec::new();
         for one in audited {
-            parts.push((one.replica, one.ledger.entry_digests(from, STRIDE)?));
+            let pruned = one.ledger.horizon().next().0.saturating_sub(from);
+            let pruned = usize::try_from(pruned).map_or(STRIDE, |it| it.min(STRIDE));
+            let digests = one.ledger.entry_digests(Sequence(from), STRIDE - pruned)?;
+            parts.push((one.replica, pruned, digests));
         }
-        let longest = parts.iter().map(|(_, part)| part.len()).max().unwrap_or(0);
-        if longest == 0 {
-            return Ok(compared);
-        }
-        for place in 0..longest {
+        for place in 0..STRIDE {
             compared += u64::from(compare_place(&parts, place, findings));
         }
-        from = Sequence(from.0 + STRIDE as u64);
     }
+    Ok(compared)
 }
 
-type Part = (usize, Vec<(Sequence, Digest)>);
+/// A replica, how many entries of a stride it has pruned, and the digests of the others.
+type Part = (usize, usize, Vec<(Sequence, Digest)>);
 
 /// Whether at least two replicas have an entry at this place.
 fn compare_place(parts: &[Part], place: usize, findings: &mut Vec<String>) -> bool {
     let present: Vec<_> = parts
         .iter()
-        .filter_map(|(replica, part)| Some((replica, part.get(place)?)))
+        .filter_map(|(replica, pruned, part)| {
+            Some((replica, part.get(place.checked_sub(*pruned)?)?))
+        })
         .collect();
     let Some(((first, expected), others)) = present.split_first() else {
         return false;

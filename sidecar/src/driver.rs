@@ -10,6 +10,7 @@ mod comparison;
 mod configuration;
 mod departure;
 mod history;
+mod horizon;
 mod inbox;
 mod journal;
 mod lifecycle;
@@ -174,7 +175,8 @@ impl Driver {
             configuration.members.clone(),
             recovered,
             time(started),
-        );
+        )
+        .judging_after(parts.world.ledger.lacks_keys_until());
         Self {
             world: DriverIo::new(parts.world, &config, &mut configuration),
             health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
@@ -205,10 +207,9 @@ impl Driver {
         self.publish();
         while !self.is_done() && !self.is_superseded() && self.await_free_space().await? {
             let (wake, stopping) = (self.wake(), self.shutdown.is_stopping());
-            let inputs = self
-                .inbox
-                .wait(wake, stopping, self.world.reads.inputs())
-                .await;
+            let horizon = self.configuration.horizon_commands.as_mut();
+            let reads = self.world.reads.inputs();
+            let inputs = self.inbox.wait(wake, stopping, reads, horizon).await;
             // Another program may have filled the disk during the wait.
             if !inputs.stop && !self.await_free_space().await? {
                 break;
@@ -220,6 +221,7 @@ impl Driver {
                 self.turn()?;
             }
             self.world.flush()?;
+            self.move_horizon()?;
             if self.startup.is_catching_up()
                 && (self.started.elapsed() >= RETURN_TIMEOUT || !self.lags())
             {
@@ -270,7 +272,8 @@ impl Driver {
     /// When there is something to do without any input; `None` for now.
     fn wake(&self) -> Option<Instant> {
         let publication = self.unpublished.map(|since| since + SNAPSHOT_INTERVAL);
-        let others = [publication, self.departure.next_check(Instant::now())];
+        let departure = self.departure.next_check(Instant::now());
+        let others = [publication, departure, self.horizon_due()];
         let earliest = others.into_iter().flatten().chain([self.next_turn()]).min();
         earliest.filter(|_| !self.world.clients.has_more() && self.events.is_empty())
     }
@@ -331,6 +334,9 @@ impl Driver {
     fn take(&mut self, inputs: Inputs) -> Result<(), SidecarError> {
         for command in inputs.commands {
             self.on_command(command)?;
+        }
+        for command in inputs.horizon_commands {
+            self.on_horizon_command(command)?;
         }
         if inputs.drain || inputs.stop {
             self.departure.begin(Instant::now());
@@ -437,6 +443,7 @@ impl Driver {
         if self.core.is_suspended()
             || self.startup.is_catching_up()
             || is_guest(self.config.replica)
+            || self.world.parts.ledger.lacks_keys_until().is_some()
         {
             return Some(NotAccepted::CatchingUp);
         }

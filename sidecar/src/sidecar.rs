@@ -8,6 +8,7 @@ mod configuration;
 pub mod copy;
 mod fingerprint;
 mod full_disk;
+mod history;
 mod identity;
 pub mod program;
 mod retention;
@@ -114,7 +115,7 @@ pub async fn serve_until(
     let opened = foundation.open(&chain, None)?;
     let listeners = Listeners::bind(&foundation.config, admin)?;
     let running = foundation.start(opened, listeners, inputs, Arc::from(interposer))?;
-    let _upkeep = foundation.stores.upkeep(&foundation.config);
+    let _upkeep = foundation.stores.upkeep(&foundation.config, &chain);
     running.until(&foundation, stop).await
 }
 
@@ -421,13 +422,16 @@ impl Foundation {
 
 impl Stores {
     /// Starts the background work on the stores, which ends when it is dropped.
-    fn upkeep(&self, config: &Config) -> JoinSet<()> {
+    fn upkeep(&self, config: &Config, chain: &Chain) -> JoinSet<()> {
         let (mut tasks, ledger, blobs) = (JoinSet::new(), &self.ledger, &self.blobs);
         tasks.spawn(scrub::check_all(Arc::clone(ledger), Arc::clone(blobs)));
         tasks.spawn(scrub::recheck_damaged(
             Arc::clone(ledger),
             Arc::clone(blobs),
         ));
+        if let Some(archiver) = self.archiver(config, chain) {
+            tasks.spawn(archiver.run());
+        }
         tasks.spawn(volumes::export(self.clone(), config.data.clone()));
         tasks
     }
@@ -440,9 +444,12 @@ impl Stores {
         let disk = Arc::new(DiskMonitor::new(config.data.clone()));
         let compacts = disk.measure(0) != FreeSpace::Enough;
         let replica = ReplicaId(config.replica);
-        let open = || quarantine::ledger(&config.data, membership, replica, is_only_copy, compacts);
+        let open = || {
+            quarantine::ledger(&config.data, membership, replica, is_only_copy, compacts)
+                .inspect(|it| history::configure(it, config, chain))
+        };
         let mut ledger = open()?;
-        if compacts && let Err(error) = ledger.compact() {
+        if compacts && let Err(error) = history::shrink(&mut ledger) {
             // Compaction needs space too, and the store is unusable after a failed write.
             tracing::warn!(%error, "cannot compact the ledger");
             drop(ledger);

@@ -12,6 +12,7 @@ pub(crate) mod evidence;
 pub(crate) mod inputs_record;
 pub mod keystore;
 pub mod ledger;
+pub mod ledger_archive;
 pub mod ledger_copy;
 pub(crate) mod quarantine;
 pub mod replay_settings;

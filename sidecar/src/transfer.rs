@@ -1,5 +1,5 @@
-//! Bringing over what is too old or too large for the agreement: entries without bodies, and
-//! snapshots of the app's state.
+//! Bringing over what is too old or too large for the agreement: entries without bodies, what
+//! stands for pruned entries, and snapshots of the app's state.
 //!
 //! One task, beside the driver, that talks to that of the other replicas. It believes
 //! nothing that it cannot check: entries by certificates, chunks by digests, and a snapshot's
@@ -9,8 +9,10 @@ mod certifying;
 mod directory;
 mod fetching;
 mod following;
+mod horizon;
 mod lookahead;
 mod message;
+mod old_hashes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,9 +32,12 @@ use certifying::Poll;
 use directory::{Exchange, Outbox};
 use fetching::Fetching;
 use following::Following;
+use horizon::HorizonMessage;
 use lookahead::Lookahead;
+use old_hashes::HashFetching;
 
 pub use directory::DirectoryMessage;
+pub(crate) use horizon::HorizonCommand;
 pub use message::{MAX_OFFERS, Message};
 
 /// Between two checks of what is missing.
@@ -77,11 +82,13 @@ pub struct Transfer {
     others: Vec<ReplicaId>,
     inbox: mpsc::Receiver<Delivered>,
     commands: mpsc::Sender<Command>,
+    horizon_commands: Option<mpsc::Sender<HorizonCommand>>,
     /// From where on each peer has bodies.
     bodies: BTreeMap<ReplicaId, Sequence>,
     /// What each peer offers.
     offers: Offers<Manifest>,
     following: Option<Following>,
+    hashes: HashFetching,
     lookahead: Option<Lookahead>,
     poll: Option<Poll>,
     fetching: Fetching,
@@ -111,8 +118,10 @@ impl Transfer {
             parts,
             inbox,
             commands,
+            horizon_commands: None,
             bodies: BTreeMap::new(),
             following: None,
+            hashes: HashFetching::default(),
             lookahead: None,
             poll: None,
             fetching: Fetching::default(),
@@ -136,6 +145,8 @@ impl Transfer {
                     let Some((from, bytes, permit)) = delivered else { return Ok(()) };
                     if let Some(message) = Message::decode(&bytes) {
                         self.take(from, message).await?;
+                    } else if let Some(message) = HorizonMessage::decode(&bytes) {
+                        self.take_horizon(from, message).await?;
                     } else {
                         tracing::warn!(%from, "cannot decode state transfer message");
                     }
@@ -143,6 +154,7 @@ impl Transfer {
                 }
                 _ = ticks.tick() => {
                     self.check_following().await?;
+                    self.check_hashes().await?;
                     if self.directory.is_some() {
                         self.exchange(|exchange| exchange.tick(Instant::now())).await?;
                     } else {
@@ -223,6 +235,7 @@ impl Transfer {
         Ok(())
     }
 
+    /// Rule 64: in place of entries that are pruned, gives the certificate of the horizon.
     async fn give_entries(&self, to: ReplicaId, first: Sequence) -> Result<(), Ended> {
         let bodies = self.parts.ledger.first_bodies();
         self.send(to, Message::Bodies { first: bodies }).await?;
@@ -230,9 +243,17 @@ impl Transfer {
         // A faulty replica may have led the peer past this end: the last certificate makes that
         // final so far.
         let first = first.min(ledger.sequence());
-        match beside(move || ledger.bare_entries(first)).await? {
-            Some(entries) => self.send(to, Message::Entries(Box::new(entries))).await,
-            None => Ok(()),
+        match beside(move || ledger.bare_entries(first)).await {
+            Ok(Some(entries)) => self.send(to, Message::Entries(Box::new(entries))).await,
+            Ok(None) => Ok(()),
+            Err(LedgerError::Pruned { .. }) => match self.parts.ledger.anchor().checkpoint {
+                Some(anchor) => {
+                    self.tell(to, &HorizonMessage::Anchor(Box::new(anchor)))
+                        .await
+                }
+                None => Ok(()),
+            },
+            Err(error) => Err(error.into()),
         }
     }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use byzantine_consensus::Sequence;
 use byzantine_evidence::{DoubleCertificate, Evidence, Fork, Trust};
 use byzantine_proof::{Chain, Digest, SignedNote};
 use clap::Args;
@@ -88,6 +87,9 @@ fn between(one: &Audited, other: &Audited, chain: &Chain) -> Result<Vec<Evidence
 /// The evidence that a ledger is at least as long as a checkpoint, and does not extend it.
 fn fork(shorter: &SignedNote, longer: &Audited) -> Result<Option<Evidence>, CliError> {
     let (seen, ledger) = (&shorter.checkpoint, &longer.ledger);
+    if !longer.has_hashes_for(seen.size) {
+        return Ok(None);
+    }
     let prefix = ledger.root_at(seen.size)?.filter(|it| *it != seen.root);
     let (Some(prefix), Some(head)) = (prefix, ledger.latest_checkpoint()) else {
         return Ok(None);
@@ -105,7 +107,8 @@ fn fork(shorter: &SignedNote, longer: &Audited) -> Result<Option<Evidence>, CliE
 
 /// The first sequence for which both ledgers have a certificate, with different roots.
 fn double_certificate(pair: [&Audited; 2], chain: &Chain) -> Result<Option<Evidence>, CliError> {
-    let mut from = Sequence(1);
+    let [one, other] = pair.map(|it| it.ledger.horizon());
+    let mut from = one.max(other).next();
     loop {
         let [one, other] = pair.map(|it| it.ledger.certificate_from(from));
         let (Some(one), Some(other)) = (one?, other?) else {
@@ -130,10 +133,16 @@ fn compare_checkpoint(
     audited: &[Audited],
 ) -> Result<Option<String>, CliError> {
     let (seen, path, mut roots) = (&note.checkpoint, path.display(), Vec::new());
-    for one in audited {
+    for one in audited.iter().filter(|it| it.has_hashes_for(seen.size)) {
         roots.extend(one.ledger.root_at(seen.size)?);
     }
     Ok(match roots.as_slice() {
+        [] if audited.iter().any(|it| !it.has_hashes_for(seen.size)) => {
+            return Err(CliError::Evidence {
+                why: format!("cannot compare the checkpoint in {path}: its hashes were pruned"),
+                next: "audit without it, or add --replay and the ledger's archive",
+            });
+        }
         [] => Some(format!(
             "{path} certifies {} leaves, and no ledger has that many: the service was rolled \
              back, or was killed and has not been started since",

@@ -53,6 +53,10 @@ pub(super) struct ReplayArguments {
     /// with a URL [default: the one beside the ledger]
     #[arg(long, value_name = "FILE", requires = "replay")]
     membership: Option<PathBuf>,
+    /// The archive of a bounded ledger: one replica's, or a directory of several; may be repeated
+    /// [default: those that the replicas' configurations name]
+    #[arg(long, value_name = "DIR", requires = "replay")]
+    archive: Vec<PathBuf>,
     /// A manifest that supplies the app's command and variables
     #[arg(short, long, value_name = "FILE", requires = "replay")]
     file: Option<PathBuf>,
@@ -105,6 +109,10 @@ impl ReplayArguments {
         match (self.url(), &self.membership) {
             (Some(_), _) if data.is_some() || self.config.is_some() || self.recorded_base => usage(
                 "--data, --config and --recorded-base are for a stopped ledger, not for a URL",
+                "remove the option, or the URL",
+            ),
+            (Some(_), _) if !self.archive.is_empty() => usage(
+                "--archive is for a stopped ledger: a public one prunes nothing",
                 "remove the option, or the URL",
             ),
             (Some(_), None) => usage(

@@ -45,7 +45,14 @@ impl Audited {
     /// Returns how many checkpoints there are.
     pub(super) fn check(&self, chain: &Chain, findings: &mut Vec<String>) -> Result<u64, CliError> {
         self.ledger.sign_by(chain);
-        let (mut from, mut position, mut checked, mut last) = (Sequence(1), 0, 0, None);
+        let anchor = self.ledger.anchor();
+        let (mut from, mut position) = (anchor.sequence.next(), anchor.frontier.size());
+        let (mut checked, mut last) = (0, None);
+        if let Some(checkpoint) = &anchor.checkpoint {
+            let membership = chain.at(anchor.sequence.0).membership();
+            self.check_certificate(membership, &checkpoint.certificate, findings);
+            checked += 1;
+        }
         loop {
             let entries = self.ledger.kept(from, STRIDE)?;
             if entries.is_empty() {
@@ -75,7 +82,8 @@ impl Audited {
     ) -> Result<(), CliError> {
         let (size, root) = self.ledger.head();
         let ends = chain.steps().iter().map(|it| it.proof().checkpoint());
-        for (number, end) in ends.take_while(|end| end.size <= size).enumerate() {
+        let reached = ends.take_while(|end| end.size <= size).enumerate();
+        for (number, end) in reached.filter(|(_, end)| self.has_hashes_for(end.size)) {
             let path = self.ledger.consistency(end.size, size)?;
             if !path.is_some_and(|path| verify_consistency(end.size, end.root, size, root, &path)) {
                 findings.push(format!(
@@ -86,6 +94,11 @@ impl Audited {
             }
         }
         Ok(())
+    }
+
+    /// Whether it has not pruned the hashes that the tree of `size` leaves consists of.
+    pub(super) fn has_hashes_for(&self, size: u64) -> bool {
+        size.max(1) >= self.ledger.oldest_provable_size()
     }
 
     fn check_certificate(
@@ -147,6 +160,7 @@ impl Audited {
         let sequence = self.ledger.tip().sequence.0;
         json!({
             "replica": self.replica, "sequence": sequence, "leaves": size, "root": root.to_base64(),
+            "horizon": self.ledger.horizon().0,
         })
     }
 }
@@ -155,9 +169,13 @@ impl fmt::Display for Audited {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (size, root) = self.ledger.head();
         let sequence = self.ledger.tip().sequence.0;
+        let from = match self.ledger.horizon().0 {
+            0 => String::new(),
+            horizon => format!("from sequence {} ", horizon + 1),
+        };
         write!(
             formatter,
-            "replica {}: up to sequence {sequence}, {}, root {}",
+            "replica {}: {from}up to sequence {sequence}, {}, root {}",
             self.replica,
             counted(size, "leaf", "leaves"),
             root.to_base64()

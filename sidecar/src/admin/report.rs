@@ -27,6 +27,12 @@ const GUEST: &str = "this replica's keys are not in the membership: it was remov
 const REJOINING: &str = "this replica has started, and the others have not connected to it yet; \
                          if this lasts, check that they run and can reach its peer address";
 
+const STRANDED: &str = "the other replicas have pruned the entries that this one needs next, and \
+                        its history is Keep; set it to Bounded, or copy this replica's ledger \
+                        elsewhere and replace the replica";
+
+const FETCHING_HASHES: &str = "fetching the hashes for old consistency proofs; wait";
+
 /// The agreed time is reported if it is further ahead of the clock.
 const TOLERATED_LEAD: Duration = Duration::from_mins(1);
 
@@ -73,6 +79,7 @@ impl Reporter {
         };
         let mut reasons = Vec::new();
         reasons.extend(snapshot.guest.then(|| GUEST.to_owned()));
+        reasons.extend(self.ledger.is_stranded().then(|| STRANDED.to_owned()));
         reasons.extend(self.app_trouble());
         reasons.extend(standing.abstention.map(abstains));
         let catching_up = snapshot
@@ -80,6 +87,11 @@ impl Reporter {
             .then(|| "catching up with the others; wait".to_owned());
         reasons.extend(self.lag(standing, snapshot).or(catching_up));
         reasons.extend(snapshot.rejoining.then(|| REJOINING.to_owned()));
+        reasons.extend(
+            self.ledger
+                .fetches_hashes()
+                .then(|| FETCHING_HASHES.to_owned()),
+        );
         let ready = reasons.is_empty();
         reasons.extend(self.missing_quorum(snapshot));
         // The operator recognizes the start of this text.

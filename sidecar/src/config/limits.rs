@@ -119,6 +119,18 @@ pub(crate) const DEFERRED_KEYS: usize = 1 << 17;
 /// Pages of the ledger that are kept in memory; the rest is the operating system's to keep.
 pub(crate) const LEDGER_BYTES: usize = 8 << 20;
 
+/// The part of its volume above which a bounded ledger keeps bodies only for `http.keyRetention`.
+pub(crate) const BODIES_SHARE: u64 = 2;
+
+/// The part of its volume in which a bounded ledger keeps the hashes of its leaves.
+pub(crate) const HASHES_SHARE: u64 = 8;
+
+/// The most leaf hashes that a replica gives a peer at a time.
+pub(crate) const FETCHED_HASHES: u64 = 1 << 14;
+
+/// A file of the ledger's archive ends with the piece that reaches this length.
+pub(crate) const SEGMENT_BYTES: usize = 8 << 20;
+
 /// Client signatures that are remembered as valid: four times what four gateways have in flight.
 pub(crate) const VERIFIED_SIGNATURES: usize = 4096;
 

@@ -57,7 +57,8 @@ impl Driver {
             records: self.replica.base(),
         };
         let (config, members) = (self.config.clone(), self.configuration.members.clone());
-        self.replica = Replica::among(config, members, recovered, time(self.started));
+        self.replica = Replica::among(config, members, recovered, time(self.started))
+            .judging_after(parts.ledger.lacks_keys_until());
         self.world.comparison = Comparison::new(self.config.replica, parts.ledger.sequence());
         self.core = Core::Running;
         let links = self.world.others.iter().map(|peer| {

@@ -15,6 +15,7 @@ use crate::config::App;
 use crate::storage::evidence::EvidenceStore;
 use crate::submission::AppHealth;
 use crate::submission::reads::ReadPort;
+use crate::transfer::HorizonCommand;
 
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.
 const LINGER: Duration = Duration::from_millis(10);
@@ -32,6 +33,7 @@ pub(crate) struct ConfigurationParts {
     pub(crate) data: Option<PathBuf>,
     pub(crate) evidence: Option<EvidenceStore>,
     pub(crate) reads: Option<ReadPort>,
+    pub(crate) horizon_commands: Option<mpsc::Receiver<HorizonCommand>>,
     pub(crate) backlog: Backlog,
     pub(crate) offers: Option<Offers>,
 }
@@ -72,6 +74,7 @@ impl ConfigurationParts {
             data: None,
             evidence: None,
             reads: None,
+            horizon_commands: None,
             backlog: Backlog::default(),
             offers: None,
         }

@@ -12,7 +12,7 @@ use tokio::time::timeout_at;
 use crate::peers::{PeerEvent, PeerEvents};
 use crate::submission::Submission;
 use crate::submission::reads::ReadInput;
-use crate::transfer::Command;
+use crate::transfer::{Command, HorizonCommand};
 
 /// What one turn takes from each source, so that a flood from one leaves room for the others.
 const PEER_SHARE: usize = 64;
@@ -43,6 +43,7 @@ pub(super) struct Inputs {
     pub(super) submissions: Vec<Submission>,
     pub(super) outcomes: Vec<(Sequence, Vec<Outcome>)>,
     pub(super) commands: Vec<Command>,
+    pub(super) horizon_commands: Vec<HorizonCommand>,
     pub(super) reads: Vec<ReadInput>,
     pub(super) drain: bool,
     pub(super) stop: bool,
@@ -51,7 +52,8 @@ pub(super) struct Inputs {
 impl Inputs {
     fn is_empty(&self) -> bool {
         let quiet = self.peers.is_empty() && self.submissions.is_empty() && self.reads.is_empty();
-        quiet && self.outcomes.is_empty() && self.commands.is_empty() && !self.drain && !self.stop
+        let uncommanded = self.commands.is_empty() && self.horizon_commands.is_empty();
+        quiet && uncommanded && self.outcomes.is_empty() && !self.drain && !self.stop
     }
 }
 
@@ -62,11 +64,15 @@ impl Inbox {
         deadline: Option<Instant>,
         stopping: bool,
         mut reads: Option<&mut mpsc::Receiver<ReadInput>>,
+        mut horizon: Option<&mut mpsc::Receiver<HorizonCommand>>,
     ) -> Inputs {
         let some = poll_fn(|context| {
             let mut inputs = self.collect(context, stopping);
             if let Some(reads) = &mut reads {
                 inputs.reads = drain(reads, context, READ_SHARE);
+            }
+            if let Some(commands) = &mut horizon {
+                inputs.horizon_commands = drain(commands, context, COMMAND_SHARE);
             }
             if inputs.is_empty() && deadline.is_some() {
                 Poll::Pending

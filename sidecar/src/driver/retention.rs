@@ -56,6 +56,7 @@ pub(super) struct Upkeep {
     swept: Instant,
     measured: Option<Instant>,
     tidied: Option<Instant>,
+    pub(super) horizon_due: Instant,
 }
 
 impl Upkeep {
@@ -65,6 +66,7 @@ impl Upkeep {
             swept: Instant::now(),
             measured: None,
             tidied: None,
+            horizon_due: Instant::now(),
         }
     }
 }
@@ -138,6 +140,7 @@ impl Driver {
 
     fn free_space(&mut self) -> Result<(), SidecarError> {
         self.prune_expired()?;
+        self.move_horizon_while_paused()?;
         self.world.make_durable()?;
         // A journal that finds no space for its new beginning goes on as it was.
         match self.world.parts.journal.compact(&self.replica.base()) {
@@ -172,7 +175,7 @@ impl Driver {
             (Replays::FromSnapshots, Some(snapshot)) => snapshot.min(executed),
             _ => return Ok(()),
         };
-        let kept = u64::try_from(self.retained.keep_bodies.as_millis()).unwrap_or(u64::MAX);
+        let kept = u64::try_from(self.keep_bodies()?.as_millis()).unwrap_or(u64::MAX);
         let before = UnixMillis(now.0.saturating_sub(kept));
         let released = self
             .world
@@ -181,9 +184,21 @@ impl Driver {
             .prune(Dispensable { upto, before })?;
         if !released.is_empty() {
             self.world.make_durable()?;
-            warn_unless_removed(self.world.parts.blobs.release(&released));
+            self.release(&released);
         }
         Ok(())
+    }
+
+    /// A bounded ledger that is short of space keeps bodies only while clients may ask for them.
+    fn keep_bodies(&self) -> Result<Duration, SidecarError> {
+        let (ledger, kept) = (&self.world.parts.ledger, self.retained.keep_bodies);
+        let is_short =
+            ledger.is_bounded() && (self.retained.room.nears_low() || ledger.exceeds_share()?);
+        Ok(if is_short {
+            kept.min(self.config.key_retention)
+        } else {
+            kept
+        })
     }
 }
 
@@ -208,7 +223,7 @@ pub(super) fn keep_journaled(records: &[Record], blobs: &BlobStore) {
 }
 
 /// Files that stay take space, and do no other harm.
-fn warn_unless_removed(removed: std::io::Result<()>) {
+pub(super) fn warn_unless_removed(removed: std::io::Result<()>) {
     if let Err(error) = removed {
         tracing::warn!(%error, "cannot remove unreferenced large bodies");
     }

@@ -85,6 +85,7 @@ impl Driver {
             awaited,
             catching_up: self.core.is_suspended()
                 || self.startup.is_catching_up()
+                || self.world.parts.ledger.lacks_keys_until().is_some()
                 || standing.certified + WINDOW < self.configuration.members.start(),
             rejoining: self.startup.is_rejoining(),
             guest: is_guest(self.config.replica),

@@ -182,9 +182,10 @@ impl DriverIo {
     }
 
     /// Rule 35: members send STATUS to their guests too. A guest reports no executed sequence until
-    /// its app is ready, since the members wait for that.
+    /// its app is ready and it has the old hashes, since the members wait for that.
     fn send_status(&self, mut status: Status) {
-        if is_guest(self.own) && !self.health.borrow().healthy {
+        let is_complete = || self.health.borrow().healthy && !self.parts.ledger.fetches_hashes();
+        if is_guest(self.own) && !is_complete() {
             status = Status {
                 executed: Sequence(0),
                 ..status

@@ -41,6 +41,8 @@ pub enum LedgerError {
          earlier state is in a snapshot of the app"
     )]
     Pruned { asked: u64, first: u64 },
+    #[error("the hashes of trees with fewer than {oldest} leaves were pruned")]
+    Expired { oldest: u64 },
     #[error(
         "sequence {found} cannot follow {last} in the ledger; this is a bug: keep the data \
          directory and report it"

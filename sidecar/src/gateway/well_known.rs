@@ -8,7 +8,7 @@ use http::{HeaderValue, Method, header};
 use serde_json::json;
 
 use super::reply::{self, Reply};
-use crate::message::problem::{Problem, ProblemKind};
+use crate::message::problem::{LaterKind, PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use crate::storage::ledger::LedgerError;
 use crate::submission::Driver;
 use crate::telemetry::Telemetry;
@@ -151,8 +151,10 @@ fn consistency(driver: &Driver, sizes: &str) -> Result<Reply, Problem> {
     let sizes = sizes.split_once('/');
     let sizes = sizes.and_then(|(first, second)| first.parse().ok().zip(second.parse().ok()));
     let (first, second) = sizes.ok_or_else(unknown)?;
-    let path = driver.ledger().consistency(first, second);
-    let path = path.map_err(|it| unreadable(&it))?.ok_or_else(unknown)?;
+    let path = match driver.ledger().consistency(first, second) {
+        Ok(path) => path.ok_or_else(unknown)?,
+        Err(error) => return expired(&error),
+    };
     let lines: String = path.iter().map(|hash| hash.to_base64() + "\n").collect();
     Ok(reply::document(lines, TEXT))
 }
@@ -166,11 +168,10 @@ fn checkpoint(driver: &Driver) -> Result<Reply, Problem> {
 
 fn tile(driver: &Driver, name: &str) -> Result<Reply, Problem> {
     let tile = Tile::parse(name).ok_or_else(|| missing("This is not a valid tile name."))?;
-    let hashes = driver
-        .ledger()
-        .tile(tile)
-        .map_err(|error| unreadable(&error))?;
-    let hashes = hashes.ok_or_else(|| missing("The tree has not grown to this tile yet."))?;
+    let hashes = match driver.ledger().tile(tile) {
+        Ok(it) => it.ok_or_else(|| missing("The tree has not grown to this tile yet."))?,
+        Err(error) => return expired(&error),
+    };
     let mut reply = reply::document(hashes, "application/octet-stream");
     let forever = HeaderValue::from_static("public, max-age=31536000, immutable");
     reply.headers_mut().insert(header::CACHE_CONTROL, forever);
@@ -198,6 +199,18 @@ fn proof(driver: &Driver, name: &str) -> Result<Reply, Problem> {
         )
     })?;
     Ok(reply::document(certified.proof.to_text(), TEXT))
+}
+
+/// The response if hashes were pruned, and otherwise the problem with the ledger.
+fn expired(error: &LedgerError) -> Result<Reply, Problem> {
+    let LedgerError::Expired { oldest } = error else {
+        return Err(unreadable(error));
+    };
+    let detail = format!("This replica has the hashes for trees of {oldest} leaves or more.");
+    let kind = LaterKind::CHECKPOINT_EXPIRED;
+    let mut reply = reply::document(kind.to_json(&detail), PROBLEM_MEDIA_TYPE);
+    *reply.status_mut() = kind.status;
+    Ok(reply)
 }
 
 fn missing(detail: &str) -> Problem {

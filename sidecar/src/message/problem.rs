@@ -277,12 +277,41 @@ impl Problem {
     /// The document in JSON.
     pub fn to_json(&self) -> Bytes {
         let (name, title) = self.kind.name_and_title();
-        let document = Document {
-            type_url: format!("https://byzantine.dev/problems/{name}"),
+        let kind = LaterKind {
+            status: self.kind.status(),
+            name,
             title,
-            status: self.kind.status().as_u16(),
-            detail: &self.detail,
             next_step: self.kind.next_step(),
+        };
+        kind.to_json(&self.detail)
+    }
+}
+
+/// A kind of problem that [`ProblemKind`], a released type, has no variant for.
+pub(crate) struct LaterKind {
+    pub(crate) status: StatusCode,
+    name: &'static str,
+    title: &'static str,
+    next_step: &'static str,
+}
+
+impl LaterKind {
+    /// Not a 404, which clients count towards a fork.
+    pub(crate) const CHECKPOINT_EXPIRED: Self = Self {
+        status: StatusCode::GONE,
+        name: "checkpoint-expired",
+        title: "The hashes for this checkpoint were pruned",
+        next_step: "Try another gateway. If none has them, discard the saved checkpoint.",
+    };
+
+    /// The document in JSON.
+    pub(crate) fn to_json(&self, detail: &str) -> Bytes {
+        let document = Document {
+            type_url: format!("https://byzantine.dev/problems/{}", self.name),
+            title: self.title,
+            status: self.status.as_u16(),
+            detail,
+            next_step: self.next_step,
         };
         let json = serde_json::to_vec(&document);
         Bytes::from(json.expect("strings and numbers always serialise"))

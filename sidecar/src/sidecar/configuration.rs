@@ -142,7 +142,7 @@ impl Opened<'_> {
     ) -> Result<ActiveConfiguration, SidecarError> {
         let (seat, (journal, records)) = (self.seat, self.journal);
         let superseded = watch::Sender::new(false);
-        let (transfer, messages, commands) = seat.transfer()?;
+        let (mut transfer, messages, commands) = seat.transfer()?;
         let (gateway, submissions) = seat.gateway(shared);
         let (reader, reads) = seat.reads(shared).filter(|_| seat.member).unzip();
         let (peers, peer_events) = seat.peers(shared)?;
@@ -176,6 +176,7 @@ impl Opened<'_> {
             data: Some(seat.foundation.config.data.clone()),
             evidence: Some(seat.evidence()),
             reads,
+            horizon_commands: Some(transfer.horizon_commands()),
             backlog: inherited.backlog,
             offers: shared.offers.clone(),
         };

@@ -5,6 +5,7 @@
 //!
 //! | Free space below | Effect |
 //! |---|---|
+//! | twice [`Space::low`] | A bounded ledger keeps bodies only for `http.keyRetention` |
 //! | [`Space::low`] | The gateway refuses new requests, and the driver prunes |
 //! | half of it | Large responses to reads are dropped |
 //! | a third | The executor waits |
@@ -159,6 +160,12 @@ impl DiskMonitor {
         let space = Space::of(&self.directory);
         let reusable = self.spare.load(Ordering::Relaxed);
         space.is_writable() && space.free.saturating_add(reusable) >= space.low() / part
+    }
+
+    /// Whether the last measurement was less than twice what is low.
+    pub(crate) fn nears_low(&self) -> bool {
+        let (space, reusable) = (self.space(), self.spare.load(Ordering::Relaxed));
+        space.free.saturating_add(reusable) < 2 * space.low()
     }
 
     /// The last measurement.

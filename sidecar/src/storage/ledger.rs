@@ -3,22 +3,28 @@
 //! The driver appends, to a tail in memory. That goes into the file when it is long, or when a
 //! reader needs the file; it is durable when the journal is renewed, which has it until then.
 //! The file names its origin and replica, and nothing foreign or damaged is opened. Bodies that
-//! nobody needs any more are dropped, and their pages used again; leaves and tree stay.
+//! nobody needs any more are dropped, and their pages used again. Entries and tree stay, unless the
+//! ledger is bounded: then it begins above a horizon, and keeps only hashes of what lies below.
 
+mod bound;
 mod configuration;
 mod deferral;
 mod entry;
 mod forks;
 mod frozen;
 mod history;
+mod horizon;
 mod index;
 mod integrity;
+mod old_hashes;
 mod open;
 mod prune;
 mod read;
 mod serve;
+mod start;
 mod table;
 mod tail;
+mod tree;
 mod write;
 mod writeback;
 
@@ -37,6 +43,8 @@ use tail::Tail;
 pub use byzantine_consensus::Sequence;
 pub use entry::StoredEntry;
 pub use history::{History, Proved};
+pub use horizon::PrunedEntries;
+pub use old_hashes::OldHashes;
 pub use prune::Dispensable;
 pub use serve::Kept;
 
@@ -60,6 +68,8 @@ pub struct Ledger {
     bodies: AtomicU64,
     /// Bytes of its file that what was dropped has left, to be written again.
     spare: AtomicU64,
+    start: Mutex<start::Start>,
+    bound: Mutex<bound::Bound>,
     end: Mutex<End>,
 }
 
@@ -100,7 +110,7 @@ impl Ledger {
         end.signed.get_or_init(|| self.sign(certificate)).clone()
     }
 
-    /// The first sequence whose bodies are kept; everything before can be proved, not replayed.
+    /// The first sequence whose bodies are kept; nothing before it can be replayed.
     pub fn first_bodies(&self) -> Sequence {
         Sequence(self.bodies.load(Ordering::Acquire))
     }

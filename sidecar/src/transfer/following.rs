@@ -2,17 +2,19 @@
 //!
 //! It begins when f+1 peers say that they have dropped what comes next here, so that no faulty
 //! replica alone makes a replica do without bodies, and ends when they do not say so any more. The
-//! core rests meanwhile: the ledger moves without it.
+//! core rests meanwhile: the ledger moves without it. Where f+1 peers have pruned the entries too, the
+//! ledger continues at an anchor.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_consensus::{Entries, Follower};
+use byzantine_consensus::{CheckpointCertificate, Entries, Follower, LedgerState};
 use byzantine_proof::ReplicaId;
-use byzantine_recovery::is_pruned_by_peers;
+use byzantine_recovery::{choose_anchor, is_pruned_by_peers};
 use tokio::sync::oneshot;
 
-use super::{Command, Ended, Message, TICK, Transfer};
+use super::{Command, Ended, HorizonCommand, Message, TICK, Transfer};
 
 /// After this long another peer is asked.
 pub(super) const ASK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -23,19 +25,37 @@ pub(super) struct Following {
     /// The peer that is asked, by its place among the others. It stays while it gives quickly.
     source: usize,
     asked: Instant,
+    /// How many peers in a row have given no entries.
+    fruitless: usize,
+    /// The horizon of each peer that has pruned what was asked for, by its place.
+    horizons: BTreeMap<usize, LedgerState>,
+}
+
+impl Following {
+    fn after(end: &LedgerState, source: usize) -> Self {
+        Self {
+            follower: Follower::new(end),
+            source,
+            asked: Instant::now(),
+            fruitless: 0,
+            horizons: BTreeMap::new(),
+        }
+    }
 }
 
 impl Transfer {
     /// Begins, goes on, asks somebody else, or ends.
     pub(super) async fn check_following(&mut self) -> Result<(), Ended> {
         let needed = self.is_without_bodies();
-        match (&self.following, needed) {
+        match (&mut self.following, needed) {
             (None, true) => self.begin_following().await,
             (Some(following), true) if following.asked.elapsed() > ASK_TIMEOUT => {
+                following.fruitless += 1;
                 self.ask_for_entries(1).await
             }
             (Some(_), false) => {
                 self.following = None;
+                self.parts.ledger.set_stranded(false);
                 let sequence = self.parts.ledger.sequence().0;
                 tracing::info!(
                     sequence,
@@ -60,11 +80,60 @@ impl Transfer {
             sequence = end.sequence.0,
             "the other replicas have pruned the next entries; fetching them without bodies"
         );
-        self.following = Some(Following {
-            follower: Follower::new(&end),
-            source: 0,
-            asked: Instant::now(),
-        });
+        self.following = Some(Following::after(&end, 0));
+        self.ask_for_entries(0).await
+    }
+
+    /// Rule 64: notes the horizon of the peer that was asked. Adopts an anchor once f+1 peers have
+    /// shown one, and until then asks the next peer.
+    pub(super) async fn on_anchor(
+        &mut self,
+        from: ReplicaId,
+        checkpoint: CheckpointCertificate,
+    ) -> Result<(), Ended> {
+        let following = self.following.as_mut();
+        let Some(following) = following.filter(|it| self.others[it.source] == from) else {
+            return Ok(());
+        };
+        let Some(horizon) = LedgerState::proved(checkpoint, &self.parts.members) else {
+            tracing::warn!(%from, "an anchor is not certified");
+            return Ok(());
+        };
+        following.horizons.insert(following.source, horizon);
+        following.fruitless += 1;
+        let (ledger, has_asked_all) =
+            (&self.parts.ledger, following.fruitless >= self.others.len());
+        let horizons = following.horizons.values().map(|it| it.sequence);
+        let chosen = choose_anchor(ledger.sequence(), horizons, &self.parts.membership);
+        // A ledger that keeps its history gives up none that it has, and none that a peer supplies.
+        let is_whole = ledger.sequence().0 > 0 && ledger.horizon().0 == 0;
+        let may_adopt = ledger.is_bounded() || (has_asked_all && !is_whole);
+        let mut shown = following.horizons.iter();
+        match shown.find(|(_, it)| Some(it.sequence) == chosen) {
+            Some((source, anchor)) if may_adopt => {
+                let (source, anchor) = (*source, anchor.clone());
+                self.adopt(anchor, source).await
+            }
+            // The next peer is asked when this question times out.
+            found if has_asked_all => {
+                ledger.set_stranded(found.is_some());
+                Ok(())
+            }
+            _ => self.ask_for_entries(1).await,
+        }
+    }
+
+    /// The peer at `source` has the entries after the anchor, if it is correct.
+    async fn adopt(&mut self, anchor: LedgerState, source: usize) -> Result<(), Ended> {
+        tracing::info!(
+            sequence = anchor.sequence.0,
+            "the other replicas have pruned the next entries; continuing at their horizon"
+        );
+        self.following = Some(Following::after(&anchor, source));
+        let (tell, done) = oneshot::channel();
+        self.command_horizon(HorizonCommand::Adopt(Box::new(anchor), tell))
+            .await?;
+        done.await.map_err(|_| Ended::Driver)?;
         self.ask_for_entries(0).await
     }
 
@@ -98,6 +167,8 @@ impl Transfer {
             .follow(without_bodies(entries), &self.parts.members, |_| true)
         {
             Ok(Some(certified)) => {
+                following.fruitless = 0;
+                self.parts.ledger.set_stranded(false);
                 self.await_command(|done| Command::Append(Box::new(certified), done))
                     .await?;
             }

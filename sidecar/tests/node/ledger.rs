@@ -19,15 +19,19 @@ use byzantine_sidecar::submission::{History as _, Proved};
 use crate::support::Members;
 
 /// Makes certified sequences as a core would.
-struct Chain {
-    members: Members,
+pub(crate) struct Chain {
+    pub(crate) members: Members,
     frontier: Frontier,
     sequence: u64,
     ordinal: u64,
+    /// Milliseconds that have passed besides one for each sequence.
+    pub(crate) idle: u64,
+    /// For how many milliseconds the next requests are remembered.
+    pub(crate) remembered: u64,
 }
 
 impl Chain {
-    fn new(directory: &Path) -> Self {
+    pub(crate) fn new(directory: &Path) -> Self {
         let members = Members::new(directory);
         let frontier = Frontier::new();
         Self {
@@ -35,15 +39,27 @@ impl Chain {
             frontier,
             sequence: 0,
             ordinal: 0,
+            idle: 0,
+            remembered: 1000,
         }
     }
 
-    fn open(&self, path: &Path) -> Result<Ledger, LedgerError> {
+    /// Begins another log of the same members, so many milliseconds later.
+    pub(crate) fn start_over(&mut self, idle: u64) {
+        (self.frontier, self.sequence, self.ordinal) = (Frontier::new(), 0, 0);
+        self.idle = idle;
+    }
+
+    const fn time(&self) -> u64 {
+        self.sequence + self.idle
+    }
+
+    pub(crate) fn open(&self, path: &Path) -> Result<Ledger, LedgerError> {
         Ledger::open(path, Arc::clone(&self.members.membership), ReplicaId(0))
     }
 
     /// Sequences of one request each, under one certificate.
-    fn next(&mut self, count: usize) -> Certified {
+    pub(crate) fn next(&mut self, count: usize) -> Certified {
         let made = (0..count).map(|_| self.sequence());
         let (sequences, mut paths): (Vec<_>, Vec<_>) = made.unzip();
         let checkpoint = CheckpointCertificate {
@@ -58,11 +74,16 @@ impl Chain {
         }
     }
 
-    /// Appends to `ledger` what `give` has beyond it, as a replica without bodies does.
-    fn follow(&self, ledger: &Ledger, give: impl Fn(Sequence) -> Option<Entries>) {
+    /// What checks certificates.
+    pub(crate) fn signers(&self) -> byzantine_consensus::Members {
         let (membership, keys) = (&*self.members.membership, &self.members.keys[0]);
         let keys = Keys::new(membership.clone(), keys.vote.clone(), keys.cosigner.clone());
-        let members = byzantine_consensus::Members::new(membership, Arc::new(keys));
+        byzantine_consensus::Members::new(membership, Arc::new(keys))
+    }
+
+    /// Appends to `ledger` what `give` has beyond it, as a replica without bodies does.
+    pub(crate) fn follow(&self, ledger: &Ledger, give: impl Fn(Sequence) -> Option<Entries>) {
+        let members = self.signers();
         let mut follower = Follower::new(&ledger.tip());
         while let Some(entries) = give(follower.next()) {
             if let Some(certified) = follower.follow(entries, &members, |_| true).unwrap() {
@@ -79,7 +100,7 @@ impl Chain {
         let batch = Batch {
             sequence: Sequence(self.sequence),
             content: Content::Requests {
-                time: UnixMillis(self.sequence),
+                time: UnixMillis(self.time()),
                 ids: vec![request.id()],
             },
         };
@@ -91,7 +112,7 @@ impl Chain {
         self.frontier.append(leaf.hash());
         let sequence = Settled {
             sequence: Sequence(self.sequence),
-            time: UnixMillis(self.sequence),
+            time: UnixMillis(self.time()),
             batch: batch.encode(),
             requests: vec![request.encode()],
             answers: vec![settled],
@@ -111,11 +132,11 @@ impl Chain {
             service: self.members.membership.service().clone(),
             sequence: self.sequence,
             index: 0,
-            time_ms: self.sequence,
+            time_ms: self.time(),
             kind: LeafKind::App,
             key: request.key_hash().unwrap(),
             id: request.id().0,
-            until_ms: self.sequence + 1000,
+            until_ms: self.time() + self.remembered,
             request: Digest::of(b"request"),
             status: 200,
             fields: fields.digest(),
@@ -127,7 +148,7 @@ impl Chain {
             request_id: request.id(),
             key_hash: request.key_hash().unwrap(),
             call: Some(self.ordinal),
-            until: UnixMillis(self.sequence + 1000),
+            until: UnixMillis(self.time() + self.remembered),
             answer: Answer {
                 leaf: Bytes::from(leaf.to_text()),
                 fields: Bytes::from(fields.to_text()),
@@ -140,7 +161,7 @@ impl Chain {
         BatchLeaf {
             service: self.members.membership.service().clone(),
             sequence: self.sequence,
-            time_ms: self.sequence,
+            time_ms: self.time(),
             batch,
             leaves: 1,
             duplicates: 0,
@@ -171,7 +192,7 @@ impl Chain {
     }
 }
 
-fn request(number: u64) -> Request {
+pub(crate) fn request(number: u64) -> Request {
     Request {
         method: "POST".to_owned(),
         target: format!("/{number}"),
@@ -187,7 +208,7 @@ fn append(ledger: &Ledger, chain: &mut Chain, count: usize) {
     }
 }
 
-fn answer_to(ledger: &Ledger, request: &Request) -> Result<Option<Proved>, LedgerError> {
+pub(crate) fn answer_to(ledger: &Ledger, request: &Request) -> Result<Option<Proved>, LedgerError> {
     let leaf = ledger.remembered(&request.key_hash().unwrap(), request.id())?;
     leaf.map_or(Ok(None), |leaf| ledger.proved(leaf))
 }

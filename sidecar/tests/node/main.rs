@@ -7,6 +7,7 @@
 
 mod adopting;
 mod enrolling;
+mod horizon;
 mod ledger;
 mod links;
 mod metrics;

@@ -155,7 +155,7 @@ pub(super) fn invalid(why: impl Into<String>) -> Stop {
 
 pub(super) fn pruned(first: u64) -> Stop {
     let why = format!("the requests before sequence {first} were pruned and cannot be replayed");
-    let next = "audit a backup that has them; a service with a public ledger prunes nothing";
+    let next = "add --archive DIR, or audit a backup that has them; a service with a public ledger prunes nothing";
     Stop::undecided(Cause::Pruned, why, next)
 }
 

@@ -49,10 +49,11 @@ impl Source {
             let description = gateway.description().await?;
             return Ok((Self::Gateway(Box::new(gateway)), description, trusted));
         }
-        let stopped = match &arguments.config {
+        let mut stopped = match &arguments.config {
             Some(file) => Stopped::of_sidecar(file, trusted)?,
             None => Stopped::of_service(&crate::data::find(data)?, trusted)?,
         };
+        stopped.open_archive(&arguments.archive)?;
         let (description, membership) = (stopped.description()?, stopped.membership().clone());
         Ok((Self::Stopped(Box::new(stopped)), description, membership))
     }
@@ -66,8 +67,8 @@ impl Source {
     }
 
     /// Whether it supplies the leaves of sequences whose bodies it has pruned.
-    pub(super) const fn has_pruned_entries(&self) -> bool {
-        matches!(self, Self::Stopped(_))
+    pub(super) fn has_pruned_entries(&self) -> bool {
+        matches!(self, Self::Stopped(it) if it.has_all_entries())
     }
 
     /// The piece of the ledger that begins at `first`.

@@ -173,6 +173,7 @@ fn page() -> String {
         + &backpressure()
         + &others()
         + &reads()
+        + &history()
         + &reconfiguration()
         + &voiding()
         + &evidence()
@@ -312,6 +313,17 @@ fn others() -> String {
          request from an address whose stored bodies exceed the free space gets 503. All clients behind an ingress share one address.\n\n\
          Bodies that peers stream leave half of the reserve free. A faulty replica can therefore use up the space for large bodies, but\n\
          cannot take that half with them.\n"
+    )
+}
+
+fn history() -> String {
+    format!(
+        "\n## A bounded ledger\n\n| Item | Limit | At the limit |\n|---|---|---|\n\
+         | entries that have bodies | about 1/{BODIES_SHARE} of the volume | bodies are kept only for `http.keyRetention` |\n\
+         | hashes of leaves | 1/{HASHES_SHARE} of the volume | the oldest are pruned, and their consistency proofs get a 410 |\n\
+         | hashes in one message to a peer | {FETCHED_HASHES} | it asks again |\n\
+         | a file of the archive | {} MiB and one more piece, which are in memory twice while it is written | the next file begins |\n",
+        SEGMENT_BYTES >> 20,
     )
 }
 

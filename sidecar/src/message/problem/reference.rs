@@ -6,7 +6,7 @@ use std::path::Path;
 use byzantine_proof::ERROR_CODES;
 use strum::VariantArray as _;
 
-use super::ProblemKind;
+use super::{LaterKind, ProblemKind};
 
 const HEAD: &str = "\
 # Errors
@@ -68,6 +68,10 @@ fn page() -> String {
         )
         .unwrap();
     }
+    let later = LaterKind::CHECKPOINT_EXPIRED;
+    let (status, name, title) = (later.status.as_u16(), later.name, later.title);
+    let next = later.next_step;
+    writeln!(page, "| {status} | `{name}` | no | {title} | {next} |").unwrap();
     page
 }
 

@@ -15,7 +15,9 @@ impl Ledger {
     /// The RECONFIGURE with which the ledger ends, if that is after the sequence `start`.
     pub(crate) fn ending(&self, start: u64) -> Result<Option<Ending>> {
         let tip = self.tip();
-        let Some(checkpoint) = tip.checkpoint.filter(|_| tip.sequence.0 > start) else {
+        // An anchor is below the end of some member's ledger, so it ends no current configuration.
+        let is_later = tip.sequence.0 > start.max(self.horizon().0);
+        let Some(checkpoint) = tip.checkpoint.filter(|_| is_later) else {
             return Ok(None);
         };
         let entry = self.entry(&self.read()?, tip.sequence)?;

@@ -1,6 +1,6 @@
 //! One settled sequence as the ledger keeps it: the same bytes on every correct replica.
 //!
-//! What proofs stand on is kept for ever; bodies, apart, as long as somebody may need them. Batch
+//! What proofs stand on is kept down to the horizon; bodies, apart, as long as somebody may need them. Batch
 //! and leaves name the bodies by digest, so that equal entries mean equal bodies.
 
 use borsh::{BorshDeserialize, BorshSerialize};

@@ -4,19 +4,25 @@ use byzantine_consensus::{CheckpointCertificate, Sequence};
 use byzantine_proof::Digest;
 use byzantine_proof::tree::Frontier;
 
+use super::tail::edge;
+use super::tree::gather;
 use super::{Ledger, Result};
 
 impl Ledger {
     /// The root of its first `size` leaves; `None` if it has fewer.
+    ///
+    /// # Errors
+    /// [`LedgerError::Expired`](super::LedgerError::Expired) where the hashes were pruned.
     pub fn root_at(&self, size: u64) -> Result<Option<Digest>> {
         if size > self.head().0 {
             return Ok(None);
         }
-        let levels = (0..64_u8).rev();
-        let levels = levels.filter(|level| (size >> level) & 1 == 1);
-        let hashes = self.hashes(&self.read()?, |node| {
-            levels.map(|it| node(it, (size >> it) - 1)).collect()
+        let hashes = gather(&self.read()?, |node| {
+            edge(size)
+                .map(|(level, index)| node(level, index))
+                .collect()
         })?;
+        let hashes = hashes.ok_or_else(|| self.missing_hash(size))?;
         Ok(Frontier::from_parts(size, hashes).ok().map(|it| it.root()))
     }
 

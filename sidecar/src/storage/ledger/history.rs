@@ -32,6 +32,9 @@ pub trait History: Send + Sync {
     fn calls_from(&self, sequence: Sequence, limit: usize) -> Result<Vec<Execution>, LedgerError>;
 
     /// The sequence in which to look for a call first: it is that one's, or it lies before.
+    ///
+    /// # Errors
+    /// The ledger's; [`LedgerError::Pruned`] for a call below the horizon.
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError>;
 
     /// The last batch whose outcomes need not be kept any more. By default that is every batch.

@@ -98,6 +98,12 @@ impl Index {
             Some(schedule) => schedule.take_due(last),
             None => (0..=u8::MAX).collect(),
         };
+        // Among the rows of a bucket that is written, the sweep changes no further pages.
+        let mut from = *from.as_bytes();
+        if let (Some(bucket), Some(_)) = (buckets.first(), &schedule) {
+            from[0] = *bucket;
+        }
+        let from = Digest::from_bytes(from);
         self.calls.write(write, &buckets, now, from)?;
         self.refusals.write(write, &buckets, now, from)?;
         if let Some(schedule) = &schedule {

@@ -11,7 +11,9 @@ use redb::{ReadTransaction, ReadableDatabase as _, ReadableTable as _};
 
 use super::Ledger;
 use super::entry::StoredEntry;
-use super::table::{DEFERRED_FORMAT, ENTRIES, FACTS, FIRST_BODIES, FORMAT, FORMAT_FACT};
+use super::table::{
+    BOUNDED_FORMAT, DEFERRED_FORMAT, ENTRIES, FACTS, FIRST_BODIES, FORMAT, FORMAT_FACT,
+};
 use super::tail::{Tail, edge};
 use super::writeback::Writeback;
 use super::{LedgerError, Result, integrity};
@@ -41,11 +43,16 @@ impl Ledger {
             bodies: AtomicU64::new(0),
             spare: AtomicU64::new(0),
             tail: Mutex::default(),
+            start: Mutex::default(),
+            bound: Mutex::default(),
             end: Mutex::default(),
         };
         let format = ledger.claim(replica)?;
+        if format == BOUNDED_FORMAT {
+            ledger.find_start(&ledger.database.begin_read()?)?;
+        }
         ledger.find_end()?;
-        if format == DEFERRED_FORMAT {
+        if format != FORMAT {
             ledger.restore_deferred()?;
         }
         Ok(ledger)
@@ -67,8 +74,8 @@ impl Ledger {
             (format, settle_fact(&mut facts, "owner", &owner)?)
         };
         let path = self.path.clone();
-        if format != FORMAT && format != DEFERRED_FORMAT {
-            let (found, expected) = (format, DEFERRED_FORMAT);
+        if ![FORMAT, DEFERRED_FORMAT, BOUNDED_FORMAT].contains(&format.as_str()) {
+            let (found, expected) = (format, BOUNDED_FORMAT);
             return Err(LedgerError::Format {
                 path,
                 found,
@@ -97,6 +104,7 @@ impl Ledger {
         self.bodies.store(bodies, Ordering::Release);
         let entries = read.open_table(ENTRIES)?;
         let Some((sequence, bytes)) = entries.last()? else {
+            self.advance(self.anchor());
             return Ok(());
         };
         let entry: StoredEntry = self.decoded(bytes.value(), "its last entry cannot be read")?;
@@ -115,7 +123,7 @@ impl Ledger {
         Ok(())
     }
 
-    fn frontier(&self, read: &ReadTransaction, size: u64) -> Result<Frontier> {
+    pub(super) fn frontier(&self, read: &ReadTransaction, size: u64) -> Result<Frontier> {
         let hashes = self.hashes(read, |node| {
             edge(size)
                 .map(|(level, index)| node(level, index))

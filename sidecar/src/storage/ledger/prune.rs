@@ -1,5 +1,5 @@
 //! Dropping bodies that no replay may need and that are old enough. Leaves, tree and a
-//! certificate for each window stay for ever, since proofs stand on them.
+//! certificate for each window stay until the horizon passes them.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -12,6 +12,7 @@ use redb::{Durability, ReadableDatabase as _, ReadableTable as _, WriteTransacti
 
 use super::Ledger;
 use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, REQUESTS};
+use super::tail::body_bytes;
 use super::{LedgerError, Result};
 use crate::runtime::tasks::lock;
 
@@ -34,14 +35,15 @@ impl Ledger {
     pub fn prune(&self, dispensable: Dispensable) -> Result<Vec<Digest>> {
         let from = self.first_bodies();
         let end = self.end_of_dispensable(from, dispensable)?;
-        if end <= from {
+        let end = self.archived_of(end.previous()).next();
+        if end <= from.max(Sequence(1)) {
             return Ok(Vec::new());
         }
-        let named = self.blobs_between(from, end)?;
+        let (named, spare) = self.bodies_between(from, end)?;
         let mut tail = lock(&self.tail);
         let mut write = self.database.begin_write()?;
         write.set_durability(Durability::None)?;
-        let spare = drop_bodies(&write, from, end)?;
+        drop_bodies(&write, from, end)?;
         thin_certificates(&write, from, end)?;
         let released = drop_blobs(&write, named, end)?;
         self.bodies.store(end.0, Ordering::Release);
@@ -79,14 +81,16 @@ impl Ledger {
         Ok(None)
     }
 
-    fn blobs_between(&self, from: Sequence, end: Sequence) -> Result<BTreeSet<Digest>> {
+    /// The large ones, and what the others take in the file.
+    fn bodies_between(&self, from: Sequence, end: Sequence) -> Result<(BTreeSet<Digest>, u64)> {
         let read = self.read()?;
-        let mut named = BTreeSet::new();
+        let (mut named, mut bytes) = (BTreeSet::new(), 0);
         for sequence in (from.0.max(1)..end.0).map(Sequence) {
-            let blobs = self.whole(&read, sequence)?.entry().blobs();
-            named.extend(blobs.iter().map(|blob| blob.digest));
+            let settled = self.whole(&read, sequence)?;
+            named.extend(settled.entry().blobs().iter().map(|blob| blob.digest));
+            bytes += body_bytes(&settled) as u64;
         }
-        Ok(named)
+        Ok((named, bytes))
     }
 
     /// The first sequence that must be kept, or that is left for the next time.
@@ -128,22 +132,11 @@ fn drop_blobs(
     Ok(released)
 }
 
-/// Returns how many bytes can be written again.
-fn drop_bodies(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<u64> {
-    let mut bytes = 0;
+fn drop_bodies(write: &WriteTransaction, from: Sequence, end: Sequence) -> Result<()> {
     let mut requests = write.open_table(REQUESTS)?;
-    let counted = |_, value: &[u8]| {
-        bytes += value.len() as u64;
-        false
-    };
-    requests.retain_in(from.0..end.0, counted)?;
+    requests.retain_in(from.0..end.0, |_, _| false)?;
     let mut answers = write.open_table(ANSWERS)?;
-    let counted = |_, value: &[u8]| {
-        bytes += value.len() as u64;
-        false
-    };
-    answers.retain_in((from.0, 0)..(end.0, 0), counted)?;
-    Ok(bytes)
+    Ok(answers.retain_in((from.0, 0)..(end.0, 0), |_, _| false)?)
 }
 
 /// Drops each certificate whose neighbours are a window apart at most: a follower needs no more.

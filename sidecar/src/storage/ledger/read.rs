@@ -9,11 +9,9 @@ use super::Ledger;
 use super::Proved;
 use super::Result;
 use super::entry::{Body, StoredEntry, with_body};
-use super::table::{ANSWERS, ENTRIES, NODES};
+use super::table::{ANSWERS, ENTRIES};
+use super::tree::{TILE_HEIGHT, gather};
 use crate::runtime::tasks::lock;
-
-/// Tree levels in a tile (C2SP tlog-tiles).
-const TILE_HEIGHT: u8 = 8;
 
 impl Ledger {
     /// Rule 12: what the log remembers of a request and of its key.
@@ -99,15 +97,17 @@ impl Ledger {
 
     /// The proof that the tree of `second` leaves continues that of `first`; `None` unless
     /// 0 < first ≤ second ≤ the certified size.
+    ///
+    /// # Errors
+    /// [`LedgerError::Expired`](super::LedgerError::Expired) where the hashes were pruned.
     pub fn consistency(&self, first: u64, second: u64) -> Result<Option<Vec<Digest>>> {
         let newest = self.latest_checkpoint();
         let certified = newest.map_or(0, |newest| newest.checkpoint().size);
         if first == 0 || first > second || second > certified {
             return Ok(None);
         }
-        let read = self.read()?;
-        let path = self.hashes(&read, |node| consistency_path(first, second, node));
-        path.map(Some)
+        let path = gather(&self.read()?, |node| consistency_path(first, second, node))?;
+        path.map(Some).ok_or_else(|| self.missing_hash(first))
     }
 
     /// The hashes of a tile behind one another; `None` where the certified tree has none.
@@ -122,13 +122,10 @@ impl Ledger {
         if end > certified {
             return Ok(None);
         }
-        let read = self.read()?;
-        let nodes = read.open_table(NODES)?;
-        let mut hashes = Vec::with_capacity(usize::from(tile.width()) * 32);
-        for item in nodes.range((level, first)..(level, end))? {
-            hashes.extend(item?.1.value());
-        }
-        Ok(Some(hashes))
+        let hashes = gather(&self.read()?, |node| tile.content(node))?;
+        hashes
+            .map(Some)
+            .ok_or_else(|| self.missing_hash(first << level))
     }
 
     /// The digest of what each sequence from `sequence` on holds, at most `limit`: equal on all
@@ -148,44 +145,23 @@ impl Ledger {
         digests.collect()
     }
 
+    /// The entry of a sequence that the ledger has reached.
+    pub(crate) fn stored_entry(&self, sequence: Sequence) -> Result<StoredEntry> {
+        self.entry(&self.read_through(sequence)?, sequence)
+    }
+
     pub(super) fn has(&self, sequence: Sequence) -> bool {
         (Sequence(1)..=self.sequence()).contains(&sequence)
     }
 
     pub(super) fn entry(&self, read: &ReadTransaction, sequence: Sequence) -> Result<StoredEntry> {
         let bytes = read.open_table(ENTRIES)?.get(sequence.0)?;
-        self.stored(
-            bytes
-                .ok_or_else(|| self.damaged("an entry is missing"))?
-                .value(),
-        )
+        self.stored(bytes.ok_or_else(|| self.missing_entry(sequence))?.value())
     }
 
     fn body(&self, read: &ReadTransaction, sequence: Sequence, index: u32) -> Result<Option<Body>> {
         let bytes = read.open_table(ANSWERS)?.get((sequence.0, index))?;
         let what = "a response's body cannot be read";
         bytes.map(|it| self.decoded(it.value(), what)).transpose()
-    }
-
-    /// The hashes that `walk` gathers from the tree in the file.
-    pub(super) fn hashes(
-        &self,
-        read: &ReadTransaction,
-        walk: impl FnOnce(&mut dyn FnMut(u8, u64) -> Option<Digest>) -> Option<Vec<Digest>>,
-    ) -> Result<Vec<Digest>> {
-        let nodes = read.open_table(NODES)?;
-        let mut failed = None;
-        let path = walk(&mut |level, index| match nodes.get((level, index)) {
-            Ok(node) => node.map(|hash| Digest::from_bytes(*hash.value())),
-            Err(error) => {
-                failed = Some(error.into());
-                None
-            }
-        });
-        match (path, failed) {
-            (Some(path), _) => Ok(path),
-            (None, Some(error)) => Err(error),
-            (None, None) => Err(self.damaged("a node of its tree is missing")),
-        }
     }
 }

@@ -12,7 +12,7 @@ use super::Ledger;
 use super::table::{ANSWERS, CHECKPOINTS, ENTRIES, REQUESTS};
 use super::{LedgerError, Result};
 
-/// What is kept of a sequence for ever.
+/// What is kept of a sequence after its bodies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kept {
     /// Its settled answers, without field block and content.
@@ -86,9 +86,12 @@ impl Ledger {
         })
     }
 
-    /// What is kept for ever, from a sequence on, at most `limit` sequences.
+    /// What is kept after the bodies, from a sequence above the horizon on; at most `limit` sequences.
     pub fn kept(&self, from: Sequence, limit: usize) -> Result<Vec<Kept>> {
         let read = self.read()?;
+        if self.horizon() >= from.max(Sequence(1)) {
+            return Err(self.missing_entry(self.horizon()));
+        }
         let entries = read.open_table(ENTRIES)?;
         let mut kept = Vec::new();
         for item in entries.range(from.0..)?.take(limit) {
@@ -104,6 +107,13 @@ impl Ledger {
 
     /// The leaf of an app call, if it is the last one up to a sequence.
     pub fn leaf_of_call(&self, ordinal: u64, upto: Sequence) -> Result<Option<String>> {
+        match self.kept_leaf_of_call(ordinal, upto) {
+            Err(LedgerError::Pruned { .. }) => Ok(None),
+            leaf => leaf,
+        }
+    }
+
+    fn kept_leaf_of_call(&self, ordinal: u64, upto: Sequence) -> Result<Option<String>> {
         let sequence = self.batch_of_call(ordinal)?;
         if !self.has(upto) || sequence > upto {
             return Ok(None);
@@ -191,8 +201,12 @@ impl History for Ledger {
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence> {
         let read = self.read()?;
         let entries = read.open_table(ENTRIES)?;
-        let end = entries.last()?;
-        let (mut low, mut high) = (1, end.map_or(0, |(last, _)| last.value()) + 1);
+        let (anchor, end) = (self.anchor(), entries.last()?);
+        if anchor.sequence.0 > 0 && ordinal <= anchor.ordinal {
+            return Err(self.missing_entry(anchor.sequence));
+        }
+        let mut low = anchor.sequence.next().0;
+        let mut high = end.map_or(0, |(last, _)| last.value()) + 1;
         while low < high {
             let middle = u64::midpoint(low, high);
             if self.entry(&read, Sequence(middle))?.ordinal < ordinal {

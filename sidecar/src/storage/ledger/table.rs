@@ -14,13 +14,19 @@ pub(super) const FORMAT: &str = "byzantine-ledger/7";
 /// The format of a ledger whose index tables lack the newest rows. It adds the fact [`INDEXED`].
 pub(super) const DEFERRED_FORMAT: &str = "byzantine-ledger/8";
 
+/// The format of a deferred ledger that has a horizon. It adds the fact [`START`] and [`LEAVES`].
+pub(super) const BOUNDED_FORMAT: &str = "byzantine-ledger/9";
+
+/// The fact that says where the ledger begins.
+pub(super) const START: &str = "start";
+
 /// For each first byte of a name, the sequence up to which the index tables have its rows.
 pub(super) const INDEXED: &str = "indexed";
 
 /// The fact that names the first sequence whose bodies are kept.
 pub(super) const FIRST_BODIES: &str = "first-bodies";
 
-/// Sequence → [`StoredEntry`](super::entry::StoredEntry), equal on all correct replicas, for ever.
+/// Sequence → [`StoredEntry`](super::entry::StoredEntry), equal on all correct replicas.
 pub(super) const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries");
 
 /// Sequence → its requests in the batch's order, as long as somebody may need them.
@@ -39,6 +45,12 @@ pub(super) const CHECKPOINTS: TableDefinition<'_, u64, &[u8]> = TableDefinition:
 
 /// (level, index) → hash of a complete node of the tree.
 pub(super) const NODES: TableDefinition<'_, (u8, u64), Hash> = TableDefinition::new("nodes");
+
+/// n → the hashes of the 127 leaves from 128 n on, below the horizon.
+pub(super) const LEAVES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("leaves");
+
+/// Sequence → about how many bytes a bounded ledger has appended up to it. Any row may be missing.
+pub(super) const USAGE: TableDefinition<'_, u64, u64> = TableDefinition::new("usage");
 
 /// Key hash → the newest call under that key.
 pub(super) const CALLS: IndexTable = TableDefinition::new("calls");

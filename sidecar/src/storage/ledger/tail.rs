@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use byzantine_consensus::{Certificate, Certified, Settled};
+use byzantine_consensus::{Certificate, Certified, Settled, SettledAnswer};
 use byzantine_proof::Digest;
 use byzantine_proof::tree::{Frontier, Node};
 
@@ -42,7 +42,8 @@ impl Tail {
         self.certificates.push(certified.checkpoint.certificate);
         for settled in certified.sequences {
             self.index.add(settled.sequence, &settled.answers);
-            self.bytes += length(&settled);
+            self.bytes += body_bytes(&settled)
+                + entry_bytes(&settled.batch, &settled.batch_leaf, &settled.answers);
             self.sequences.push(settled);
         }
     }
@@ -63,11 +64,16 @@ pub(super) fn edge(size: u64) -> impl Iterator<Item = (u8, u64)> {
     levels.map(move |level| (level, (size >> level) - 1))
 }
 
-fn length(settled: &Settled) -> usize {
+/// About what a sequence takes without its bodies. Appending and pruning count alike, so that the
+/// count of spare bytes does not drift.
+pub(super) fn entry_bytes(batch: &[u8], batch_leaf: &[u8], answers: &[SettledAnswer]) -> usize {
+    let leaves: usize = answers.iter().map(|it| it.answer.leaf.len()).sum();
+    leaves + batch.len() + batch_leaf.len() + (answers.len() + 1) * LEAF_OVERHEAD
+}
+
+/// What its bodies take in the file.
+pub(super) fn body_bytes(settled: &Settled) -> usize {
     let answers = settled.answers.iter().map(|settled| &settled.answer);
-    let answers = answers.flat_map(|it| [&it.leaf, &it.fields, &it.content]);
-    let texts = answers
-        .chain(&settled.requests)
-        .chain([&settled.batch, &settled.batch_leaf]);
-    texts.map(Bytes::len).sum::<usize>() + (settled.answers.len() + 1) * LEAF_OVERHEAD
+    let texts = answers.flat_map(|it| [&it.fields, &it.content]);
+    texts.chain(&settled.requests).map(Bytes::len).sum()
 }

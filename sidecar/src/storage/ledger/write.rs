@@ -71,7 +71,10 @@ impl Ledger {
         let (now, (_, root)) = (self.time(), self.head());
         let indexed = tail.index.write(&write, self.sequence(), now, root)?;
         write_log(&write, tail)?;
-        write_bodies(&write, &tail.sequences)?;
+        let apart = write_bodies(&write, &tail.sequences)?;
+        if let Some(last) = tail.sequences.last() {
+            self.count_usage(&write, last.sequence.0, tail.bytes as u64 + apart)?;
+        }
         let first = self.first_bodies().0.to_be_bytes();
         write.open_table(FACTS)?.insert(FIRST_BODIES, &first[..])?;
         write.commit()?;
@@ -125,7 +128,9 @@ fn write_log(write: &WriteTransaction, tail: &Tail) -> Result<()> {
     Ok(())
 }
 
-fn write_bodies(write: &WriteTransaction, sequences: &[Settled]) -> Result<()> {
+/// Returns the length of the large bodies, which lie beside the file.
+fn write_bodies(write: &WriteTransaction, sequences: &[Settled]) -> Result<u64> {
+    let mut apart = 0;
     let mut requests = write.open_table(REQUESTS)?;
     let mut answers = write.open_table(ANSWERS)?;
     let mut blobs = write.open_table(BLOBS)?;
@@ -140,9 +145,10 @@ fn write_bodies(write: &WriteTransaction, sequences: &[Settled]) -> Result<()> {
         }
         for blob in long_bodies(settled) {
             blobs.insert(blob.digest.as_bytes(), sequence)?;
+            apart += blob.length;
         }
     }
-    Ok(())
+    Ok(apart)
 }
 
 /// The same as `Entry::blobs`, without hashing each request and parsing each leaf again.

@@ -12,6 +12,7 @@ use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
 use byzantine_sidecar::SidecarError;
 use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
+use byzantine_sidecar::storage::ledger_archive::LedgerArchive;
 use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
 
 use super::super::outcome::{Cause, Stop, invalid};
@@ -27,6 +28,7 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 
 pub(in super::super) struct Stopped {
     ledger: Ledger,
+    archive: LedgerArchive,
     config: Config,
     membership: Arc<Membership>,
     /// The data directory of `byz run`, if it is in one.
@@ -109,9 +111,50 @@ impl Stopped {
         Ok(Self {
             membership: first,
             ledger,
+            archive: LedgerArchive::default(),
             config,
             service,
         })
+    }
+
+    /// Continues the ledger downwards with the `given` archives, or else with the configured ones.
+    pub(super) fn open_archive(&mut self, given: &[PathBuf]) -> Result<(), Stop> {
+        let roots = match given {
+            [] => &self.configured_archives(),
+            given => given,
+        };
+        let next = "give --archive the directory that the replicas write their archives to";
+        let refuse = |why: String| Stop::undecided(Cause::Unavailable, why, next);
+        let archive = LedgerArchive::open(roots, &self.membership);
+        self.archive = archive.map_err(|error| refuse(error.to_string()))?;
+        match given.first() {
+            Some(root) if self.archive.is_empty() && self.ledger.first_bodies().0 > 1 => {
+                Err(refuse(format!(
+                    "{} holds no archive of this service",
+                    root.display()
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// One replica's archive has gaps where that replica was away, so all of them count.
+    fn configured_archives(&self) -> Vec<PathBuf> {
+        let service = self.service.iter();
+        let replicas = service.flat_map(|it| (0..MAX_MEMBERS).map(|n| ReplicaDirectory::of(it, n)));
+        let checked = replicas.filter(|it| check_files(&it.0).is_ok());
+        let others = checked.filter_map(|it| load(&it.configuration()).ok());
+        let mut roots: Vec<_> = others.filter_map(|it| it.ledger.archive).collect();
+        roots.extend(self.config.ledger.archive.clone());
+        roots.retain(|it| it.is_dir());
+        roots.sort();
+        roots.dedup();
+        roots
+    }
+
+    /// Whether it and its archive have every entry, if only without bodies.
+    pub(super) fn has_all_entries(&self) -> bool {
+        self.archive.reaches(self.ledger.horizon().next(), false) <= Sequence(1)
     }
 
     pub(super) fn membership(&self) -> &Membership {
@@ -124,7 +167,10 @@ impl Stopped {
 
     pub(super) fn description(&self) -> Result<LedgerDescription, Stop> {
         let settings = ReplaySettings::configured(&self.config).map_err(|it| unusable(&it))?;
-        Ok(LedgerDescription::new(&self.ledger, settings))
+        let mut description = LedgerDescription::new(&self.ledger, settings);
+        let first = Sequence(description.first_bodies);
+        description.first_bodies = self.archive.reaches(first, true).0.max(1);
+        Ok(description)
     }
 
     pub(super) fn chain(&self, http: HttpSettings) -> Result<Chain, Stop> {
@@ -139,6 +185,10 @@ impl Stopped {
         } else {
             self.ledger.bare_entries(first)
         };
+        if matches!(piece, Err(LedgerError::Pruned { .. })) {
+            let archived = self.archive.piece(first, whole);
+            return archived.map_err(|error| unavailable(error.to_string()));
+        }
         let piece = piece.map_err(|error| unusable(&error.into()))?;
         piece.ok_or_else(|| invalid(format!("the ledger lacks sequence {first}")))
     }
@@ -146,7 +196,8 @@ impl Stopped {
     /// A body that was not synced yet has an extension.
     pub(super) fn body(&self, body: &Blob) -> Result<Take<File>, Stop> {
         let path = self.config.data.join("blobs").join(body.digest.to_string());
-        let mut names = [path.clone(), path.with_extension("new")].into_iter();
+        let own = [path.clone(), path.with_extension("new")].into_iter();
+        let mut names = own.chain(self.archive.bodies(body));
         let file = names.find(|it| it.is_file()).map(File::open);
         match file {
             Some(Ok(file)) => Ok(file.take(body.length)),

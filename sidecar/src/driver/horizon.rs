@@ -1,0 +1,93 @@
+//! When the driver moves the horizon of a bounded ledger.
+
+use std::time::{Duration, Instant};
+
+use byzantine_consensus::{Frame, Recipients};
+use byzantine_proof::Digest;
+
+use super::Driver;
+use crate::error::SidecarError;
+use crate::transfer::HorizonCommand;
+
+/// The horizon rests between two moves, so that a peer that adopts it gets the next entries.
+const REST: Duration = Duration::from_secs(2);
+
+/// A long move takes at most one part of the driver's time for so many that clients get.
+const DUTY: u32 = 3;
+
+/// How long a replica that is paused by a full disk prunes before it measures again.
+const PAUSED_SLICE: Duration = Duration::from_millis(500);
+
+impl Driver {
+    /// When [`Self::move_horizon`] has something to do.
+    pub(super) fn horizon_due(&self) -> Option<Instant> {
+        let ledger = &self.world.parts.ledger;
+        ledger.is_bounded().then_some(self.upkeep.horizon_due)
+    }
+
+    pub(super) fn move_horizon(&mut self) -> Result<(), SidecarError> {
+        let began = Instant::now();
+        if self.horizon_due().is_some_and(|due| due <= began) {
+            let has_more = self.prune_entries()?;
+            let pause = if has_more {
+                began.elapsed() * DUTY
+            } else {
+                REST
+            };
+            self.upkeep.horizon_due = Instant::now() + pause;
+        }
+        Ok(())
+    }
+
+    pub(super) fn move_horizon_while_paused(&mut self) -> Result<(), SidecarError> {
+        let began = Instant::now();
+        while self.horizon_due().is_some()
+            && self.prune_entries()?
+            && began.elapsed() < PAUSED_SLICE
+        {}
+        Ok(())
+    }
+
+    /// Returns whether there is more. Pages are used again only after a durable commit, and an idle
+    /// service has no other.
+    fn prune_entries(&mut self) -> Result<bool, SidecarError> {
+        let ledger = &self.world.parts.ledger;
+        // A volume can be expanded while it is in use.
+        ledger.bound(self.retained.room.space().total);
+        let pruned = ledger.prune_entries()?;
+        if pruned.has_more || ledger.fetches_hashes() || !pruned.released.is_empty() {
+            self.world.make_durable()?;
+            self.release(&pruned.released);
+        }
+        Ok(pruned.has_more)
+    }
+
+    pub(super) fn on_horizon_command(
+        &mut self,
+        command: HorizonCommand,
+    ) -> Result<(), SidecarError> {
+        match command {
+            HorizonCommand::Send(to, bytes) => {
+                self.world.queue(Recipients::One(to), &Frame::State(bytes));
+            }
+            HorizonCommand::Adopt(anchor, done) => {
+                assert!(
+                    self.core.is_suspended(),
+                    "the ledger moves without the core"
+                );
+                if !self.is_superseded() {
+                    self.world.make_durable()?;
+                    let released = self.world.parts.ledger.adopt(*anchor)?;
+                    self.release(&released);
+                    let _ = done.send(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes large bodies that the ledger has durably stopped naming.
+    pub(super) fn release(&self, released: &[Digest]) {
+        super::retention::warn_unless_removed(self.world.parts.blobs.release(released));
+    }
+}
