@@ -25,6 +25,7 @@ pub mod large_bodies;
 pub mod liar;
 pub mod load;
 pub mod locks;
+pub mod machine;
 pub mod message;
 pub mod metrics;
 pub mod network;
@@ -41,6 +42,7 @@ pub mod signing;
 pub mod size;
 pub mod traffic;
 pub mod unmodified;
+pub mod volume;
 pub mod wallet;
 
 pub use client::{Acknowledged, Call, Client};

@@ -7,7 +7,6 @@ mod app;
 mod clients;
 mod faults;
 mod history;
-mod machine;
 mod run;
 mod schedule;
 mod script;
@@ -20,6 +19,7 @@ mod world;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_harness::machine;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Parser, Subcommand};
 

@@ -1,4 +1,4 @@
-// Preloaded into every process of a chaos run. It shifts the wall clock of sidecars and of
+// Preloaded into every process of a service under test. It shifts the wall clock of sidecars and of
 // `byz call`, records how to undo each write of a sidecar until the file is synced, and cuts links.
 // machine.rs has the other end of each.
 #define _GNU_SOURCE

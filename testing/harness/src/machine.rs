@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::UNIX_EPOCH;
 
-use crate::Checked;
-use crate::schedule::REPLICAS;
+const REPLICAS: [u8; 4] = [0, 1, 2, 3];
 
 /// One for each replica, and one for clients.
 const CLOCKS: usize = REPLICAS.len() + 1;
@@ -16,13 +15,13 @@ const CLOCKS: usize = REPLICAS.len() + 1;
 /// One for each ordered pair of replicas. They follow the clocks in the same file.
 const LINKS: usize = REPLICAS.len() * REPLICAS.len();
 
-pub(crate) struct Machine {
+pub struct Machine {
     directory: PathBuf,
     /// Seconds ahead of the real time.
     shifts: [i64; CLOCKS],
 }
 
-pub(crate) fn compile(directory: &Path) -> Checked<PathBuf> {
+pub fn compile(directory: &Path) -> Result<PathBuf, String> {
     let (source, library) = (directory.join("machine.c"), directory.join("machine.so"));
     let mut command = Command::new("cc");
     command
@@ -38,7 +37,7 @@ pub(crate) fn compile(directory: &Path) -> Checked<PathBuf> {
 }
 
 /// Preloads the library into a command and all that it starts.
-pub(crate) fn install(
+pub fn install(
     command: &mut Command,
     library: &Path,
     directory: &Path,
@@ -58,7 +57,7 @@ pub(crate) fn install(
 }
 
 /// The regular files below a directory, in a fixed order. What vanishes meanwhile is left out.
-pub(crate) fn files_below(directory: &Path) -> Vec<PathBuf> {
+pub fn files_below(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         match entry.file_type() {
@@ -72,7 +71,7 @@ pub(crate) fn files_below(directory: &Path) -> Vec<PathBuf> {
 }
 
 impl Machine {
-    pub(crate) fn new(directory: &Path) -> Self {
+    pub fn new(directory: &Path) -> Self {
         Self {
             directory: directory.to_owned(),
             shifts: [0; CLOCKS],
@@ -80,12 +79,12 @@ impl Machine {
     }
 
     /// Sets all clocks to so much after the one that is furthest ahead.
-    pub(crate) fn advance(&mut self, seconds: i64) {
+    pub fn advance(&mut self, seconds: i64) {
         self.shifts = [self.shifts.into_iter().max().unwrap_or(0) + seconds; CLOCKS];
         self.publish();
     }
 
-    pub(crate) fn skew(&mut self, replicas: &[u8], seconds: i64) {
+    pub fn skew(&mut self, replicas: &[u8], seconds: i64) {
         for replica in replicas {
             self.shifts[usize::from(*replica)] += seconds;
         }
@@ -93,7 +92,7 @@ impl Machine {
     }
 
     /// Cuts exactly those links, from one replica to another, for which `port` gives the latter's.
-    pub(crate) fn cut(&self, port: impl Fn(u8, u8) -> Option<u16>) {
+    pub fn cut(&self, port: impl Fn(u8, u8) -> Option<u16>) {
         let ports = REPLICAS.map(|from| REPLICAS.map(|to| port(from, to).map_or(0, i64::from)));
         self.write(CLOCKS, ports.as_flattened());
     }
@@ -112,7 +111,7 @@ impl Machine {
     }
 
     /// Returns each file of a stopped sidecar to what it held at its last sync.
-    pub(crate) fn lose_unsynced(&self, replica: u8, ledger: &Path) -> io::Result<()> {
+    pub fn lose_unsynced(&self, replica: u8, ledger: &Path) -> io::Result<()> {
         let logs = self.directory.join(format!("undo-{replica}"));
         for path in files_below(ledger) {
             let about = fs::metadata(&path)?;
