@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::configuration::{Change, Configuration, HttpSettings, SuccessionError};
 use crate::cosignature::Cosignature;
+use crate::digest::Digest;
 use crate::membership::Membership;
 use crate::policy::Policy;
 use crate::reconfiguration::{Reconfiguration, ReconfigurationError};
@@ -14,6 +15,8 @@ use crate::replica_id::ReplicaId;
 pub struct Chain {
     initial: Arc<Configuration>,
     steps: Vec<Arc<Step>>,
+    /// The digests of the recovery records that it may follow.
+    accepted: Vec<Digest>,
 }
 
 /// One verified reconfiguration.
@@ -34,6 +37,8 @@ pub enum ChainError {
     Proof(#[from] ReconfigurationError),
     #[error("the proved configuration cannot follow: {0}")]
     Succession(#[from] SuccessionError),
+    #[error("it is the record of a recovery that is not accepted here")]
+    Unaccepted(Digest),
 }
 
 impl Chain {
@@ -42,7 +47,16 @@ impl Chain {
         Self {
             initial: Arc::new(Configuration::initial(membership, http.normalized())),
             steps: Vec::new(),
+            accepted: Vec::new(),
         }
+    }
+
+    /// The same chain, which may also follow the recovery records with these digests. They must come
+    /// from the service's administrator, like the first membership.
+    #[must_use]
+    pub fn accepting(mut self, digests: impl IntoIterator<Item = Digest>) -> Self {
+        self.accepted.extend(digests);
+        self
     }
 
     /// Appends the proof that ends the current configuration. The first one also corrects the HTTP
@@ -51,21 +65,17 @@ impl Chain {
     /// # Errors
     /// Why the proof is not that one.
     pub fn extend(&mut self, proof: Reconfiguration) -> Result<(), ChainError> {
-        let members = self.current().membership();
-        let cosignatures = proof.verify(&Policy::of(members))?;
-        let (found, needed) = (cosignatures.len(), members.order_quorum());
-        if found < needed {
-            return Err(ReconfigurationError::Quorum { found, needed }.into());
-        }
+        let (members, cosignatures) = (self.current().membership(), self.authorize(&proof)?);
         let configuration = Configuration::parse(proof.text()).map_err(SuccessionError::from)?;
         let recorded = configuration
             .initial_http()
             .filter(|_| self.steps.is_empty());
         let initial = recorded.map(|http| Configuration::initial(members.clone(), http.clone()));
-        let change = initial
-            .as_ref()
-            .unwrap_or(self.current())
-            .change_to(&configuration)?;
+        let current = initial.as_ref().unwrap_or(self.current());
+        let change = match configuration.recovery() {
+            Some(_) => recovered_change(current, &configuration, &proof)?,
+            None => current.change_to(&configuration)?,
+        };
         if let Some(initial) = initial {
             self.initial = Arc::new(initial);
         }
@@ -76,6 +86,33 @@ impl Chain {
             configuration,
         }));
         Ok(())
+    }
+
+    /// Rule 72: the cosignatures of a proof that a quorum has ordered, or of an accepted recovery
+    /// record. That may have the certificate with which the current configuration began.
+    fn authorize(
+        &self,
+        proof: &Reconfiguration,
+    ) -> Result<Vec<(ReplicaId, Cosignature)>, ChainError> {
+        let mut members = self.current().membership();
+        let cosignatures = match proof.recovery_digest() {
+            None => proof.verify(&Policy::of(members))?,
+            Some(digest) if !self.accepted.contains(&digest) => {
+                return Err(ChainError::Unaccepted(digest));
+            }
+            Some(_) if proof.leaf().sequence < self.start() => {
+                return Err(ReconfigurationError::RecoveryLine.into());
+            }
+            Some(_) => {
+                members = self.at(proof.leaf().sequence).membership();
+                proof.verify_certificate(&Policy::of(members))?
+            }
+        };
+        let (found, needed) = (cosignatures.len(), members.order_quorum());
+        if found < needed {
+            return Err(ReconfigurationError::Quorum { found, needed }.into());
+        }
+        Ok(cosignatures)
     }
 
     /// The newest configuration.
@@ -122,8 +159,26 @@ impl Chain {
     }
 }
 
+/// What a recovery changes, if `next` follows `current` at the tree that its record certifies.
+fn recovered_change(
+    current: &Configuration,
+    next: &Configuration,
+    record: &Reconfiguration,
+) -> Result<Change, ChainError> {
+    let tree = record.checkpoint();
+    let recovery = next.recovery();
+    let recovery = recovery.filter(|it| (it.end.size, it.end.root) == (tree.size, tree.root));
+    let recovery = recovery.ok_or(ReconfigurationError::RecoveryLine)?;
+    let (membership, seats) = (next.membership().clone(), next.seats().to_vec());
+    if current.recovered(recovery.clone(), membership.clone(), seats.clone())? != *next {
+        let current = current.number();
+        return Err(SuccessionError::Predecessor { current }.into());
+    }
+    Ok(Change::Members(membership, seats))
+}
+
 impl Step {
-    /// The sequence of the RECONFIGURE.
+    /// The sequence of the RECONFIGURE, or the last one before a recovery.
     pub const fn sequence(&self) -> u64 {
         self.proof.leaf().sequence
     }

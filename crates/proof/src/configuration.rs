@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::membership::{Member, Membership};
+use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
 use crate::text::{Lines, decimal, reject_edits};
 
@@ -37,6 +38,7 @@ pub struct Configuration {
     http: HttpSettings,
     /// Configuration 0 is in no log, so configuration 1 records its settings for replays.
     initial_http: Option<HttpSettings>,
+    recovery: Option<Recovery>,
     seats: Vec<Seat>,
     membership: Membership,
 }
@@ -94,6 +96,7 @@ impl Configuration {
             switch: None,
             http,
             initial_http: None,
+            recovery: None,
             seats: vec![Seat::default(); membership.n()],
             membership,
         }
@@ -122,6 +125,9 @@ impl Configuration {
         let switch = lines.parsed("switch", |it| optional(it, Switch::parse))?;
         let http = lines.parsed("http", HttpSettings::parse)?;
         let initial_http = lines.parsed("initial-http", |it| optional(it, HttpSettings::parse))?;
+        let is_recovered = lines.rest().starts_with("recovered ");
+        let recovery = is_recovered.then(|| lines.parsed("recovered", Recovery::parse));
+        let recovery = recovery.transpose()?;
         let mut seats = Vec::new();
         while lines.rest().starts_with("member ") {
             seats.push(lines.parsed("member", |it| Seat::parse(it, seats.len()))?);
@@ -138,6 +144,7 @@ impl Configuration {
             switch,
             http,
             initial_http,
+            recovery,
             seats,
             membership,
         })
@@ -161,9 +168,12 @@ impl Configuration {
             self.http,
             or_dash(self.initial_http.as_ref().map(ToString::to_string)),
         );
+        // Writing to a String cannot fail.
+        if let Some(recovery) = &self.recovery {
+            let _ = writeln!(text, "recovered {recovery}");
+        }
         for (id, seat) in self.seats.iter().enumerate() {
             let address = seat.address.as_deref().unwrap_or("-");
-            // Writing to a String cannot fail.
             let _ = writeln!(text, "member {id} {} {address}", seat.incarnation);
         }
         text + &self.membership.to_text()
@@ -215,6 +225,11 @@ impl Configuration {
     /// In configuration 1: the HTTP settings of configuration 0.
     pub const fn initial_http(&self) -> Option<&HttpSettings> {
         self.initial_http.as_ref()
+    }
+
+    /// In a configuration that began with a recovery: where it continues the log.
+    pub const fn recovery(&self) -> Option<&Recovery> {
+        self.recovery.as_ref()
     }
 
     /// Whether a replica has the same number and incarnation in `next`.

@@ -4,6 +4,7 @@
 
 use crate::checkpoint::Checkpoint;
 use crate::configuration::MAX_RECONFIGURATIONS;
+use crate::digest::Digest;
 use crate::policy::Policy;
 use crate::reconfiguration::{Reconfiguration, ReconfigurationError};
 use crate::service::Origin;
@@ -25,9 +26,12 @@ pub struct Epochs {
     /// Consecutive epochs; never empty.
     policies: Vec<Policy>,
     text: String,
+    /// The digests of the recovery records that it may follow.
+    accepted: Vec<Digest>,
 }
 
-/// Why a proof does not lead to the next epoch. Verifiers report it as `E_EPOCH`.
+/// Why a proof does not lead to the next epoch. Verifiers report it as `E_EPOCH`, or as
+/// `E_RECOVERED`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EpochError {
@@ -42,15 +46,32 @@ pub enum EpochError {
     /// A limit of the epochs file is exceeded.
     #[error("E_EPOCH: the reconfiguration proofs exceed 64 MiB or {MAX_RECONFIGURATIONS} epochs")]
     TooLong,
+    /// It is a recovery record that the policy does not accept. Anybody can make one, so the
+    /// message does not have its digest.
+    #[error(
+        "E_RECOVERED: a record says that {origin} lost its quorum and was recovered, and the \
+         policy does not accept that recovery"
+    )]
+    Recovered {
+        /// The epoch that it would end.
+        origin: Origin,
+    },
 }
 
 impl Epochs {
-    /// Knows only the epoch of a trusted policy.
-    pub fn new(policy: Policy) -> Self {
+    /// Knows only the epoch of a trusted policy, and accepts the recoveries that it names.
+    pub fn new(mut policy: Policy) -> Self {
         Self {
+            accepted: policy.take_recoveries(),
             policies: vec![policy],
             text: String::new(),
         }
+    }
+
+    /// Also accepts the recovery record with this digest, which must come from the operator of the
+    /// service, like a policy.
+    pub fn accept(&mut self, digest: Digest) {
+        self.accepted.push(digest);
     }
 
     /// Enters the next epoch by the proof that ends the current one. An error changes nothing.
@@ -62,8 +83,11 @@ impl Epochs {
         if full || self.text.len() + proof.len() > MAX_EPOCHS_BYTES {
             return Err(EpochError::TooLong);
         }
-        let next = self.parse(proof)?.next_policy(self.current());
-        let next = next.map_err(|cause| self.invalid(cause))?;
+        let parsed = self.parse(proof)?;
+        let next = match parsed.recovery_digest() {
+            Some(digest) => self.recovered_policy(&parsed, digest)?,
+            None => (parsed.next_policy(self.current())).map_err(|it| self.invalid(it))?,
+        };
         self.policies.push(next);
         self.text.push_str(proof);
         Ok(())
@@ -84,7 +108,7 @@ impl Epochs {
         while !rest.is_empty() {
             let proof;
             (proof, rest) = rest.split_at(rest.find(BOUNDARY).map_or(rest.len(), |end| end + 1));
-            started = started || self.parse(proof)?.checkpoint().origin == *self.current().origin();
+            started = started || self.ended_by(&self.parse(proof)?)? == *self.current().origin();
             if started {
                 self.extend(proof)?;
             }
@@ -139,6 +163,29 @@ impl Epochs {
             renamed.origin = seen.checkpoint.origin.clone();
         }
         check_continuity(&renamed, Some(seen))
+    }
+
+    /// Rule 74: the policy after a recovery. The accepted digest covers all that is read here.
+    fn recovered_policy(
+        &self,
+        record: &Reconfiguration,
+        digest: Digest,
+    ) -> Result<Policy, EpochError> {
+        let (origin, ended) = (self.current().origin().clone(), self.ended_by(record)?);
+        if ended != origin {
+            let (expected, found) = (origin.to_string(), ended.to_string());
+            return Err(self.invalid(ReconfigurationError::Origin { expected, found }));
+        }
+        let next = record.listed_policy(self.current());
+        let next = next.map_err(|cause| self.invalid(cause))?;
+        let is_accepted = self.accepted.contains(&digest);
+        is_accepted
+            .then_some(next)
+            .ok_or(EpochError::Recovered { origin })
+    }
+
+    fn ended_by(&self, proof: &Reconfiguration) -> Result<Origin, EpochError> {
+        proof.ended_origin().map_err(|cause| self.invalid(cause))
     }
 
     fn parse(&self, proof: &str) -> Result<Reconfiguration, EpochError> {

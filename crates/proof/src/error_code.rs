@@ -16,8 +16,8 @@ const RETRY_ELSEWHERE: &str = "Send the request to another gateway with the same
                                and keep this response as evidence.";
 
 /// Every code, in the order of the checks: `E_POLICY`, those of
-/// [`VerifyError::name`](crate::VerifyError::name), and `E_KEY_TAKEN` and `E_EPOCH`, which only
-/// clients report.
+/// [`VerifyError::name`](crate::VerifyError::name), and `E_KEY_TAKEN`, `E_EPOCH` and
+/// `E_RECOVERED`, which only clients report.
 pub const ERROR_CODES: &[ErrorCode] = &[
     ErrorCode {
         code: "E_POLICY",
@@ -135,5 +135,14 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         next_step: "Send the request to another gateway with the same idempotency key. If all \
                   fail, the service may have been recreated: get its policy from the operator. \
                   Restore or delete a damaged epochs file.",
+    },
+    ErrorCode {
+        code: "E_RECOVERED",
+        meaning: "A gateway or the epochs file says that the service lost its quorum and was \
+                  recovered with new keys, and the policy does not accept that recovery. Anybody \
+                  can make this claim. If it is true, the latest writes may be lost.",
+        next_step: "Ask the operator of the service for the digest of the recovery, without going \
+                  through a gateway. Then run `byz policy URL --accept-recovery DIGEST`, or add \
+                  the line `# accept-recovery DIGEST` to the policy.",
     },
 ];

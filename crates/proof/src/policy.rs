@@ -6,6 +6,7 @@
 use std::fmt;
 
 use crate::cosignature::CosignerKey;
+use crate::digest::Digest;
 use crate::encoding::{decode_text, reject_nul};
 use crate::error::ProofError;
 use crate::membership::{MAX_MEMBERS, Membership};
@@ -26,6 +27,8 @@ pub struct Policy {
     origin: Origin,
     cosigners: Vec<CosignerKey>,
     quorum: usize,
+    /// The recovery records that its comments accept.
+    recoveries: Vec<Digest>,
 }
 
 impl Policy {
@@ -40,6 +43,7 @@ impl Policy {
             origin: membership.origin().clone(),
             cosigners,
             quorum,
+            recoveries: Vec::new(),
         }
     }
 
@@ -82,6 +86,7 @@ impl Policy {
             origin,
             cosigners,
             quorum,
+            recoveries: text.split('\n').filter_map(accepted_recovery).collect(),
         })
     }
 
@@ -106,6 +111,15 @@ impl Policy {
     /// k: how many of them must have cosigned.
     pub fn quorum(&self) -> usize {
         self.quorum
+    }
+
+    /// The digests in its comments `# accept-recovery <digest>`.
+    pub fn accepted_recoveries(&self) -> &[Digest] {
+        &self.recoveries
+    }
+
+    pub(crate) fn take_recoveries(&mut self) -> Vec<Digest> {
+        std::mem::take(&mut self.recoveries)
     }
 
     /// The key that a signature line claims to be of.
@@ -134,7 +148,17 @@ impl fmt::Display for Policy {
         for key in &self.cosigners {
             write!(formatter, " r{}", key.replica())?;
         }
-        writeln!(formatter, "\nquorum q")
+        writeln!(formatter, "\nquorum q")?;
+        let mut recoveries = self.recoveries.iter();
+        recoveries.try_for_each(|it| writeln!(formatter, "# accept-recovery {it}"))
+    }
+}
+
+fn accepted_recovery(line: &str) -> Option<Digest> {
+    let words = line.split([' ', '\t']).filter(|word| !word.is_empty());
+    match words.take(4).collect::<Vec<_>>()[..] {
+        ["#", "accept-recovery", digest] => Digest::from_hex(digest),
+        _ => None,
     }
 }
 

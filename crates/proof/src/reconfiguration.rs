@@ -1,7 +1,8 @@
 //! The proof that one configuration of a service has ordered the next.
 //!
 //! It is a C2SP tlog-proof of the batch leaf that ends the old configuration. Its `extra` line holds
-//! that leaf, an empty line, and the text of the new configuration.
+//! that leaf, an empty line, and the text of the new configuration. A *recovery record* has the same
+//! form, but its leaf does not order the text.
 
 use crate::batch_leaf::BatchLeaf;
 use crate::checkpoint::Checkpoint;
@@ -13,7 +14,9 @@ use crate::membership::Membership;
 use crate::note::{LogKey, SignedNote};
 use crate::note_signature::NoteSignature;
 use crate::policy::Policy;
+use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
+use crate::service::Origin;
 use crate::tlog_proof::TlogProof;
 use crate::tree::verify_inclusion;
 
@@ -46,6 +49,10 @@ pub enum ReconfigurationError {
     Batch,
     #[error("its membership is not the next epoch of the same service")]
     Epoch,
+    #[error("it is a recovery record, which no quorum can authorize")]
+    Recovery,
+    #[error("its line `recovered` is malformed, or does not name the end of the log")]
+    RecoveryLine,
 }
 
 impl Reconfiguration {
@@ -122,6 +129,23 @@ impl Reconfiguration {
         &self.proof.note.checkpoint
     }
 
+    /// If it is a recovery record, the digest by which it is accepted: that of its text.
+    pub fn recovery_digest(&self) -> Option<Digest> {
+        Recovery::line_of(self.text()).map(|_| Digest::of(self.text().as_bytes()))
+    }
+
+    /// The epoch that it claims to end.
+    ///
+    /// # Errors
+    /// [`ReconfigurationError::RecoveryLine`].
+    pub fn ended_origin(&self) -> Result<Origin, ReconfigurationError> {
+        let Some(line) = Recovery::line_of(self.text()) else {
+            return Ok(self.checkpoint().origin.clone());
+        };
+        let recovery = Recovery::parse(line).ok_or(ReconfigurationError::RecoveryLine)?;
+        Ok(recovery.end.origin)
+    }
+
     /// The digest of the batch that orders a configuration's text at a sequence.
     pub fn batch_digest(sequence: u64, text: &str) -> Digest {
         const RECONFIGURE: u8 = 3;
@@ -143,15 +167,27 @@ impl Reconfiguration {
         &self,
         policy: &Policy,
     ) -> Result<Vec<(ReplicaId, Cosignature)>, ReconfigurationError> {
+        if self.recovery_digest().is_some() {
+            return Err(ReconfigurationError::Recovery);
+        }
+        let cosignatures = self.verify_certificate(policy)?;
+        if self.leaf.batch != Self::batch_digest(self.leaf.sequence, self.text()) {
+            return Err(ReconfigurationError::Batch);
+        }
+        Ok(cosignatures)
+    }
+
+    /// Checks that the policy's replicas have certified a tree that ends with the leaf.
+    pub(crate) fn verify_certificate(
+        &self,
+        policy: &Policy,
+    ) -> Result<Vec<(ReplicaId, Cosignature)>, ReconfigurationError> {
         let (cosignatures, checkpoint) = (self.cosignatures(policy)?, self.checkpoint());
         let (index, size) = (self.proof.index, checkpoint.size);
         let included =
             verify_inclusion(self.leaf.hash(), index, size, self.path(), checkpoint.root);
         if index + 1 != size || !included {
             return Err(ReconfigurationError::Inclusion);
-        }
-        if self.leaf.batch != Self::batch_digest(self.leaf.sequence, self.text()) {
-            return Err(ReconfigurationError::Batch);
         }
         Ok(cosignatures)
     }
@@ -163,6 +199,11 @@ impl Reconfiguration {
     /// The first check that fails.
     pub fn next_policy(&self, policy: &Policy) -> Result<Policy, ReconfigurationError> {
         self.verify(policy)?;
+        self.listed_policy(policy)
+    }
+
+    /// The policy of the membership in the text, if that is the epoch after `policy`.
+    pub(crate) fn listed_policy(&self, policy: &Policy) -> Result<Policy, ReconfigurationError> {
         let start = self.text().find(MEMBERSHIP_LINE);
         let start = start.ok_or(ReconfigurationError::Epoch)? + 1;
         let (membership, origin) = (Membership::parse(&self.text()[start..])?, policy.origin());

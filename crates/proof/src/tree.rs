@@ -153,6 +153,20 @@ pub fn verify_inclusion(
     last == 0 && hash == root
 }
 
+/// The root of the tree that ends with the leaf at `position`, from a path that
+/// [`verify_inclusion`] accepts.
+pub fn prefix_root(leaf: Digest, position: u64, size: u64, path: &[Digest]) -> Digest {
+    let (mut node, mut last, mut hash) = (position, size.saturating_sub(1), leaf);
+    for sibling in path {
+        if node % 2 == 1 || node == last {
+            hash = node_hash(*sibling, hash);
+            (node, last) = skip_promoted(node, last);
+        }
+        (node, last) = (node / 2, last / 2);
+    }
+    hash
+}
+
 /// The proof that the tree of `first` leaves is a prefix of that of `second` (RFC 6962 §2.1.2),
 /// read from complete nodes; empty when they are the same tree. `None` when `first` is 0 or larger
 /// than `second`, or a node is missing.

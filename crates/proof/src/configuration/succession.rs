@@ -3,7 +3,8 @@
 use super::{Configuration, Handover, HttpSettings, Seat, Switch};
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::membership::Membership;
+use crate::membership::{Member, Membership};
+use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
 
 /// The most reconfigurations of one service. Replicas hold all proofs in memory.
@@ -83,14 +84,7 @@ impl Configuration {
     /// # Errors
     /// Why the change is not possible in one step.
     pub fn successor(&self, change: Change) -> Result<Self, SuccessionError> {
-        let mut next = Self {
-            number: self.number + 1,
-            previous: Some(self.digest()),
-            snapshot: None,
-            switch: None,
-            initial_http: (self.number == 0).then(|| self.http.clone()),
-            ..self.clone()
-        };
+        let mut next = self.unchanged_successor();
         // A pause can always end.
         let allowed = self.number < MAX_RECONFIGURATIONS || self.switch.is_some();
         ensure(allowed, SuccessionError::TooMany)?;
@@ -110,8 +104,46 @@ impl Configuration {
         }
         // The parser knows the grammar of labels, addresses and settings.
         let next = Self::parse(&next.to_text())?;
-        self.check_members(&next)?;
+        self.check_members(&next, self.joining(&next))?;
+        self.check_overlap(&next).map(|()| next)
+    }
+
+    /// Rule 72: the configuration with which a recovery begins the next epoch. All its keys are new,
+    /// and a pause ends with the old version.
+    ///
+    /// # Errors
+    /// Why it cannot follow this one.
+    pub fn recovered(
+        &self,
+        recovery: Recovery,
+        membership: Membership,
+        seats: Vec<Seat>,
+    ) -> Result<Self, SuccessionError> {
+        let current = self.number;
+        let ends_this = recovery.end.origin == *self.membership.origin();
+        ensure(ends_this, SuccessionError::Predecessor { current })?;
+        self.check_epoch(&membership)?;
+        let next = Self {
+            recovery: Some(recovery),
+            seats,
+            membership,
+            ..self.unchanged_successor()
+        };
+        let next = Self::parse(&next.to_text())?;
+        self.check_members(&next, next.membership.members())?;
         Ok(next)
+    }
+
+    fn unchanged_successor(&self) -> Self {
+        Self {
+            number: self.number + 1,
+            previous: Some(self.digest()),
+            snapshot: None,
+            switch: None,
+            initial_http: (self.number == 0).then(|| self.http.clone()),
+            recovery: None,
+            ..self.clone()
+        }
     }
 
     /// Rule 34: what `next` changes, if it may follow this configuration.
@@ -152,12 +184,7 @@ impl Configuration {
             (Change::Abort, Some(_)) => Ok(()),
             (Change::Resume(_) | Change::Abort, None) => Err(Error::NotPaused),
             (_, Some(_)) => Err(Error::Paused),
-            (Change::Members(membership, _), None) => {
-                let expected = self.membership.epoch() + 1;
-                let same = membership.service() == self.membership.service();
-                let follows = same && membership.epoch() == expected;
-                ensure(follows, Error::Epoch { expected })
-            }
+            (Change::Members(membership, _), None) => self.check_epoch(membership),
             (Change::Addresses(seats), None) => {
                 let incarnations =
                     |all: &[Seat]| all.iter().map(|it| it.incarnation).collect::<Vec<_>>();
@@ -174,8 +201,18 @@ impl Configuration {
         }
     }
 
-    /// Of the q members that prepared the change, enough stay that a correct one has the log.
-    fn check_members(&self, next: &Self) -> Result<(), SuccessionError> {
+    fn check_epoch(&self, next: &Membership) -> Result<(), SuccessionError> {
+        let expected = self.membership.epoch() + 1;
+        let follows = next.service() == self.membership.service() && next.epoch() == expected;
+        ensure(follows, SuccessionError::Epoch { expected })
+    }
+
+    /// `renewed` are the members of `next` that must have new keys.
+    fn check_members<'a>(
+        &self,
+        next: &Self,
+        renewed: impl IntoIterator<Item = &'a Member>,
+    ) -> Result<(), SuccessionError> {
         let (old, new) = (&self.membership, &next.membership);
         for members in [old, new] {
             let needed = members.order_quorum().max(members.reply_quorum());
@@ -193,11 +230,17 @@ impl Configuration {
                 .iter()
                 .flat_map(|it| [it.vote, it.cosigner, it.link])
         };
-        for member in self.joining(next) {
+        for member in renewed {
             let (keys, replica) = ([member.vote, member.cosigner, member.link], member.id);
             let fresh = known().all(|key| !keys.contains(&key));
             ensure(fresh, SuccessionError::ReusedKey { replica })?;
         }
+        Ok(())
+    }
+
+    /// Of the q members that prepared the change, enough stay that a correct one has the log.
+    fn check_overlap(&self, next: &Self) -> Result<(), SuccessionError> {
+        let (old, new) = (&self.membership, &next.membership);
         let kept = old.ids().filter(|id| self.keeps(*id, next)).count();
         let needed = old.n() - old.order_quorum() + old.f().min(new.f()) + 1;
         ensure(kept >= needed, SuccessionError::Overlap { kept, needed })

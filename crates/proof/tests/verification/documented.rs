@@ -34,7 +34,7 @@ fn every_error_name_is_in_the_specification() {
 #[test]
 fn every_error_code_is_listed_once() {
     let mut expected = codes_in_source();
-    expected.extend(["E_POLICY", "E_KEY_TAKEN", "E_EPOCH"].map(str::to_owned));
+    expected.extend(["E_POLICY", "E_KEY_TAKEN", "E_EPOCH", "E_RECOVERED"].map(str::to_owned));
     let mut listed: Vec<&str> = ERROR_CODES.iter().map(|it| it.code).collect();
     listed.sort_unstable();
     assert_eq!(listed, Vec::from_iter(expected));

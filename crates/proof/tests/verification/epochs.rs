@@ -302,7 +302,7 @@ fn an_overlong_file_is_refused_unread() {
     assert_eq!(followed().load(&file), Err(EpochError::TooLong));
 }
 
-fn mutated(random: &mut fastrand::Rng, text: &str) -> String {
+pub(crate) fn mutated(random: &mut fastrand::Rng, text: &str) -> String {
     let mut characters: Vec<char> = text.chars().collect();
     let start = random.usize(..characters.len());
     let end = characters.len().min(start + random.usize(..3));

@@ -20,6 +20,7 @@ mod legacy;
 mod mutations;
 mod policies;
 mod reads;
+mod recovery;
 mod request_digests;
 mod saved_files;
 mod service;

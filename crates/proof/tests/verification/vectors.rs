@@ -80,6 +80,7 @@ fn contents() -> Vec<(String, String)> {
     let texts = texts()
         .into_iter()
         .chain(crate::epochs::files())
+        .chain(crate::recovery::files())
         .map(|(name, text)| (name.to_owned(), text));
     vectors.chain(texts).collect()
 }
