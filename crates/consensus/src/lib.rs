@@ -9,6 +9,7 @@
 mod abstention;
 mod answers;
 mod batches;
+mod carry;
 mod config;
 mod context;
 mod execution;
@@ -44,6 +45,7 @@ mod wire;
 mod world;
 
 pub use byzantine_proof::{Digest, Membership, ReplicaId};
+pub use carry::{Carried, Obstacle};
 pub use config::{Config, Recovered, VerdictWriter};
 pub use execution::{Answer, Execution, ExecutionItem, Judgement, Outcome, Place};
 pub use follower::Follower;

@@ -85,9 +85,12 @@ impl Replica {
     }
 
     /// The batches that votes name, each with the member that is likeliest to have it.
+    /// Rule 73: a carried batch stays between two views, when nothing else names it.
     pub(super) fn named(&self) -> impl Iterator<Item = (BatchId, ReplicaId)> {
         let (cx, primary) = (&self.cx, self.cx.primary());
-        let ordered = self.order.named(cx).map(move |id| (id, primary));
+        let carried = cx.members.carried().filter(|id| id.sequence > cx.certified);
+        let ordered = self.order.named(cx).chain(carried);
+        let ordered = ordered.map(move |id| (id, primary));
         ordered.chain(self.views.named(cx))
     }
 
@@ -273,7 +276,8 @@ impl Replica {
     fn follow_ending(&mut self) {
         let (members, next) = (&self.cx.members, self.follower.next());
         if let Some((_, ending)) = members.earlier(next).filter(|it| it.1.sequence() == next)
-            && let Ok(Some(certified)) = self.follower.follow(ending.entries(), members, |_| true)
+            && let Some(entries) = ending.entries()
+            && let Ok(Some(certified)) = self.follower.follow(entries, members, |_| true)
         {
             self.follow(&certified, false);
             self.certify(certified);

@@ -61,13 +61,15 @@ impl Ending {
         ))
     }
 
-    /// Rule 39: the ledger entry of the RECONFIGURE, which no member has to supply.
-    pub(crate) fn entries(&self) -> Entries {
+    /// Rule 39: the ledger entry of the RECONFIGURE, which no member has to supply. A recovery
+    /// begins after an entry that does not order its text.
+    pub(crate) fn entries(&self) -> Option<Entries> {
         let batch = Batch {
             sequence: self.sequence(),
             content: Content::Reconfigure(self.text.clone()),
         };
-        Entries {
+        let leaf = BatchLeaf::parse(&self.checkpoint.batch_leaf).ok()?;
+        (leaf.batch == batch.id().digest).then(|| Entries {
             first: self.sequence(),
             entries: vec![Entry {
                 batch: batch.encode(),
@@ -77,6 +79,6 @@ impl Ending {
             }],
             rest: Vec::new(),
             checkpoint: self.checkpoint.clone(),
-        }
+        })
     }
 }

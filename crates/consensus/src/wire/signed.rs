@@ -7,7 +7,7 @@ use byzantine_proof::{
     Chain, Checkpoint, Configuration, Cosignature, Origin, SecretKey, Signature, read_statement,
 };
 
-use crate::{Digest, Ending, Membership, Rejection, ReplicaId, Result, Sequence, ensure};
+use crate::{BatchId, Digest, Ending, Membership, Rejection, ReplicaId, Result, Sequence, ensure};
 
 /// The keys of the membership, and this replica's own. Real ones outside; a table in simulations.
 pub trait Authority: Send + Sync {
@@ -66,6 +66,8 @@ pub struct Members {
     pub(crate) paused: bool,
     /// Whether the configuration verifies client signatures.
     pub(crate) client_signatures: bool,
+    /// The digests of the batches that the configuration's recovery carries.
+    carried: Vec<Digest>,
     origin: Origin,
     /// The digest of the configuration.
     configuration: Digest,
@@ -86,6 +88,7 @@ impl Members {
             cosigners: quorum.max(membership.reply_quorum()),
             paused: false,
             client_signatures: false,
+            carried: Vec::new(),
             origin: membership.origin().clone(),
             configuration: Digest::of(membership.origin().as_str().as_bytes()),
             authority,
@@ -123,6 +126,9 @@ impl Members {
         Self {
             paused: next.switch().is_some(),
             client_signatures: next.http().client_signatures,
+            carried: next
+                .recovery()
+                .map_or_else(Vec::new, |it| it.carried.clone()),
             configuration: next.digest(),
             earlier,
             ..Self::new(next.membership(), authority)
@@ -134,6 +140,13 @@ impl Members {
         self.earlier
             .last()
             .map_or(Sequence(0), |it| it.1.sequence())
+    }
+
+    /// The batches with which the configuration begins, if a recovery carries any.
+    pub(crate) fn carried(&self) -> impl Iterator<Item = BatchId> {
+        let sequences = (self.start().next().0..).map(Sequence);
+        let all = sequences.zip(self.carried.iter().copied());
+        all.map(|(sequence, digest)| BatchId { sequence, digest })
     }
 
     /// The earlier configuration that ordered a sequence, and its end.

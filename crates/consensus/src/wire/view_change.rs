@@ -13,13 +13,15 @@ pub(crate) struct Demands {
 
 impl Demands {
     /// Rule 39: what view 0 demands. A later configuration starts with an empty batch, so that it
-    /// has a certificate of its own before it has a request.
+    /// has a certificate of its own before it has a request. Rule 73: the batches that a recovery
+    /// carries take the place of that one.
     pub(crate) fn initial(members: &Members) -> Self {
-        let first = (members.start().0 > 0).then(|| Batch::empty(members.start().next()).id());
-        Self {
-            batches: Vec::from_iter(first),
-            last: first.map(|id| id.sequence).unwrap_or_default(),
+        let mut batches: Vec<_> = members.carried().collect();
+        if batches.is_empty() && members.start().0 > 0 {
+            batches.push(Batch::empty(members.start().next()).id());
         }
+        let last = batches.last().map(|id| id.sequence).unwrap_or_default();
+        Self { batches, last }
     }
 }
 
@@ -62,8 +64,9 @@ impl NewView {
         let last = proofs().map(|vote| vote.sequence).fold(lowest, Ord::max);
         let demand = |at| {
             let proofs = proofs().filter(|it| it.sequence.0 == at);
-            let highest = proofs.max_by_key(|it| it.view);
-            highest.map_or_else(|| Batch::empty(Sequence(at)).id(), |it| it.batch())
+            let highest = proofs.max_by_key(|it| it.view).map(|it| it.batch());
+            let carried = members.carried().find(|it| it.sequence.0 == at);
+            (carried.or(highest)).unwrap_or_else(|| Batch::empty(Sequence(at)).id())
         };
         let batches = (start.next().0..=last.0).map(demand).collect();
         Demands { batches, last }

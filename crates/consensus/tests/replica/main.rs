@@ -16,6 +16,7 @@ mod proofs;
 mod reads;
 mod reconfiguring;
 mod recorded;
+mod recovering;
 mod requests;
 mod resolving;
 mod restarts;

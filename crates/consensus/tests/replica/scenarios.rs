@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_consensus::{Answer, Frame, Notice, Rejection};
+use byzantine_consensus::{Answer, Frame, Notice, Rejection, Sequence};
 
 use crate::group::{Group, app, millis, post};
 use crate::recorded;
@@ -40,6 +40,7 @@ fn run(group: &mut Group, words: &[&str]) -> Vec<String> {
         ["talk"] => talk(group),
         ["standing"] => merged((0..group.nodes.len()).map(|id| (id, standing(group, id)))),
         ["answers", id] => answers(group, id.parse().unwrap()),
+        ["recover", survivors @ ..] => vec![recover(group, survivors)],
         _ => {
             act(group, words);
             merged(
@@ -65,6 +66,11 @@ fn act(group: &mut Group, words: &[&str]) {
         "isolate" => group.network.isolate(ids[0]),
         "cut" => group.network.cut(ids[0], ids[1]),
         "withhold" => group.network.withhold(words[1], &ids),
+        "hide" => {
+            let kind = words[1].to_owned();
+            (group.network).lose(move |it| it.is(&kind) && ids.contains(&it.to));
+        }
+        "accept-loss" => group.accept_loss(Sequence(last())),
         "heal" => group.network.heal(),
         "kill" => ids.iter().for_each(|id| group.kill(*id)),
         "crash" => ids.iter().for_each(|id| group.crash(*id)),
@@ -81,6 +87,13 @@ fn act(group: &mut Group, words: &[&str]) {
         "pause" | "resume" => group.pause(&ids, words[0] == "pause"),
         other => panic!("no command {other}"),
     }
+}
+
+fn recover(group: &mut Group, survivors: &[&str]) -> String {
+    let survivors: Vec<_> = survivors.iter().map(|it| it.parse().unwrap()).collect();
+    let (end, carried) = group.recover(&survivors, &[]);
+    let (count, obstacle) = (carried.batches.len(), carried.obstacle);
+    format!("certified {end} carried {count} obstacle {obstacle:?}")
 }
 
 /// Each line once, behind the members that it is true of.

@@ -47,6 +47,11 @@ impl Host {
         }
     }
 
+    /// Keeps what is certified, and no vote.
+    pub fn forget_window(&mut self) {
+        self.renew(Vec::new()).unwrap();
+    }
+
     pub(super) fn lose_unsynced(&mut self) {
         self.journal.truncate(self.synced);
         self.ledger.lose_unsynced();

@@ -11,6 +11,7 @@ mod host;
 mod keys;
 mod ledger;
 mod network;
+mod recovery;
 mod referee;
 pub mod succession;
 

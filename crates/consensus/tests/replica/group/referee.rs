@@ -28,6 +28,15 @@ impl Referee {
         }
     }
 
+    /// The members have new keys, and are other replicas.
+    pub(super) fn forget_votes(&mut self) {
+        self.votes.clear();
+    }
+
+    pub(super) fn forget_log_above(&mut self, kept: Sequence) {
+        self.roots.retain(|sequence, _| *sequence <= kept);
+    }
+
     /// No correct replica is blamed.
     pub(super) fn check_notice(&self, by: usize, notice: &Notice) {
         let blamed = match notice {

@@ -45,6 +45,10 @@ impl History {
         }
         let next = Configuration::parse(&ending.text).unwrap();
         self.configurations[number].change_to(&next).unwrap();
+        self.push(next, ending);
+    }
+
+    pub(super) fn push(&mut self, next: Configuration, ending: Ending) {
         self.configurations.push(next);
         self.endings.push(ending);
     }
