@@ -88,7 +88,7 @@ pub use caller::LATE_TIMEOUT;
 pub use rebuild_backoff::RebuildBackoff;
 pub use recovery::OUTVOTED_IN_MEMORY;
 pub use rerun::Rerun;
-pub(crate) use restart_points::RestartPoints;
+pub(crate) use restart_points::{Placing, RestartPoints};
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub use supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 pub(crate) use switching::{Switching, has_own_keys};
@@ -365,6 +365,7 @@ impl Executor {
             .before(&execution, &mut self.recovery, &mut self.app)
             .await;
         self.recovery.set_executing(sequence);
+        self.recovery.observe(&execution);
         let last_call = execution.items.iter().rev().find_map(ordinal);
         let mut outcomes = None;
         if execution.recorded.is_none() {

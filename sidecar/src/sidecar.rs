@@ -40,7 +40,7 @@ use crate::driver::{Backlog, CallHistory, Inheritance, Offers, Proposal, Snapsho
 use crate::enrolment::{Credentials, Enroller};
 use crate::error::SidecarError;
 use crate::executor::determinism::Inputs;
-use crate::executor::{self, Executor, ExecutorParts, RestartPoints, Tentative};
+use crate::executor::{self, Executor, ExecutorParts, Placing, RestartPoints, Tentative};
 use crate::gateway::{Front, Gateway, GatewayParts};
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::runtime::interposer::Interposer;
@@ -57,10 +57,12 @@ use crate::storage::keystore::Keystore;
 use crate::storage::ledger::Ledger;
 use crate::storage::quarantine;
 use crate::storage::replay_settings::ReplaySettings;
+use crate::storage::restart_record;
 use crate::storage::scrub;
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{self, Versions};
 use crate::submission::reads::{AppRead, READ_QUEUE};
+use crate::submission::restart_points::DuePoint;
 use crate::submission::voids::VoidView;
 use crate::submission::{AppHealth, ExecutorPort, OutcomeSender};
 use crate::telemetry::Telemetry;
@@ -214,6 +216,7 @@ struct Shared {
     approvals: watch::Sender<Approvals>,
     version: watch::Sender<AppVersionStatus>,
     voids: watch::Sender<VoidView>,
+    due_point: watch::Sender<Option<DuePoint>>,
 }
 
 /// A sidecar at work.
@@ -252,6 +255,7 @@ impl Foundation {
         behavior.check(&config)?;
         behavior.pin(&config.keys)?;
         inputs_record::pin(&config)?;
+        restart_record::pin_default(&config)?;
         let foundation = Self {
             published: ReplaySettings::published(&config)?,
             behavior,
@@ -262,6 +266,7 @@ impl Foundation {
             config: Arc::new(config),
             _lock: lock,
         };
+        restart_record::pin_rule(&foundation.config)?;
         Ok((foundation, chain))
     }
 
@@ -296,12 +301,9 @@ impl Foundation {
             approvals: watch::Sender::default(),
             version: watch::Sender::default(),
             voids: watch::Sender::default(),
+            due_point: watch::Sender::default(),
         };
-        let port = ExecutorPort {
-            executions: to_run,
-            outcomes: sent_outcomes,
-            diverged: shared.diverged.subscribe(),
-        };
+        let port = shared.executor_port(to_run, sent_outcomes);
         // Before the driver adds to the ledger: it hands over the batches from here on.
         let tip = self.stores.ledger.tip();
         let (switching, switch) = self.switching(&shared);
@@ -314,7 +316,7 @@ impl Foundation {
             .reading(to_read)
             .starting_after(tip.sequence)
             .with_last_call(tip.ordinal)
-            .with_restart_points(self.restart_points(&self.stores)?);
+            .with_restart_points(self.restart_points(&shared)?);
         let inheritance = Inheritance {
             outcomes,
             stop,
@@ -358,14 +360,14 @@ impl Foundation {
         }
     }
 
-    fn restart_points(&self, stores: &Stores) -> Result<Option<RestartPoints>, SidecarError> {
-        let (Some(settings), Some(store)) =
-            (&self.config.directory, stores.snapshots.directories())
-        else {
+    fn restart_points(&self, shared: &Shared) -> Result<Option<RestartPoints>, SidecarError> {
+        let (stores, settings) = (&self.stores, restart_record::settings(&self.config)?);
+        let (Some(settings), Some(store)) = (settings, stores.snapshots.directories()) else {
             return Ok(None);
         };
         RestartPoints::open(
-            settings,
+            &settings,
+            Placing::new(&settings, stores.history.clone(), shared.due_point.clone()),
             self.behavior,
             Arc::clone(store),
             Arc::clone(&stores.snapshots),
@@ -417,6 +419,20 @@ impl Foundation {
             self.config.app.address.clone(),
             host,
         )
+    }
+}
+
+impl Shared {
+    fn executor_port(
+        &self,
+        executions: mpsc::Receiver<Execution>,
+        outcomes: OutcomeSender,
+    ) -> ExecutorPort {
+        ExecutorPort {
+            executions,
+            outcomes,
+            diverged: self.diverged.subscribe(),
+        }
     }
 }
 

@@ -16,6 +16,7 @@ pub mod ledger_archive;
 pub mod ledger_copy;
 pub(crate) mod quarantine;
 pub mod replay_settings;
+pub(crate) mod restart_record;
 pub(crate) mod scrub;
 pub mod snapshots;
 pub(crate) mod versions;

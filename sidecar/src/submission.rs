@@ -4,6 +4,7 @@
 //! certified; its client may give up at any time without harm.
 
 pub(crate) mod reads;
+pub(crate) mod restart_points;
 pub(crate) mod voids;
 
 use std::io;

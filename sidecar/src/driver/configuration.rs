@@ -15,6 +15,7 @@ use crate::config::App;
 use crate::storage::evidence::EvidenceStore;
 use crate::submission::AppHealth;
 use crate::submission::reads::ReadPort;
+use crate::submission::restart_points::DuePoint;
 use crate::transfer::HorizonCommand;
 
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.
@@ -36,6 +37,7 @@ pub(crate) struct ConfigurationParts {
     pub(crate) horizon_commands: Option<mpsc::Receiver<HorizonCommand>>,
     pub(crate) backlog: Backlog,
     pub(crate) offers: Option<Offers>,
+    pub(crate) due_point: watch::Receiver<Option<DuePoint>>,
 }
 
 /// The way to the executor for batches that have not committed.
@@ -77,6 +79,7 @@ impl ConfigurationParts {
             horizon_commands: None,
             backlog: Backlog::default(),
             offers: None,
+            due_point: watch::channel(None).1,
         }
     }
 }

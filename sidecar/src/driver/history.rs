@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use byzantine_consensus::{Execution, Judgement, Sequence};
 
-use crate::storage::ledger::{Ledger, LedgerError};
+use crate::storage::ledger::{CallRange, Ledger, LedgerError, call_range};
 use crate::submission::History;
 
 /// The calls of one replica's app, in order. The driver adds to it; its length is bounded by the
@@ -75,6 +75,16 @@ impl History for CallHistory {
 
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError> {
         self.ledger.batch_of_call(ordinal)
+    }
+
+    fn call_ranges(&self, sequence: Sequence, limit: usize) -> Result<Vec<CallRange>, LedgerError> {
+        // In the same order, for the same reason.
+        let recent: Vec<_> = self.lock().iter().filter_map(call_range).collect();
+        let mut ranges = self.ledger.call_ranges_from(sequence, limit)?;
+        let next = ranges.last().map_or(sequence, |(last, ..)| last.next());
+        ranges.extend(recent.into_iter().filter(|(at, ..)| *at >= next));
+        ranges.truncate(limit);
+        Ok(ranges)
     }
 
     fn last_certified(&self) -> Sequence {

@@ -6,7 +6,7 @@ mod reads;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
@@ -30,6 +30,7 @@ use crate::runtime::interposer::{Interposer, Outbound};
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory;
 use crate::storage::ledger::{Ledger, LedgerError};
+use crate::submission::restart_points::DuePoint;
 use crate::submission::{AppHealth, Proved};
 use crate::telemetry::Telemetry;
 use crate::transfer::Message;
@@ -76,6 +77,7 @@ pub(super) struct DriverIo {
     members: Members,
     pub(super) backlog: Backlog,
     offers: Option<Offers>,
+    due_point: watch::Receiver<Option<DuePoint>>,
     /// The executor got the sequences up to here in an earlier configuration.
     inherited: Sequence,
     /// The ends of such sequences and of reads that went nowhere, for the next turn.
@@ -107,6 +109,7 @@ impl DriverIo {
             inherited: configuration.backlog.last,
             backlog: std::mem::take(&mut configuration.backlog),
             offers: configuration.offers.take(),
+            due_point: configuration.due_point.clone(),
             passed: Vec::new(),
             health: configuration.health.clone(),
             data: configuration.data.take(),
@@ -369,6 +372,11 @@ impl World for DriverIo {
             offers.newest.send_replace(Some(execution));
         }
         Ok(())
+    }
+
+    fn quiet_time(&self, calls: u64) -> Option<Duration> {
+        let due = self.due_point.borrow().filter(|it| it.call <= calls);
+        due.map(|it| it.quiet_time)
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {

@@ -60,7 +60,10 @@ impl Executor {
                 read.report(None);
                 continue;
             }
-            match self.recovery.readiness(&self.app, read.call.calls) {
+            match self
+                .recovery
+                .readiness(&self.app, sequence, read.call.calls)
+            {
                 Readiness::Behind => self.reads.waiting.push(read),
                 Readiness::Unusable => read.report(None),
                 Readiness::At(instance) => self.serve_read(&read, &instance).await,

@@ -19,7 +19,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::Sequence;
+use byzantine_consensus::{Execution, Sequence};
 
 use super::app_state::AppState;
 use super::caller::Caller;
@@ -82,6 +82,13 @@ impl Recovery {
     /// Replays may now reach up to this batch.
     pub(super) const fn set_executing(&mut self, sequence: Sequence) {
         self.tracker.executing = sequence;
+    }
+
+    /// This batch has committed, and may tell where the next restart point lies.
+    pub(super) fn observe(&mut self, execution: &Execution) {
+        if let Strategy::Directory(directory) = &mut self.strategy {
+            directory.points().observe(execution);
+        }
     }
 
     /// The app is ready only once it has executed this call.
@@ -254,7 +261,10 @@ impl Recovery {
         };
         let is_next = app.kind() == StateKind::None || applied + 1 == ordinal;
         let is_free = !app.has_late_call()
-            && !self.needs_restart_before(ordinal)
+            && self
+                .strategy
+                .points()
+                .is_none_or(|it| it.admits(batch, ordinal))
             && !self.tracker.replayer.has_unconfirmed();
         let present = app.instances().recent().filter(|it| it == instance);
         present.filter(|_| batch > self.tracker.executing && is_next && is_free)
@@ -265,7 +275,8 @@ impl Recovery {
         self.reconcile(app, u64::MAX).await;
     }
 
-    /// While no batch waits: replays what the app lacks, so that it is ready before the next one.
+    /// While no batch waits: replays what the app lacks and passes the restart points that it has
+    /// reached, so that it is ready before the next batch.
     pub(super) async fn catch_up(&mut self, app: &mut Caller) {
         let mut changed = std::mem::take(&mut self.tracker.starting);
         if let Some((instance, applied)) = self.tracker.lag(app)
@@ -273,6 +284,9 @@ impl Recovery {
         {
             self.replay(app, &instance, applied + 1..u64::MAX).await;
             changed = true;
+        }
+        if let Strategy::Directory(directory) = &mut self.strategy {
+            directory.pass_idle_points(&mut self.tracker, app).await;
         }
         if changed {
             self.tracker.announce_if_up_to_date(app);
@@ -381,9 +395,11 @@ impl Recovery {
         self.discard_void_write(app).await;
     }
 
-    /// Whether a restart point lies between the running app's start and this call.
+    /// Whether a restart point may lie between the running app's start and this call.
     fn needs_restart_before(&self, ordinal: u64) -> bool {
-        self.strategy.last_call() < ordinal
+        self.strategy
+            .points()
+            .is_some_and(|it| it.last_call() < ordinal)
     }
 
     fn end_pause_if_due(&mut self) {

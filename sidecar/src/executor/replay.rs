@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_consensus::limits::BLOB_BYTES;
-use byzantine_consensus::{Answer, Execution, ExecutionItem, Place, Sequence};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 
 use super::app_state::AppState;
 use super::caller::{CallResult, Caller, LateResult, OrderedCall};
@@ -521,19 +521,6 @@ impl Replayer {
         items
             .and_then(|mut items| items.find_map(ordinal))
             .unwrap_or(1)
-    }
-
-    /// Where a call was ordered.
-    pub(super) async fn place_of(&self, call: u64) -> Result<Place, ReplayError> {
-        let mut sequence = self.batch_of(call).await?;
-        while let Some(batch) = self.read_history(sequence, 1).await?.pop() {
-            let mut items = batch.items.iter();
-            if let Some(item) = items.find(|item| ordinal(item) >= Some(call)) {
-                return Ok(item.place);
-            }
-            sequence = batch.sequence.next();
-        }
-        Err(ReplayError::MissingCall(call))
     }
 
     async fn read_history(

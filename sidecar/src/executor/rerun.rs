@@ -12,6 +12,7 @@ use std::time::Duration;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
+use byzantine_recovery::RestartSchedule;
 use tokio::sync::watch;
 
 use super::caller::{Caller, CallerParts};
@@ -25,6 +26,7 @@ use crate::error::SidecarError;
 use crate::message::rules::{HttpRules, RulesHistory};
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
+use crate::storage::restart_record;
 use crate::submission::AppHealth;
 
 /// The calls to one app, from its first start on.
@@ -32,9 +34,8 @@ pub struct Rerun {
     app: Caller,
     blobs: Arc<BlobStore>,
     timeout: Duration,
-    /// The files of a `Directory` app, and the calls between two restart points.
-    directory: Option<(DirectorySnapshots, u64)>,
-    started_after: u64,
+    /// The files of a `Directory` app, and its restart points.
+    directory: Option<(DirectorySnapshots, RestartSchedule)>,
     skipped_points: Vec<RangeInclusive<u64>>,
     instance: Option<Instance>,
 }
@@ -59,11 +60,12 @@ impl Rerun {
         let client = AppClient::new(address, host, responder.clone(), app.timeout);
         client.follow(rules);
         let (mut inputs, mut directory) = (Inputs::open_with(&app, behavior)?, None);
-        if let Some(settings) = &config.directory {
+        if let Some(settings) = &restart_record::settings(config)? {
             let store = DirectorySnapshots::open(&config.data, settings)?;
             store.restore()?;
             inputs.start_at(None);
-            directory = Some((store, settings.restart_every));
+            let (every, at_most) = (settings.restart_every, settings.restart_at_most);
+            directory = Some((store, RestartSchedule::new(every, at_most, 0)));
         }
         Ok(Self {
             timeout: app.timeout,
@@ -79,7 +81,6 @@ impl Rerun {
             }),
             blobs,
             directory,
-            started_after: 0,
             skipped_points: Vec::new(),
             instance: None,
         })
@@ -106,18 +107,14 @@ impl Rerun {
     }
 
     /// If a restart point lies before this call: sets what the app finds while it shuts down. It must
-    /// then be stopped, and started again after [`Rerun::pass`].
+    /// then be stopped, and started again after [`Rerun::pass`]. Ask this for every call, in order.
     pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
-        let last = self
-            .started_after
-            .saturating_add(self.directory.as_ref()?.1);
-        let point = (last < ordinal(item)?).then_some(RestartPoint {
-            sequence: item.place.sequence.previous(),
-            ordinal: last,
-            time: item.place.time.0,
-        })?;
+        let ((_, schedule), call) = (self.directory.as_mut()?, ordinal(item)?);
+        schedule.observe(item.place.sequence, item.place.time, &(call..call + 1));
+        let point = RestartPoint::from(schedule.point()?);
+        let last = point.ordinal;
         if self.skipped_points.iter().any(|run| run.contains(&last)) {
-            self.started_after = last;
+            schedule.count_from(last);
             return None;
         }
         self.app.inputs().stop_at(point);
@@ -126,11 +123,11 @@ impl Rerun {
 
     /// Leaves the files of the stopped app as a replica's are at this point.
     pub fn pass(&mut self, point: RestartPoint) -> Result<(), SidecarError> {
-        if let Some((store, _)) = &self.directory {
+        if let Some((store, schedule)) = &mut self.directory {
             store.capture(point)?;
             store.collect_garbage()?;
+            schedule.count_from(point.ordinal);
         }
-        self.started_after = point.ordinal;
         self.app.inputs().start_at(Some(point));
         Ok(())
     }

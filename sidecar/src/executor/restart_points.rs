@@ -1,15 +1,18 @@
 //! Stops a `Directory` app, takes or restores a snapshot of its files, and starts it again.
 //!
 //! A process holds caches and random numbers drawn in advance, so one that was restarted alone would
-//! differ from the others. Every replica therefore restarts its app after the same calls, the
-//! multiples of `restartEvery`, and a replay begins at such a point with the same time and key.
+//! differ from the others. Every replica therefore restarts its app after the same calls, and a
+//! replay begins at such a point with the same time and key.
 
 mod migration;
+mod placing;
 mod skipping;
 mod stops;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use byzantine_consensus::{Execution, Sequence};
 
 use super::caller::Caller;
 use super::health::Health;
@@ -17,7 +20,7 @@ use super::instance::Instance;
 use super::probe::LONGEST_PAUSE;
 use super::supervisor::{Ending, Stopped, Supervisor};
 use crate::config::{Behavior, StateDirectory};
-use crate::error::SidecarError;
+use crate::error::{LedgerError, SidecarError};
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint, Shutdown, Topic};
 use crate::storage::snapshots::Snapshots;
@@ -25,6 +28,7 @@ use crate::telemetry::Telemetry;
 use stops::{Occasion, Stops, Verdict};
 
 pub(super) use migration::MAX_STARTS;
+pub(crate) use placing::Placing;
 
 /// How long a replica stays ready while its app starts at a restart point. All replicas pause
 /// together, and a load balancer must keep sending them requests, which wait.
@@ -49,17 +53,19 @@ pub(crate) struct RestartPoints {
     store: Arc<DirectorySnapshots>,
     report: Arc<Snapshots>,
     telemetry: Arc<Telemetry>,
-    interval: u64,
+    /// Counts from the start of the running app, or from the last point that it has skipped since.
+    placing: Placing,
     /// The last call before the start of the running app.
     started_after: u64,
-    /// The same, or the last restart point that it has skipped since.
-    passed: u64,
+    /// The sequence of the point at which it started.
+    started_in: Option<Sequence>,
 }
 
 impl RestartPoints {
     /// Listens for the app's supervisor.
     pub(crate) fn open(
         config: &StateDirectory,
+        placing: Placing,
         behavior: Behavior,
         store: Arc<DirectorySnapshots>,
         report: Arc<Snapshots>,
@@ -75,15 +81,42 @@ impl RestartPoints {
             store,
             report,
             telemetry,
-            interval: config.restart_every,
+            placing,
             started_after: 0,
-            passed: 0,
+            started_in: None,
         })
     }
 
-    /// The last call that the running app may be sent.
+    /// The last call that the running app may be sent, as far as the order is known here.
     pub(super) const fn last_call(&self) -> u64 {
-        self.passed.saturating_add(self.interval)
+        self.placing.schedule().last_call()
+    }
+
+    /// Whether the running app may be sent this call, if the batch that begins with it commits.
+    pub(super) fn admits(&self, batch: Sequence, call: u64) -> bool {
+        self.placing.schedule().admits(batch, call)
+    }
+
+    /// Whether the end of this sequence, after so many calls, lies between the running app's start
+    /// and its next restart point.
+    pub(super) fn covers(&self, sequence: Sequence, calls: u64) -> bool {
+        let has_started = calls > self.started_after || Some(sequence) > self.started_in;
+        has_started && self.placing.schedule().covers(sequence, calls)
+    }
+
+    /// Takes note of a committed batch.
+    pub(super) fn observe(&mut self, execution: &Execution) {
+        self.placing.observe(execution);
+    }
+
+    /// Whether an idle app with so many calls may have reached its next restart point.
+    pub(super) fn may_have_reached(&self, applied: u64) -> bool {
+        self.placing.may_have_reached(applied)
+    }
+
+    /// The next restart point, if the history has reached it.
+    pub(super) async fn find(&mut self) -> Result<Option<RestartPoint>, LedgerError> {
+        Ok(self.placing.find().await?.map(RestartPoint::from))
     }
 
     /// The last call in the newest snapshot.
@@ -110,6 +143,7 @@ impl RestartPoints {
         health: &Health,
     ) -> Result<Instance, StopFailure> {
         let began = Instant::now();
+        self.note_interval(point.ordinal);
         let stop = self.stop_for(Occasion::RestartPoint, point, app).await;
         let (stopped, mut shutdown) = stop.inspect_err(|_| self.request_snapshot())?;
         if shutdown == Shutdown::Clean && self.has_unclean_origin() {
@@ -129,12 +163,17 @@ impl RestartPoints {
             .ok_or(StopFailure::Unusable)?;
         let pause = began.elapsed();
         let start = pause.saturating_sub(stop + snapshot);
-        self.telemetry
-            .metrics()
-            .restart_point(stop, snapshot, start);
-        let ordinal = point.ordinal;
-        tracing::info!(ordinal, ?pause, ?start, "passed a restart point");
+        let (ordinal, metrics) = (point.ordinal, self.telemetry.metrics());
+        let awaited = self.placing.has_call_after(ordinal).await;
+        metrics.restart_point(stop, snapshot, start, awaited);
+        tracing::info!(ordinal, ?pause, ?start, awaited, "passed a restart point");
         Ok(instance)
+    }
+
+    /// Tells the store that no restart point lies between the previous one and this call.
+    fn note_interval(&self, point: u64) {
+        let previous = self.placing.schedule().origin();
+        self.store.note_interval(previous.saturating_add(1)..point);
     }
 
     /// Lets the app shut down for a handover. `None` if its files must not be used.
@@ -149,7 +188,16 @@ impl RestartPoints {
         point: RestartPoint,
         app: &mut Caller,
     ) -> Result<(Stopped, Shutdown), StopFailure> {
-        app.inputs().stop_at(point);
+        // A handover may directly follow an idle point, and must not repeat its random numbers.
+        let is_repeated = occasion == Occasion::Handover
+            && point.ordinal == self.started_after
+            && !self.placing.schedule().is_exact();
+        let ordinal = if is_repeated {
+            u64::MAX - point.ordinal
+        } else {
+            point.ordinal
+        };
+        app.inputs().stop_at(RestartPoint { ordinal, ..point });
         let ended = self.supervisor.terminate(self.stops.grace()).await;
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
         let shutdown = match self
@@ -258,7 +306,8 @@ impl RestartPoints {
         silent_for: Duration,
     ) -> Option<Instance> {
         self.started_after = point.map_or(0, |point| point.ordinal);
-        self.passed = self.started_after;
+        self.started_in = point.map(|point| point.sequence);
+        self.placing.count_from(self.started_after);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
         let up = app.prober().wait_for_start(&instance, health, silent_for);

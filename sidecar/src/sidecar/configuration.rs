@@ -179,6 +179,7 @@ impl Opened<'_> {
             horizon_commands: Some(transfer.horizon_commands()),
             backlog: inherited.backlog,
             offers: shared.offers.clone(),
+            due_point: shared.due_point.subscribe(),
         };
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,

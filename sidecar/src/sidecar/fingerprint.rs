@@ -9,6 +9,7 @@ use byzantine_proof::Digest;
 
 use crate::config::Behavior;
 use crate::error::SidecarError;
+use crate::storage::restart_record;
 use crate::telemetry::status::Fingerprint;
 
 /// Hexadecimal digits of each digest. They detect mistakes, and authenticate nothing.
@@ -20,7 +21,9 @@ const DIGITS: usize = 16;
 /// When the secret or the behavior version cannot be read.
 pub(super) fn configured(config: &Config) -> Result<Fingerprint, SidecarError> {
     let secret = Secret::read(&config.app.secret)?;
-    Ok(of(config, Behavior::configured(config)?, &secret))
+    let mut config = config.clone();
+    config.directory = restart_record::settings(&config)?;
+    Ok(of(&config, Behavior::configured(&config)?, &secret))
 }
 
 fn of(config: &Config, behavior: Behavior, secret: &Secret) -> Fingerprint {
@@ -49,6 +52,9 @@ fn state(config: &Config) -> String {
     ]);
     if let Some(directory) = directory.filter(|it| !it.logs.is_empty()) {
         settings = serde_json::json!([settings, directory.logs]);
+    }
+    if let Some(calls) = directory.and_then(|it| it.restart_at_most) {
+        settings = serde_json::json!({"restartAtMost": calls, "others": settings});
     }
     settings.to_string()
 }
@@ -96,6 +102,17 @@ mod tests {
             it["http"]["corsAllowOrigins"] = json!(["*"]);
         });
         assert_eq!(differing(local), [""; 0]);
+    }
+
+    #[test]
+    fn the_restart_rule_is_part_of_the_state() {
+        let state = |at_most: Option<u64>| {
+            let directory =
+                json!({"roots": [], "control": "c", "displaced": "d", "restartAtMost": at_most});
+            edited(1, |it| it["directory"] = directory)["state"].clone()
+        };
+        assert_ne!(state(None), state(Some(50_000)));
+        assert_ne!(state(Some(50_001)), state(Some(50_000)));
     }
 
     #[test]

@@ -18,6 +18,7 @@ mod exclude;
 mod files;
 mod handover;
 mod hashes;
+mod interval;
 mod listing;
 mod logs;
 mod omitted;
@@ -33,6 +34,7 @@ mod times;
 mod warnings;
 
 use std::collections::HashSet;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -82,6 +84,8 @@ pub struct DirectorySnapshots {
     skipped_points: Mutex<SkippedPoints>,
     /// Whether this replica needs the others' snapshots in place of its own.
     has_missed: AtomicBool,
+    /// The calls between this replica's last two restart points, after which it has found none.
+    interval: Mutex<Range<u64>>,
     warnings: Mutex<Warnings>,
 }
 
@@ -106,6 +110,7 @@ impl DirectorySnapshots {
             origin: Mutex::default(),
             skipped_points: Mutex::new(SkippedPoints::load(data)),
             has_missed: AtomicBool::new(false),
+            interval: Mutex::default(),
             warnings: Mutex::default(),
         })
     }

@@ -7,6 +7,7 @@
 //! ledger is bounded: then it begins above a horizon, and keeps only hashes of what lies below.
 
 mod bound;
+mod calls;
 mod configuration;
 mod deferral;
 mod entry;
@@ -42,7 +43,8 @@ use tail::Tail;
 
 pub use byzantine_consensus::Sequence;
 pub use entry::StoredEntry;
-pub use history::{History, Proved};
+pub(crate) use history::call_range;
+pub use history::{CallRange, History, Proved};
 pub use horizon::PrunedEntries;
 pub use old_hashes::OldHashes;
 pub use prune::Dispensable;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::directory_snapshots::SkippedPoints;
 use super::inputs_record;
 use super::ledger::Ledger;
+use super::restart_record;
 use crate::config::{
     App, AppState, Behavior, Config, ConfigError, Consensus, Determinism, Http, Listen, Log,
     Proofs, StateDirectory, StateRoot, Storage,
@@ -54,8 +55,11 @@ pub struct ReplaySettings {
     pub state: AppState,
     /// The path of its health checks.
     pub health_path: Option<String>,
-    /// The calls between two restart points of a `Directory` app.
+    /// The calls after which a restart point of a `Directory` app is due.
     pub restart_every: Option<u64>,
+    /// The calls after which it waits no longer for an idle moment; `None` under the exact rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_at_most: Option<u64>,
     /// The files that are deleted at a restart point.
     pub exclude: Vec<String>,
     /// The HTTP settings.
@@ -113,11 +117,13 @@ impl ReplaySettings {
     /// Those of the replica with this configuration. Changes nothing on disk.
     pub fn configured(config: &byzantine_config::Config) -> Result<Self, SidecarError> {
         let config = inputs_record::apply(config.clone())?;
-        let directory = config.directory.as_ref();
+        let directory = restart_record::settings(&config)?;
+        let directory = directory.as_ref();
         Ok(Self {
             behavior: Behavior::configured(&config)?.number(),
             start: config.app.determinism.as_ref().map(|it| it.start),
             restart_every: directory.map(|it| it.restart_every),
+            restart_at_most: directory.and_then(|it| it.restart_at_most),
             exclude: directory.map(|it| it.exclude.clone()).unwrap_or_default(),
             base: base_digests(&config.app.secret.with_file_name(BASE_DIGESTS)),
             skipped_points: Vec::new(),
@@ -200,6 +206,7 @@ impl ReplaySettings {
                 directory.displaced = place.join("displaced");
                 directory.exclude.clone_from(&self.exclude);
                 directory.restart_every = restart_every;
+                directory.restart_at_most = self.restart_at_most;
                 directory
             }),
             launcher: None,
@@ -233,6 +240,7 @@ mod tests {
             ("\"behavior\":2", "\"behavior\":4", "version 4 is unknown"),
             ("\"restartEvery\":10", "\"restartEvery\":0", "restartEvery"),
             ("\"restartEvery\":10", "\"restartEvery\":null", "Directory"),
+            (":10,", ":10,\"restartAtMost\":9,", "restartAtMost"),
             ("99", "0", "maxBodyBytes"),
             ("/up", "up", "healthPath"),
             ("\"base\"", "\"newer\"", "unknown field `newer`"),

@@ -58,6 +58,7 @@ pub struct Metrics {
     app_roundtrip: Histogram,
     tentative_executions: IntCounterVec,
     restart_point: HistogramVec,
+    restart_point_waits: IntCounter,
     configuration: IntGauge,
     quorum: IntGauge,
     fault_tolerance: IntGauge,
@@ -171,6 +172,10 @@ impl Metrics {
                 "Duration of the phases of a Directory app's restart points: stop, snapshot and start.",
                 "phase",
             )?,
+            restart_point_waits: make.counter(
+                "restart_point_waits_total",
+                "Restart points of a Directory app for which a call had to wait, also in a replay.",
+            )?,
             batch_size: make.histogram(
                 "batch_size",
                 "Number of requests in each proposed batch.",
@@ -263,7 +268,14 @@ impl Metrics {
     }
 
     /// A `Directory` app has passed a restart point, with these phases.
-    pub(crate) fn restart_point(&self, stop: Duration, snapshot: Duration, start: Duration) {
+    pub(crate) fn restart_point(
+        &self,
+        stop: Duration,
+        snapshot: Duration,
+        start: Duration,
+        awaited: bool,
+    ) {
+        self.restart_point_waits.inc_by(u64::from(awaited));
         for (phase, took) in [("stop", stop), ("snapshot", snapshot), ("start", start)] {
             let histogram = self.restart_point.with_label_values(&[phase]);
             histogram.observe(took.as_secs_f64());

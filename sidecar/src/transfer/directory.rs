@@ -100,6 +100,7 @@ impl Exchange {
     pub(super) fn tick(&mut self, now: Instant) -> Outbox {
         self.reports.expire(now);
         self.certify();
+        self.compare_points();
         let mut outbox = self.report(now);
         let wanted = self.snapshots.wanted().is_some();
         self.wanted_since = wanted.then(|| self.wanted_since.unwrap_or(now));
@@ -178,6 +179,13 @@ impl Exchange {
                 Err(error) => self.snapshots.note_trouble(&error.to_string()),
             }
         }
+    }
+
+    fn compare_points(&self) {
+        let taken = self.reports.summaries();
+        let taken = taken.filter(|(digest, _)| self.reports.has_correct_holder(*digest));
+        self.store
+            .compare_points(taken.map(|(_, it)| it.point.ordinal));
     }
 
     fn report(&mut self, now: Instant) -> Outbox {

@@ -156,6 +156,9 @@ fn stated(settings: &ReplaySettings) -> String {
             counted(calls, "call", "calls")
         );
     }
+    if let Some(calls) = settings.restart_at_most {
+        let _ = write!(text, " at the next idle moment, or else after {calls}");
+    }
     if !settings.skipped_points.is_empty() {
         let _ = write!(text, " except after calls {:?}", settings.skipped_points);
     }

@@ -44,9 +44,8 @@ impl Directory {
         &mut self.points
     }
 
-    /// The last call before the next restart point.
-    pub(super) const fn last_call(&self) -> u64 {
-        self.points.last_call()
+    pub(super) const fn as_points(&self) -> &RestartPoints {
+        &self.points
     }
 
     /// Restores the files, starts a new instance, and replays the calls before `end`.
@@ -74,7 +73,7 @@ impl Directory {
         while let AppState::Current { instance, applied } = &tracker.state
             && applied + 1 < end
         {
-            let (instance, next, last) = (instance.clone(), applied + 1, self.last_call());
+            let (instance, next, last) = (instance.clone(), applied + 1, self.points.last_call());
             if last < next {
                 self.pass_restart_point(tracker, app, &instance).await;
             } else {
@@ -90,7 +89,8 @@ impl Directory {
         }
     }
 
-    /// Passes the next restart point. The call after it has been ordered, and supplies the time.
+    /// Passes the restart point before the next call, or finds out that there is none. That call has
+    /// been ordered.
     pub(super) async fn pass_restart_point(
         &mut self,
         tracker: &mut Tracker,
@@ -100,23 +100,49 @@ impl Directory {
         let Some(applied) = tracker.applied() else {
             return;
         };
+        let error = match self.points.find().await {
+            Ok(_) if applied < self.points.last_call() => return,
+            Ok(Some(point)) => return self.pass(tracker, app, point, applied).await,
+            Ok(None) => ReplayError::MissingCall(applied + 1),
+            Err(error) => error.into(),
+        };
+        self.handle_replay_error(tracker, app, instance.clone(), error)
+            .await;
+    }
+
+    /// Rule 66: passes the restart points that an idle app has reached, before a call waits for them.
+    pub(super) async fn pass_idle_points(&mut self, tracker: &mut Tracker, app: &mut Caller) {
+        while let AppState::Current { instance, applied } = &tracker.state
+            && self.points.may_have_reached(*applied)
+            && !app.has_late_call()
+            && app.instances().current().as_ref() == Some(instance)
+        {
+            let (instance, applied) = (instance.clone(), *applied);
+            match self.points.find().await {
+                Ok(Some(point)) if point.ordinal <= applied => {
+                    self.pass(tracker, app, point, applied).await;
+                }
+                Ok(_) => return,
+                Err(error) => {
+                    return self
+                        .handle_replay_error(tracker, app, instance, error.into())
+                        .await;
+                }
+            }
+        }
+    }
+
+    /// `applied` is beyond the point only by calls that left no trace in the app.
+    async fn pass(
+        &mut self,
+        tracker: &mut Tracker,
+        app: &mut Caller,
+        point: RestartPoint,
+        applied: u64,
+    ) {
         if self.points.skip().await {
             return;
         }
-        let ordinal = self.last_call();
-        let next = match tracker.replayer.place_of(ordinal + 1).await {
-            Ok(place) => place,
-            Err(error) => {
-                return self
-                    .handle_replay_error(tracker, app, instance.clone(), error)
-                    .await;
-            }
-        };
-        let point = RestartPoint {
-            sequence: Sequence(next.sequence.0.saturating_sub(1)),
-            ordinal,
-            time: next.time.0,
-        };
         let passed = self.points.pass(point, app, &tracker.health).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {
             tracker.replayer.suspects().stopped();

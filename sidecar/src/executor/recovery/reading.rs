@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use byzantine_consensus::Sequence;
+
 use super::Recovery;
 use crate::config::StateKind;
 use crate::executor::app_state::AppState;
@@ -21,7 +23,12 @@ pub(in crate::executor) enum Readiness {
 impl Recovery {
     /// Rule 51: a read never repairs the app. A `Directory` app passes its restart point first, since
     /// the restart may change what it responds.
-    pub(in crate::executor) fn readiness(&self, app: &Caller, calls: u64) -> Readiness {
+    pub(in crate::executor) fn readiness(
+        &self,
+        app: &Caller,
+        sequence: Sequence,
+        calls: u64,
+    ) -> Readiness {
         let AppState::Current { instance, applied } = &self.tracker.state else {
             return Readiness::Unusable;
         };
@@ -33,7 +40,12 @@ impl Recovery {
         }
         match applied.cmp(&calls) {
             _ if app.kind() == StateKind::None => Readiness::At(instance.clone()),
-            Ordering::Equal if !self.needs_restart_before(calls + 1) => {
+            Ordering::Equal
+                if self
+                    .strategy
+                    .points()
+                    .is_none_or(|it| it.covers(sequence, calls)) =>
+            {
                 Readiness::At(instance.clone())
             }
             Ordering::Less => Readiness::Behind,

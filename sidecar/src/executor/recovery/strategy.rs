@@ -14,6 +14,7 @@ use crate::executor::caller::Caller;
 use crate::executor::data_marks::DataMarks;
 use crate::executor::idle_record::IdleRecord;
 use crate::executor::instance::Instance;
+use crate::executor::restart_points::RestartPoints;
 
 pub(super) enum Strategy {
     Stateless,
@@ -33,11 +34,10 @@ impl Strategy {
         }
     }
 
-    /// The last call that the running instance may get.
-    pub(super) fn last_call(&self) -> u64 {
+    pub(super) fn points(&self) -> Option<&RestartPoints> {
         match self {
-            Self::Directory(directory) => directory.last_call(),
-            _ => u64::MAX,
+            Self::Directory(directory) => Some(directory.as_points()),
+            _ => None,
         }
     }
 

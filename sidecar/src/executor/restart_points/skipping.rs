@@ -8,8 +8,8 @@ use super::RestartPoints;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::Topic;
 
-/// After failed stops at so many points in a row, the app is not stopped any more: each attempt
-/// costs a replay of all calls since the last snapshot.
+/// After failed stops at so many points in a row, or at fewer that span as many calls, the app is not
+/// stopped any more: each attempt costs a replay of all calls since the last snapshot.
 const TRIED_POINTS: u64 = 4;
 
 impl RestartPoints {
@@ -25,7 +25,7 @@ impl RestartPoints {
                 .warn(Topic::Shutdown, self.stops.skipped_warning());
         }
         self.request_snapshot();
-        self.passed = point;
+        self.placing.count_from(point);
         true
     }
 
@@ -45,7 +45,7 @@ impl RestartPoints {
     /// Records that the next restart point is skipped. False if it must be tried again instead.
     pub(super) async fn record_skip(&self) -> bool {
         let (store, grace) = (Arc::clone(&self.store), self.stops.grace());
-        let (previous, point) = (self.passed, self.last_call());
+        let (previous, point) = (self.placing.schedule().origin(), self.last_call());
         let added = beside(move || store.skipped_points().add(previous, point, grace)).await;
         if let Err(error) = &added {
             tracing::warn!(%error, "cannot record a skipped restart point; check the disk");
@@ -54,12 +54,13 @@ impl RestartPoints {
     }
 
     fn has_given_up(&self) -> bool {
-        let (last, grace) = (self.passed, self.stops.grace());
+        let schedule = self.placing.schedule();
+        let (last, grace) = (schedule.origin(), self.stops.grace());
         let first = self.store.skipped_points().skipped_since(last, grace);
         first.is_some_and(|first| {
             // A snapshot from the others shows that the app can stop cleanly.
             let is_hopeless = self.newest() < Some(first) && !self.stops.is_crash_safe();
-            is_hopeless && last.saturating_sub(first) / self.interval + 1 >= TRIED_POINTS
+            is_hopeless && last.saturating_sub(first) / schedule.every() + 1 >= TRIED_POINTS
         })
     }
 }

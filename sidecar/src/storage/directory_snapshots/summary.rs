@@ -3,6 +3,7 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use byzantine_recovery::RestartPlace;
 
 use super::listing::Content;
 use crate::config::limits::DIRECTORY_LISTING_BYTES;
@@ -10,7 +11,7 @@ use crate::config::limits::DIRECTORY_LISTING_BYTES;
 /// A position in the log at which every replica restarts its app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct RestartPoint {
-    /// The last batch whose calls are all in the snapshot. Two points may share it.
+    /// A batch up to which all calls are in the snapshot. Two points may share it.
     pub sequence: Sequence,
     /// The last call in the snapshot.
     pub ordinal: u64,
@@ -36,6 +37,16 @@ pub struct Offer {
     pub summary: Summary,
     /// Whether that replica knows that a quorum reported it.
     pub certified: bool,
+}
+
+impl From<RestartPlace> for RestartPoint {
+    fn from(place: RestartPlace) -> Self {
+        Self {
+            sequence: place.sequence,
+            ordinal: place.ordinal,
+            time: place.time.0,
+        }
+    }
 }
 
 impl Summary {

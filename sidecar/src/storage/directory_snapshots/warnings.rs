@@ -8,6 +8,7 @@ pub(crate) enum Topic {
     Shutdown,
     ExcludedDatabase,
     Metadata,
+    RestartRule,
 }
 
 #[derive(Default)]

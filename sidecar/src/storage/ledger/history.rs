@@ -1,6 +1,8 @@
 //! What the gateway and the executor read from the ledger.
 
-use byzantine_consensus::{Answer, Execution, Sequence};
+use std::ops::Range;
+
+use byzantine_consensus::{Answer, Execution, Judgement, Sequence, UnixMillis};
 use byzantine_proof::TlogProof;
 
 use crate::error::LedgerError;
@@ -22,6 +24,21 @@ impl Proved {
     }
 }
 
+/// A committed sequence, its agreed time and its calls. Without calls, the range is empty and starts at
+/// the number of the next one.
+pub type CallRange = (Sequence, UnixMillis, Range<u64>);
+
+/// `None` for a batch without calls.
+pub(crate) fn call_range(execution: &Execution) -> Option<CallRange> {
+    let mut calls = execution.items.iter().filter_map(|it| match it.judgement {
+        Judgement::Call(ordinal) => Some((it.place.time, ordinal)),
+        _ => None,
+    });
+    let (time, first) = calls.next()?;
+    let last = calls.next_back().map_or(first, |(_, ordinal)| ordinal);
+    Some((execution.sequence, time, first..last + 1))
+}
+
 /// Every app call ever executed here, in order, for apps that are rebuilt by replay.
 pub trait History: Send + Sync {
     /// At most `limit` executions from `sequence` on, ascending; empty past the last one. Items
@@ -36,6 +53,16 @@ pub trait History: Send + Sync {
     /// # Errors
     /// The ledger's; [`LedgerError::Pruned`] for a call below the horizon.
     fn batch_of_call(&self, ordinal: u64) -> Result<Sequence, LedgerError>;
+
+    /// At most `limit` sequences from `sequence` on, ascending, and fewer only at the end. Those
+    /// without calls may be left out.
+    ///
+    /// # Errors
+    /// The ledger's.
+    fn call_ranges(&self, sequence: Sequence, limit: usize) -> Result<Vec<CallRange>, LedgerError> {
+        let batches = self.calls_from(sequence, limit)?;
+        Ok(batches.iter().filter_map(call_range).collect())
+    }
 
     /// The last batch whose outcomes need not be kept any more. By default that is every batch.
     fn last_certified(&self) -> Sequence {

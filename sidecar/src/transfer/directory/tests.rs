@@ -124,6 +124,20 @@ fn an_unclean_snapshot_is_certified_only_by_a_quorum_of_clean_ones() {
     }
 }
 
+#[test]
+fn a_replica_notices_that_correct_peers_have_restarted_where_it_has_not() {
+    for (holders, interval, differs) in [(2, 1..101, true), (1, 1..101, false), (3, 1..100, false)]
+    {
+        let mut group = Group::new();
+        group.capture(holders, 1, |_, _| {});
+        group.replicas[LAST].store.note_interval(interval);
+        group.settle();
+        let warnings = group.replicas[LAST].store.status().warnings;
+        let names_call = warnings.iter().any(|it| it.contains("after call 100"));
+        assert_eq!(names_call, differs, "{holders} {warnings:?}");
+    }
+}
+
 fn files(_: usize, replica: &Replica) {
     let big: Vec<u8> = (0..251)
         .cycle()

@@ -216,7 +216,14 @@ fn load(file: &Path) -> Result<Config, Stop> {
 
 /// Refuses pipes, devices and huge settings, which a reader would wait for or fill its memory with.
 fn check_files(directory: &Path) -> Result<(), Stop> {
-    let small = ["FORMAT", "behavior", "membership", "secret", "start"];
+    let small = [
+        "FORMAT",
+        "behavior",
+        "membership",
+        "restart-at-most",
+        "secret",
+        "start",
+    ];
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let Ok(metadata) = std::fs::metadata(entry.path()) else {
             continue;
