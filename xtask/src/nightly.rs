@@ -43,6 +43,7 @@ const STEPS: &[Step] = &[
     step("failover", 90, "cargo xtask bench failover --against-release"),
     step("fairness", 60, "cargo xtask bench fairness --against-release"),
     step("directory-kills", 90, "BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills"),
+    step("idle-points", 40, "cargo xtask acceptance directory_idle:: --ignored"),
     step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),
     step("switches", 40, "cargo xtask acceptance run_switch:: --ignored"),
     step("audit", 60, "cargo xtask bench audit --against-release"),

@@ -1,4 +1,4 @@
-//! What is decided when a service is created: its behavior version and its base.
+//! What is decided when a service is created: its behavior version, its restart rule and its base.
 //!
 //! Until a service has been ready or has ordered a request, these decisions are provisional, and
 //! a corrected command replaces the service.
@@ -8,8 +8,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use byzantine_proof::ReplicaId;
-use byzantine_resource::Http;
+use byzantine_resource::{ByzantineService, Http};
 use byzantine_sidecar::Behavior;
+use byzantine_sidecar::config::StateDirectory;
 use byzantine_sidecar::storage::ledger::Ledger;
 
 use super::legacy;
@@ -54,10 +55,10 @@ pub(super) fn first_behavior(http: &Http) -> Behavior {
         .unwrap_or(Behavior::LATEST)
 }
 
-/// Records the behavior version, before any replica has keys or data, and then reads the
-/// project. A service of version 1 has neither a record nor a project.
+/// Records the behavior version and the default restart rule, before any replica has keys or data,
+/// and then reads the project. A service of version 1 has neither a record nor a project.
 pub(super) fn record(
-    http: &Http,
+    service: &ByzantineService,
     project: &ProjectArguments,
     directory: &Path,
 ) -> Result<Option<Scan>, CliError> {
@@ -69,13 +70,35 @@ pub(super) fn record(
         Some(_) => {}
         None => {
             files::write_atomically(&directory.join(STARTING_FILE), b"")?;
-            first_behavior(http).write(directory)?;
+            let behavior = first_behavior(&service.spec.http);
+            // First, so that a start that is cut short is repeated from here.
+            files::remove_all(&directory.join(StateDirectory::AT_MOST_RECORD))?;
+            if let Some((name, text)) = service
+                .spec
+                .restart_record(service.additions(), behavior.number())
+            {
+                files::write_atomically(&directory.join(name), text.as_bytes())?;
+            }
+            behavior.write(directory)?;
         }
     }
+    restore_restart_record(directory)?;
     if never_served(directory) {
         Base::forget(directory)?;
     }
     Ok(Some(Scan::new(project, directory)?))
+}
+
+/// Copies a lost record from a replica's pin, so that a later member gets the same rule.
+fn restore_restart_record(directory: &Path) -> Result<(), CliError> {
+    let name = StateDirectory::AT_MOST_RECORD;
+    let mut pins = replicas(directory).map(|it| it.keys().join(name));
+    if let Some(pin) = pins.find(|it| it.exists())
+        && !directory.join(name).exists()
+    {
+        files::write_atomically(&directory.join(name), files::read_text(&pin)?.as_bytes())?;
+    }
+    Ok(())
 }
 
 /// Whether the service was never ready and has certified nothing. In doubt, it has served.

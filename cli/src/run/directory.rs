@@ -122,7 +122,7 @@ impl Claim {
         });
         record.port = plan.port;
         super::archive::mark(plan, record.created)?;
-        let scan = creation::record(&plan.service.spec.http, &plan.project, &path)?;
+        let scan = creation::record(&plan.service, &plan.project, &path)?;
         record.write(&path)?;
         super::additions::LastRun::write(&path, plan.service.additions(), plan.archive.as_deref())?;
         for replica in 0..plan.replicas() {

@@ -60,7 +60,7 @@ pub use service::{
 pub use sidecar::{LogFormat, Sidecar};
 pub use spec::{MAX_FAULTS, MAX_REPLICAS, Spec};
 pub use state_logs::STATE_LOGS_ANNOTATION;
-pub use stopping::{CRASH_SAFE_ANNOTATION, STOP_GRACE_ANNOTATION};
+pub use stopping::{CRASH_SAFE_ANNOTATION, QUIET_TIME_ANNOTATION, STOP_GRACE_ANNOTATION};
 pub use storage::{LedgerStorage, Retention, Storage, Volume};
 pub use template::{PodMetadata, Template};
 pub use text::{DurationText, Quantity};

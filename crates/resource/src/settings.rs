@@ -39,10 +39,25 @@ impl Spec {
         config.ledger.history = additions.history.into();
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
-        config.directory = has_directory.then(|| directory(state, annotations));
+        config.directory = has_directory.then(|| directory(state, additions, annotations));
         config.log.format = self.sidecar.log_format.into();
         config.log.level.clone_from(&self.sidecar.log_level);
         ConfigFile::new(config, self.spelling(http, annotations))
+    }
+
+    /// The name and content of a file beside the secret, by which a new service of this behavior
+    /// version gets restart points at idle moments. `None` unless the manifest leaves the rule open
+    /// and no earlier release, which would ignore the file, can be a member.
+    pub fn restart_record(
+        &self,
+        additions: &Additions,
+        behavior: u32,
+    ) -> Option<(&'static str, String)> {
+        let state = &self.app.state;
+        let is_open = state.restart_every.or(additions.restart_at_most).is_none();
+        let calls = config::StateDirectory::DEFAULT_RESTART_AT_MOST;
+        (state.kind == StateType::Directory && is_open && behavior >= 3)
+            .then(|| (config::StateDirectory::AT_MOST_RECORD, format!("{calls}\n")))
     }
 
     fn http_section(&self, http: &Http) -> config::Http {
@@ -95,12 +110,19 @@ fn app(app: &Application) -> config::App {
     }
 }
 
-fn directory(state: &State, annotations: &BTreeMap<String, String>) -> config::StateDirectory {
+fn directory(
+    state: &State,
+    additions: &Additions,
+    annotations: &BTreeMap<String, String>,
+) -> config::StateDirectory {
     let mut directory = config::StateDirectory::default();
     directory.exclude.clone_from(&state.exclude);
     let logs = state_logs::patterns(annotations).into_iter();
     directory.logs = logs.map(str::to_owned).collect();
     directory.restart_every = state.restart_every.unwrap_or(directory.restart_every);
+    directory.restart_at_most = additions.restart_at_most;
+    directory.quiet_time =
+        stopping::quiet_time(annotations).map_or(directory.quiet_time, |it| duration(&it));
     directory.stop_grace =
         stopping::grace(annotations).map_or(directory.stop_grace, |it| duration(&it));
     directory.crash_safe = stopping::is_crash_safe(annotations);

@@ -1,5 +1,5 @@
-//! The secret from which the apps' randomness is made, the service's behavior version, and the
-//! time at which its app first starts.
+//! The secret from which the apps' randomness is made, the service's behavior version, the time
+//! at which its app first starts, and the default of its restart rule.
 //!
 //! An existing Secret is never changed, so a service of an earlier release keeps its version. If the
 //! Secret is created again for retained volumes, what each replica has pinned on its
@@ -23,6 +23,10 @@ pub fn secret(subject: Subject<'_>) -> Object {
         (BEHAVIOR_KEY.to_owned(), format!("{}\n", behavior(spec))),
         (START_KEY.to_owned(), format!("{}\n", created(subject))),
     ]);
+    // A sidecar image of the service's own may not know the record.
+    let record = spec.restart_record(&subject.service.additions(), behavior(spec));
+    let record = record.filter(|_| spec.sidecar.image.is_none());
+    data.extend(record.map(|(name, text)| (name.to_owned(), text)));
     if spec.http.public_ledger {
         // Auditors must draw the app's random numbers again.
         data.insert(KEY.to_owned(), "0".repeat(64));

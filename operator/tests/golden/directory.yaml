@@ -133,7 +133,7 @@ immutable: true
 kind: Secret
 metadata:
   annotations:
-    byzantine.dev/applied: c020b0745e
+    byzantine.dev/applied: dd43c113cf
   labels:
     app.kubernetes.io/managed-by: byzantine-operator
     app.kubernetes.io/name: byzantine
@@ -143,6 +143,8 @@ metadata:
 stringData:
   behavior: |
     3
+  restart-at-most: |
+    50000
   start: |
     0
 type: Opaque

@@ -277,6 +277,29 @@ fn a_new_service_gets_a_behavior_version_that_its_sidecar_image_knows() {
     }
 }
 
+#[test]
+fn only_a_new_service_of_current_sidecars_gets_idle_restart_points_by_default() {
+    use byzantine_resource::StateType::{Directory, Memory};
+    for (kind, every, image, behavior, recorded) in [
+        (Directory, None, None, None, Some("50000\n")),
+        (Memory, None, None, None, None),
+        (Directory, Some(5000), None, None, None),
+        (Directory, None, Some("sidecar:earlier"), Some(3), None),
+        (Directory, None, None, Some(2), None),
+    ] {
+        let mut observed = Story::new(1).observe(false);
+        let spec = &mut observed.service.spec.0;
+        (spec.app.state.kind, spec.app.state.restart_every) = (kind, every);
+        (spec.sidecar.image, spec.http.behavior) = (image.map(str::to_owned), behavior);
+        let subject = Subject {
+            service: &observed.service,
+            settings: &observed.settings,
+        };
+        let secret = secret(subject).body;
+        assert_eq!(secret["stringData"]["restart-at-most"].as_str(), recorded);
+    }
+}
+
 fn serving() -> Observed {
     let mut story = Story::new(1);
     story.until("ready", |inner| {

@@ -11,6 +11,7 @@ mod crashes;
 mod damage;
 mod differential;
 mod directory;
+mod directory_idle;
 mod directory_stops;
 mod directory_transfer;
 mod doctor;
