@@ -109,6 +109,9 @@ pub enum Fault {
     Voids,
     /// Liars vote for writes and future calls, flood, and repeat old votes. It needs `voids`.
     FalseVotes,
+    /// Machines look for restart points, and idle primaries propose empty batches for them. Drawn
+    /// only with `context`.
+    IdlePoints,
     /// The apps split into two groups again and again. Drawn only with `context` and `odd-app`.
     Split,
 }

@@ -28,6 +28,7 @@ pub mod network;
 pub mod node;
 pub mod plan;
 pub mod random;
+pub mod restart_points;
 pub mod roster;
 pub mod say;
 pub mod seeds;

@@ -22,6 +22,7 @@ use crate::journal::{Opened, Promise, Witnessed};
 use crate::ledger::{Ledger, Proven};
 use crate::plan::{MILLISECOND, Plan};
 use crate::random::Random;
+use crate::restart_points::{RestartPoints, RestartRule};
 use crate::snapshots::Store;
 
 pub use turn::{Ended, Fuse, Sent, Turn};
@@ -76,6 +77,7 @@ pub struct Node {
     pub disk: SimulatedDisk,
     pub ledger: Ledger,
     pub executor: Executor,
+    pub points: Option<RestartPoints>,
     /// What its wall clock is ahead, in milliseconds.
     pub skew: i64,
     pub fuse: Option<Fuse>,
@@ -122,6 +124,7 @@ impl Node {
             disk: SimulatedDisk::default(),
             ledger,
             executor,
+            points: RestartRule::of(plan).map(RestartPoints::new),
             skew: 0,
             fuse: None,
             submitted: BTreeMap::new(),
@@ -291,6 +294,7 @@ impl Node {
         }
         self.ledger.crash(&mut self.random);
         self.executor.crash(power);
+        self.points.iter_mut().for_each(RestartPoints::crash);
     }
 
     /// The journal is gone, or the ledger, or both; the keys remain.

@@ -353,6 +353,12 @@ fn present(options: &Options, random: &mut Random) -> Faults {
     if options.attack == Some(AttackKind::VaryContext) {
         chosen = chosen.with(Fault::Context);
     }
+    let idles = chosen.has(Fault::Context) && Random::new(options.seed, "idle points").chance(250);
+    if options.attack == Some(AttackKind::EmptyBatches)
+        || (idles && options.allowed.has(Fault::IdlePoints))
+    {
+        chosen = chosen.with(Fault::IdlePoints);
+    }
     for fault in options.forced.iter() {
         chosen = chosen.with(fault);
     }
@@ -393,6 +399,9 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     }
     if faults.has(Fault::Reads) && Random::new(options.seed, "read attack").chance(300) {
         drawn = AttackKind::StaleReads;
+    }
+    if faults.has(Fault::IdlePoints) && Random::new(options.seed, "idle attack").chance(250) {
+        drawn = AttackKind::EmptyBatches;
     }
     let mut on_changes = Random::new(options.seed, "attack on changes");
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {

@@ -84,6 +84,36 @@ fn unordered_reads_are_linearizable_under_attack() {
 }
 
 #[test]
+fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..12 {
+        let options = Options {
+            attack: AttackKind::parse("empty-batches"),
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        seen.extend(report.counts.into_keys());
+    }
+    assert!(seen.contains("idle-points") && seen.contains("forced point"));
+}
+
+#[test]
+fn a_correct_primary_leaves_no_restart_point_due() {
+    let faults = Faults::parse("idle-points,loss,kill").unwrap();
+    for seed in 0..12 {
+        let options = Options {
+            allowed: faults,
+            forced: faults,
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        assert!(!report.counts.contains_key("point left due"), "seed {seed}");
+    }
+}
+
+#[test]
 fn replicas_prune_transfer_state_and_void_calls() {
     let mut seen = BTreeSet::new();
     for seed in 0..12 {

@@ -113,6 +113,7 @@ catalogue! {
     ForgeClient "forge-client" forge_client();
     PrepareAtOne "prepare-at-one" prepare_at_one();
     StaleReads "stale-reads" stale_reads();
+    EmptyBatches "empty-batches" proposals::empty_batches();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

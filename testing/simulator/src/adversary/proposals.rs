@@ -16,6 +16,15 @@ pub(super) fn censor() -> impl Attack {
     reorders(|_, _, ids| ids.retain(|id| id.0.as_bytes()[0] % 4 != 0))
 }
 
+/// A primary that chooses where restart points lie: it orders nothing in place of half its batches.
+pub(super) fn empty_batches() -> impl Attack {
+    reorders(|scene, _, ids| {
+        if scene.random.chance(500) {
+            ids.clear();
+        }
+    })
+}
+
 /// A primary that names a request which nobody ever sent.
 pub(super) fn invent_request() -> impl Attack {
     reorders(|scene, time, ids| {

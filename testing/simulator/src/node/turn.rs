@@ -1,6 +1,8 @@
 //! One turn of a replica: the node as the core's [`World`]. The process may end at any call, and
 //! what it did before that stays done.
 
+use std::time::Duration;
+
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{
     BatchId, Blob, Certified, Digest, Dropped, Entries, Event, Execution, Found, Frame, Notice,
@@ -66,6 +68,9 @@ impl Node {
             return;
         };
         process.has_turned = true;
+        if let Some(points) = &mut self.points {
+            points.follow(&self.ledger);
+        }
         let mut events = std::mem::take(&mut self.inbox);
         // Not at once, so that a journal begins anew in every kind of turn.
         if self.ledger.last() >= self.renewed + self.renewal && self.random.chance(200) {
@@ -171,6 +176,9 @@ impl World for Surroundings<'_> {
         self.call()?;
         let (sequence, digest) = (execution.sequence, execution.batch);
         self.turn.started.push(BatchId { sequence, digest });
+        if let Some(points) = &mut self.node.points {
+            points.run(&execution);
+        }
         let taken = self.node.executor.take(execution);
         taken.map_err(|broken| self.end(Ended::Broken(broken)))
     }
@@ -187,6 +195,10 @@ impl World for Surroundings<'_> {
         self.call()?;
         let taken = self.node.executor.offer(execution);
         taken.map_err(|broken| self.end(Ended::Broken(broken)))
+    }
+
+    fn quiet_time(&self, calls: u64) -> Option<Duration> {
+        self.node.points.as_ref()?.quiet_time(calls)
     }
 
     fn keep(&mut self, certified: Certified) -> Result<(), Stopped> {

@@ -5,11 +5,12 @@ use byzantine_consensus::{Abstention, Replica, Standing};
 use super::disturb::DAY;
 use super::{HEALED_LIMIT, Happening, Report, World};
 use crate::check::{
-    Violation, judged_rightly, linearizable, place_reads, rebuild, stands_at, witness,
+    LoggedPoints, Violation, judged_rightly, linearizable, place_reads, rebuild, stands_at, witness,
 };
 use crate::fault::Fault;
 use crate::node::{Node, wall_clock};
 use crate::plan::{MILLISECOND, SECOND};
+use crate::restart_points::RestartRule;
 use crate::split::one_side_wins;
 
 impl World {
@@ -185,6 +186,7 @@ impl World {
         self.vote_again_in_the_end()?;
         self.states_follow_from_ledgers()?;
         self.log_is_sound()?;
+        self.restart_points_agree()?;
         self.now = answered_at;
         Ok(())
     }
@@ -230,6 +232,30 @@ impl World {
             one_side_wins(&log)?;
         }
         self.apps_agree(&bank)
+    }
+
+    fn restart_points_agree(&mut self) -> Result<(), Violation> {
+        let Some(rule) = RestartRule::of(&self.plan) else {
+            return Ok(());
+        };
+        let log = self.log.borrow().sequences().to_vec();
+        for slot in self.whole() {
+            let Node { ledger, points, .. } = &mut self.places[slot].node;
+            let points = points.as_mut().expect("every machine has the rule");
+            points.follow(ledger);
+            LoggedPoints::of(&log, rule).check(points.found())?;
+        }
+        let logged = LoggedPoints::of(&log, rule);
+        for (event, occurred) in [
+            (Fault::IdlePoints.name(), logged.idle > 0),
+            ("forced point", logged.forced > 0),
+            ("point left due", logged.is_pending),
+        ] {
+            if occurred {
+                self.trace.count(event);
+            }
+        }
+        Ok(())
     }
 
     /// Whether n−f PROMISEs can contain f+1 of only one group of apps. A liar can join both.

@@ -55,9 +55,10 @@ struct Options {
     /// Print the schedules, and run nothing
     #[arg(long)]
     print: bool,
-    /// Leave these faults out of the schedules, separated by commas
+    /// Leave these faults, or idle-points, out of the schedules, separated by commas
     #[arg(long, value_name = "FAULT", value_delimiter = ',',
-        value_parser = PossibleValuesParser::new(faults::KINDS.iter().map(|it| it.name)))]
+        value_parser = PossibleValuesParser::new(faults::KINDS.iter().map(|it| it.name)
+            .chain([schedule::IDLE_POINTS])))]
     without: Vec<String>,
     /// Test the `byz` in this directory
     #[arg(long, value_name = "DIR")]

@@ -83,6 +83,9 @@ async fn prepare(world: &mut World, seed: u64) -> Checked {
     if world.setup.has(Feature::Switched) {
         world.switch().await?;
     }
+    if world.setup.has(Feature::IdlePoints) {
+        world.idle().await?;
+    }
     if world.setup.has(Feature::Aged) {
         world.age(&REPLICAS).await?;
     }

@@ -5,9 +5,12 @@ use std::fmt;
 use clap::ValueEnum as _;
 
 use crate::faults::{Fault, KINDS, Kind, Needs};
-use crate::setup::{Setup, State};
+use crate::setup::{Feature, Setup, State};
 
 pub(crate) const REPLICAS: [u8; 4] = [0, 1, 2, 3];
+
+/// For `--without`: the feature that release f637b30f does not have.
+pub(crate) const IDLE_POINTS: &str = "idle-points";
 
 pub(crate) struct Schedule {
     pub(crate) seed: u64,
@@ -47,6 +50,9 @@ impl Schedule {
     pub(crate) fn without(mut self, names: &[String]) -> Self {
         let is_named = |fault: &Fault| names.iter().any(|name| name == fault.kind.name);
         self.faults.retain(|fault| !is_named(fault));
+        if names.iter().any(|name| name == IDLE_POINTS) {
+            self.setup.remove(Feature::IdlePoints);
+        }
         self
     }
 
@@ -110,7 +116,7 @@ mod tests {
             let mut faults = schedules.iter().flat_map(|it| &it.faults);
             assert!(faults.any(|it| it.kind.name == kind.name), "{}", kind.name);
         }
-        for feature in crate::setup::Feature::value_variants() {
+        for feature in Feature::value_variants() {
             assert!(
                 schedules.iter().any(|it| it.setup.has(*feature)),
                 "{feature:?}"

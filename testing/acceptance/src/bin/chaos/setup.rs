@@ -7,7 +7,7 @@ use std::path::Path;
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
-/// Requests from one restart point of a `Directory` app to the next.
+/// Requests after which a restart point of a `Directory` app is due.
 pub(crate) const RESTART_EVERY: u32 = 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -39,6 +39,8 @@ pub(crate) enum Feature {
     Reconfigured,
     /// The app's second version took over before the first fault.
     Switched,
+    /// Restart points wait for idle moments.
+    IdlePoints,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,7 +53,7 @@ impl Feature {
     /// In how many runs of a hundred it is drawn.
     const fn percent(self) -> u8 {
         match self {
-            Self::Aged | Self::Snapshots | Self::SavesAtExit => 50,
+            Self::Aged | Self::Snapshots | Self::SavesAtExit | Self::IdlePoints => 50,
             Self::UnequalSnapshots => 10,
             Self::Reconfigured | Self::Switched => 20,
             Self::Digests | Self::Signatures | Self::LargeBodies | Self::UnorderedReads => 30,
@@ -63,7 +65,12 @@ impl Setup {
     /// Random features and the `needed` ones, as far as they go with the state type.
     pub(crate) fn draw(state: State, needed: &[Feature], random: &mut fastrand::Rng) -> Self {
         let all = Feature::value_variants().iter().copied();
-        let drawn = all.filter(|it| random.u8(..100) < it.percent());
+        // From a stream of its own, so that the rest of a schedule does not depend on it.
+        let idle = fastrand::Rng::with_seed(!random.get_seed()).u8(..100);
+        let drawn = all.filter(|it| match it {
+            Feature::IdlePoints => idle < it.percent(),
+            _ => random.u8(..100) < it.percent(),
+        });
         let features = drawn.chain(needed.iter().copied()).collect();
         let mut setup = Self { state, features };
         // Without a digest, no replica could use another's snapshot.
@@ -81,7 +88,7 @@ impl Setup {
         match feature {
             Feature::Snapshots | Feature::Digests | Feature::UnequalSnapshots => snapshots,
             Feature::Aged => snapshots || matches!(self.state, State::None | State::Directory),
-            Feature::SavesAtExit => self.state == State::Directory,
+            Feature::SavesAtExit | Feature::IdlePoints => self.state == State::Directory,
             // A handover needs a snapshot on which the replicas agree.
             Feature::Switched => !(snapshots && self.has(Feature::UnequalSnapshots)),
             _ => true,
@@ -90,6 +97,10 @@ impl Setup {
 
     pub(crate) fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    pub(crate) fn remove(&mut self, feature: Feature) {
+        self.features.remove(&feature);
     }
 
     /// The shortest `keyRetention` allowed. Bodies are kept for that long.
@@ -131,6 +142,10 @@ impl Setup {
                 "storage": {"ledger": {"keepBodies": "0s"}},
             },
         });
+        if self.has(Feature::IdlePoints) {
+            manifest["metadata"]["annotations"]["byzantine.dev/quiet-time"] = json!("100ms");
+            manifest["spec"]["app"]["state"]["restartAtMost"] = json!(2 * RESTART_EVERY);
+        }
         let spec = &mut manifest["spec"];
         if self.has(Feature::UnorderedReads) {
             spec["app"]["determinism"] = json!("Own");

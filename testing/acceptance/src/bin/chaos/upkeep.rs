@@ -10,7 +10,7 @@ use crate::Checked;
 use crate::clients::BRIEFLY;
 use crate::history::Outcome;
 use crate::schedule::REPLICAS;
-use crate::setup::State;
+use crate::setup::{RESTART_EVERY, State};
 use crate::world::{World, harness, within};
 
 const QUORUM: usize = 3;
@@ -167,6 +167,22 @@ impl World {
             }
         }
         Err(format!("nothing was pruned\n{}", self.describe().await))
+    }
+
+    /// Makes a restart point due, and sends nothing until no replica has one due any more.
+    pub(crate) async fn idle(&self) -> Checked {
+        self.clients.traffic(RESTART_EVERY).await;
+        let has_passed = |status: &Value| {
+            let point = status["directory"]["certifiedOrdinal"].as_u64();
+            let due = point.unwrap_or_default() + u64::from(RESTART_EVERY);
+            status["ordinal"].as_u64().is_some_and(|calls| calls < due)
+        };
+        let all_have = async || self.statuses(&REPLICAS).await.iter().all(has_passed);
+        if within(self.patience, all_have).await {
+            return Ok(());
+        }
+        let described = self.describe().await;
+        Err(format!("a due restart point is not passed\n{described}"))
     }
 
     pub(crate) async fn reconfigure(&mut self, change: &[&str]) -> Checked {
