@@ -87,7 +87,7 @@ use stamp::ordinal;
 pub use caller::LATE_TIMEOUT;
 pub use rebuild_backoff::RebuildBackoff;
 pub use recovery::OUTVOTED_IN_MEMORY;
-pub use rerun::Rerun;
+pub use rerun::{HandedOver, Rerun};
 pub(crate) use restart_points::{Placing, RestartPoints};
 pub use snapshot_schedule::SNAPSHOT_CHECKPOINTS;
 pub use supervisor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};

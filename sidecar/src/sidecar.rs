@@ -60,6 +60,7 @@ use crate::storage::replay_settings::ReplaySettings;
 use crate::storage::restart_record;
 use crate::storage::scrub;
 use crate::storage::snapshots::Snapshots;
+use crate::storage::version_settings::VersionSettings;
 use crate::storage::versions::{self, Versions};
 use crate::submission::reads::{AppRead, READ_QUEUE};
 use crate::submission::restart_points::DuePoint;
@@ -176,6 +177,7 @@ struct Foundation {
     replica: ReplicaId,
     rules: Arc<RulesHistory>,
     fingerprint: Fingerprint,
+    version: Arc<VersionSettings>,
     /// Present if the ledger is public.
     published: Option<ReplaySettings>,
     stores: Stores,
@@ -263,6 +265,7 @@ impl Foundation {
             replica: ReplicaId(config.replica),
             rules: Arc::new(rules),
             fingerprint: fingerprint::configured(&config)?,
+            version: Arc::new(VersionSettings::open(&config)?),
             config: Arc::new(config),
             _lock: lock,
         };

@@ -19,6 +19,7 @@ pub mod replay_settings;
 pub(crate) mod restart_record;
 pub(crate) mod scrub;
 pub mod snapshots;
+pub mod version_settings;
 pub(crate) mod versions;
 pub mod void_approval;
 pub(crate) mod void_log;

@@ -13,6 +13,7 @@ mod error;
 mod file;
 mod ledger;
 mod read_only;
+mod seal;
 mod sections;
 mod state_directory;
 mod tentative;
@@ -23,6 +24,7 @@ pub use enrolment::Enrolment;
 pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
 pub use ledger::{History, Ledger};
+pub use seal::{Seal, SecretName};
 pub use sections::{
     Consensus, Http, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, Storage,
 };

@@ -56,6 +56,12 @@ pub struct StateDirectory {
     /// Whether the files hold every acknowledged write at every moment, however the app ends.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub crash_safe: bool,
+    /// Paths whose responses to GET must survive a restart, in the trial of a conversion.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub compare_paths: Vec<String>,
+    /// The label of a converted version whose earlier requests may be pruned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed_conversion: Option<String>,
 }
 
 /// One directory of the app's state.
@@ -94,6 +100,8 @@ impl Default for StateDirectory {
             quiet_time: Self::DEFAULT_QUIET_TIME,
             stop_grace: Self::DEFAULT_STOP_GRACE,
             crash_safe: false,
+            compare_paths: Vec::new(),
+            confirmed_conversion: None,
         }
     }
 }
@@ -143,6 +151,10 @@ impl StateDirectory {
                 &found,
                 "100ms to 10m are supported",
             ));
+        }
+        if let Some(path) = self.compare_paths.iter().find(|it| !it.starts_with('/')) {
+            let rule = "a path must start with /";
+            return Err(refused("directory.comparePaths", path, rule));
         }
         if self.roots.is_empty() {
             let rule = "name at least one directory";

@@ -13,6 +13,8 @@ pub struct RestartSchedule {
     every: u64,
     at_most: u64,
     origin: u64,
+    /// The call that the first point follows, whatever the rule says; otherwise 0.
+    first: u64,
     seen: Seen,
 }
 
@@ -44,6 +46,7 @@ impl RestartSchedule {
             every,
             at_most: at_most.unwrap_or(every).max(every),
             origin,
+            first: 0,
             seen: Seen::Nothing,
         }
     }
@@ -53,6 +56,16 @@ impl RestartSchedule {
     pub const fn count_from(&mut self, origin: u64) {
         self.origin = origin;
         self.seen = Seen::Nothing;
+    }
+
+    /// Rule 75: puts the first point exactly after this call. True if that is news.
+    pub const fn begin_after(&mut self, call: u64) -> bool {
+        let is_new = self.first != call;
+        if is_new {
+            self.first = call;
+            self.seen = Seen::Nothing;
+        }
+        is_new
     }
 
     /// The call from which it counts.
@@ -67,12 +80,12 @@ impl RestartSchedule {
 
     /// Whether points do not wait for idle moments.
     pub const fn is_exact(&self) -> bool {
-        self.every == self.at_most
+        self.every == self.at_most || self.origin < self.first
     }
 
     /// The call from which on the next point is due.
     pub const fn due(&self) -> u64 {
-        self.origin.saturating_add(self.every)
+        self.after(self.every)
     }
 
     /// The next point, once it is known.
@@ -153,6 +166,13 @@ impl RestartSchedule {
     }
 
     const fn forced(&self) -> u64 {
-        self.origin.saturating_add(self.at_most)
+        self.after(self.at_most)
+    }
+
+    const fn after(&self, calls: u64) -> u64 {
+        if self.origin < self.first {
+            return self.first;
+        }
+        self.origin.saturating_add(calls)
     }
 }

@@ -21,6 +21,9 @@ pub struct DirectoryStatus {
     /// What the snapshots may lack, each with its cause and the next step.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The label of the app's version, while its conversion from `Memory` awaits confirmation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unconfirmed_conversion: Option<String>,
 }
 
 /// How a replica's snapshot differs from a peer's. It displays as the cause and the next step.

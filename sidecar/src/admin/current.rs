@@ -12,8 +12,9 @@ use tokio::sync::watch;
 use super::server::{Page, Pages, json, plain, serve};
 use super::{Admin, launcher, voids};
 use crate::peers::Releases;
+use crate::storage::version_settings::{VersionSettings, how_to_confirm};
 use crate::submission::voids::VoidView;
-use crate::telemetry::status::{AppVersionStatus, ConfigurationStatus, Fingerprint};
+use crate::telemetry::status::{AppVersionStatus, ConfigurationStatus, Fingerprint, Status};
 use crate::telemetry::unix_milliseconds;
 
 /// How long a terminating pod keeps serving while kube-proxy removes it from the Service. A
@@ -31,6 +32,7 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) app_page: Option<PathBuf>,
     pub(crate) version: watch::Receiver<AppVersionStatus>,
     pub(crate) fingerprint: Fingerprint,
+    pub(crate) settings: Arc<VersionSettings>,
     pub(crate) voids: watch::Receiver<VoidView>,
     pub(crate) releases: Releases,
 }
@@ -57,6 +59,21 @@ impl ConfiguredAdmin {
         ))
     }
 
+    fn note_conversion(&self, status: &mut Status) {
+        let first_bodies = self.admin.reporter.ledger.first_bodies();
+        let label = self.settings.unconfirmed(&self.chain, first_bodies);
+        let Some((label, directory)) = label.zip(status.directory.as_mut()) else {
+            return;
+        };
+        let text = format!(
+            "the conversion from Memory is not confirmed, so no request is pruned. {}",
+            how_to_confirm(label).trim_end_matches('.')
+        );
+        directory.unconfirmed_conversion = Some(label.to_owned());
+        directory.warnings.push(text.clone());
+        status.past.trouble.get_or_insert(text);
+    }
+
     fn status(&self) -> Page {
         let (admin, current) = (&self.admin, self.chain.current());
         let snapshot = admin.snapshot.borrow().clone();
@@ -75,6 +92,10 @@ impl ConfiguredAdmin {
         });
         status.app_version = Some(self.version.borrow().clone());
         status.fingerprint.clone_from(&self.fingerprint);
+        if let Some(next) = self.settings.next_secret() {
+            status.fingerprint.insert("nextSecret".to_owned(), next);
+        }
+        self.note_conversion(&mut status);
         status
             .reasons
             .extend(self.app_page.as_deref().and_then(launcher::warning));

@@ -2,6 +2,8 @@
 //!
 //! It decides nothing and repairs nothing. Its user starts and stops the app, and compares answers.
 
+mod handover;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::RangeInclusive;
@@ -29,6 +31,8 @@ use crate::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use crate::storage::restart_record;
 use crate::submission::AppHealth;
 
+pub use handover::HandedOver;
+
 /// The calls to one app, from its first start on.
 pub struct Rerun {
     app: Caller,
@@ -36,6 +40,8 @@ pub struct Rerun {
     timeout: Duration,
     /// The files of a `Directory` app, and its restart points.
     directory: Option<(DirectorySnapshots, RestartSchedule)>,
+    /// The last call before the start of the running app.
+    started_after: u64,
     skipped_points: Vec<RangeInclusive<u64>>,
     instance: Option<Instance>,
 }
@@ -81,6 +87,7 @@ impl Rerun {
             }),
             blobs,
             directory,
+            started_after: 0,
             skipped_points: Vec::new(),
             instance: None,
         })
@@ -90,6 +97,15 @@ impl Rerun {
     #[must_use]
     pub fn skipping(mut self, points: &[RangeInclusive<u64>]) -> Self {
         self.skipped_points = points.to_vec();
+        self
+    }
+
+    /// The same for a version that was converted from `Memory` after this call.
+    #[must_use]
+    pub const fn converted_after(mut self, call: u64) -> Self {
+        if let Some((_, schedule)) = &mut self.directory {
+            schedule.begin_after(call);
+        }
         self
     }
 
@@ -111,6 +127,11 @@ impl Rerun {
     pub fn stop_before(&mut self, item: &ExecutionItem) -> Option<RestartPoint> {
         let ((_, schedule), call) = (self.directory.as_mut()?, ordinal(item)?);
         schedule.observe(item.place.sequence, item.place.time, &(call..call + 1));
+        self.stop_at_point()
+    }
+
+    fn stop_at_point(&mut self) -> Option<RestartPoint> {
+        let (_, schedule) = self.directory.as_mut()?;
         let point = RestartPoint::from(schedule.point()?);
         let last = point.ordinal;
         if self.skipped_points.iter().any(|run| run.contains(&last)) {
@@ -128,6 +149,7 @@ impl Rerun {
             store.collect_garbage()?;
             schedule.count_from(point.ordinal);
         }
+        self.started_after = point.ordinal;
         self.app.inputs().start_at(Some(point));
         Ok(())
     }

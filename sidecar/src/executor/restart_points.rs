@@ -6,6 +6,7 @@
 
 mod migration;
 mod placing;
+mod rehearsal;
 mod skipping;
 mod stops;
 
@@ -59,6 +60,12 @@ pub(crate) struct RestartPoints {
     started_after: u64,
     /// The sequence of the point at which it started.
     started_in: Option<Sequence>,
+}
+
+/// Selects the random numbers of a stop after this call. A handover may directly follow an idle
+/// point, and must not repeat that one's.
+pub(super) const fn stop_ordinal(call: u64, is_repeated: bool) -> u64 {
+    if is_repeated { u64::MAX - call } else { call }
 }
 
 impl RestartPoints {
@@ -117,6 +124,11 @@ impl RestartPoints {
     /// The next restart point, if the history has reached it.
     pub(super) async fn find(&mut self) -> Result<Option<RestartPoint>, LedgerError> {
         Ok(self.placing.find().await?.map(RestartPoint::from))
+    }
+
+    /// Rule 75: the calls up to this one ran in a single process, and every replay must repeat that.
+    pub(super) fn convert_after(&mut self, call: u64) {
+        self.placing.begin_after(call);
     }
 
     /// The last call in the newest snapshot.
@@ -188,15 +200,10 @@ impl RestartPoints {
         point: RestartPoint,
         app: &mut Caller,
     ) -> Result<(Stopped, Shutdown), StopFailure> {
-        // A handover may directly follow an idle point, and must not repeat its random numbers.
         let is_repeated = occasion == Occasion::Handover
             && point.ordinal == self.started_after
             && !self.placing.schedule().is_exact();
-        let ordinal = if is_repeated {
-            u64::MAX - point.ordinal
-        } else {
-            point.ordinal
-        };
+        let ordinal = stop_ordinal(point.ordinal, is_repeated);
         app.inputs().stop_at(RestartPoint { ordinal, ..point });
         let ended = self.supervisor.terminate(self.stops.grace()).await;
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;

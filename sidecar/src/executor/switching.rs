@@ -3,6 +3,7 @@
 //! The service's version executes batches and, when asked, hands over its state ([`giving`]). Any
 //! other version passes over batches, and a proposed one takes over the state ([`taking`]).
 
+mod comparing;
 mod giving;
 mod taking;
 
@@ -21,6 +22,7 @@ use super::outcome_log::OutcomeLog;
 use super::stamp::ordinal;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::Ledger;
+use crate::storage::version_settings::VersionSettings;
 use crate::storage::versions::{self, Versions};
 use crate::submission::ExecutorPort;
 use crate::switch::{Attempt, Reached, Role, Roles};
@@ -32,6 +34,7 @@ const REPLAYED: &str = "began-by-replay";
 /// What the executor needs to take part in switches.
 pub(crate) struct Switching {
     roles: Roles,
+    settings: Arc<VersionSettings>,
     versions: Arc<Versions>,
     ledger: Arc<Ledger>,
     attempts: watch::Sender<Option<Attempt>>,
@@ -42,12 +45,14 @@ pub(crate) struct Switching {
 impl Switching {
     pub(crate) fn new(
         roles: Roles,
+        settings: Arc<VersionSettings>,
         versions: Arc<Versions>,
         ledger: Arc<Ledger>,
         attempts: watch::Sender<Option<Attempt>>,
     ) -> Self {
         Self {
             roles,
+            settings,
             versions,
             ledger,
             attempts,
@@ -107,6 +112,9 @@ impl Executor {
         loop {
             let role = roles.current();
             self.align_keys(&roles);
+            if let Some(call) = roles.converted_after() {
+                self.recovery.convert_after(call);
+            }
             if role.executes() {
                 self.assume_service(&roles).await;
                 tokio::select! {

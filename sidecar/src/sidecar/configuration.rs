@@ -433,6 +433,7 @@ impl Seat<'_> {
             app_page: config.app.determinism.as_ref().map(|it| it.page.clone()),
             version: shared.version.subscribe(),
             fingerprint: self.foundation.fingerprint.clone(),
+            settings: Arc::clone(&self.foundation.version),
             voids: shared.voids.subscribe(),
             releases,
         }

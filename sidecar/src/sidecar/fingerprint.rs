@@ -10,6 +10,7 @@ use byzantine_proof::Digest;
 use crate::config::Behavior;
 use crate::error::SidecarError;
 use crate::storage::restart_record;
+use crate::storage::version_settings::{seal_of, secret_fingerprint};
 use crate::telemetry::status::Fingerprint;
 
 /// Hexadecimal digits of each digest. They detect mistakes, and authenticate nothing.
@@ -21,18 +22,20 @@ const DIGITS: usize = 16;
 /// When the secret or the behavior version cannot be read.
 pub(super) fn configured(config: &Config) -> Result<Fingerprint, SidecarError> {
     let secret = Secret::read(&config.app.secret)?;
+    let seal = seal_of(config, &secret).to_string();
     let mut config = config.clone();
     config.directory = restart_record::settings(&config)?;
-    Ok(of(&config, Behavior::configured(&config)?, &secret))
+    let mut parts = of(&config, Behavior::configured(&config)?, &secret);
+    parts.insert("seal".to_owned(), seal);
+    Ok(parts)
 }
 
 fn of(config: &Config, behavior: Behavior, secret: &Secret) -> Fingerprint {
     let start = config.app.determinism.as_ref().map(|it| it.start);
     let start = start.map_or_else(|| "none".to_owned(), |it| it.to_string());
-    let derived = secret.seed(Digest::of(b"byzantine-fingerprint").as_bytes());
     let http = behavior.http_settings(&config.http).to_string();
     let parts = [
-        ("secret", short(&derived)),
+        ("secret", secret_fingerprint(secret)),
         ("start", start),
         ("state", short(state(config).as_bytes())),
         ("http", short(http.as_bytes())),

@@ -32,8 +32,11 @@ impl Seat<'_> {
     }
 
     fn replays(&self) -> Replays {
-        let app = &self.foundation.config.app;
+        let (app, version) = (&self.foundation.config.app, &self.foundation.version);
+        let first_bodies = self.foundation.stores.ledger.first_bodies();
         match (app.state.kind, &app.state.snapshot_path) {
+            _ if version.misfit().is_some() => Replays::All,
+            _ if version.unconfirmed(&self.chain, first_bodies).is_some() => Replays::All,
             // The service's version may return here, and this one cannot tell what that needs.
             _ if app.label() != self.configuration().app() => Replays::All,
             _ if self.foundation.config.http.public_ledger => Replays::All,

@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 use super::{Foundation, Shared};
 use crate::driver::Proposal;
 use crate::executor::Switching;
+use crate::storage::version_settings::VersionSettings;
 use crate::switch::{Arbiter, ArbiterParts, Roles};
 
 /// The file that records when this replica first saw the latest pause.
@@ -21,6 +22,7 @@ impl Foundation {
         let (successor, attempts) = (watch::Sender::default(), watch::Sender::default());
         let label = self.config.app.label();
         let roles = Roles::new(label, shared.chain.subscribe(), successor.subscribe());
+        let roles = roles.unless_misfit(self.version.misfit());
         let approvals = shared.approvals.subscribe();
         let arbiter = Arbiter::new(ArbiterParts {
             roles: roles.clone(),
@@ -33,10 +35,12 @@ impl Foundation {
         });
         let mut tasks = JoinSet::new();
         tasks.spawn(arbiter.run());
-        tasks.spawn(forward_successor(shared.proposal.subscribe(), successor));
+        let (proposal, settings) = (shared.proposal.subscribe(), Arc::clone(&self.version));
+        tasks.spawn(forward_successor(proposal, settings, successor));
         (
             Switching::new(
                 roles,
+                Arc::clone(&self.version),
                 Arc::clone(&self.stores.versions),
                 Arc::clone(&self.stores.ledger),
                 attempts,
@@ -48,6 +52,7 @@ impl Foundation {
 
 async fn forward_successor(
     mut proposal: watch::Receiver<Proposal>,
+    settings: Arc<VersionSettings>,
     successor: watch::Sender<Option<Configuration>>,
 ) {
     while proposal.changed().await.is_ok() {
@@ -55,6 +60,9 @@ async fn forward_successor(
             Proposal::Valid(next) => Some(next.configuration.clone()),
             Proposal::None | Proposal::Invalid(_) => None,
         };
+        if let Some(switch) = valid.as_ref().and_then(Configuration::switch) {
+            settings.note_proposal(switch);
+        }
         successor.send_replace(valid);
     }
 }

@@ -7,7 +7,7 @@
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
-use byzantine_config::Config;
+use byzantine_config::{Config, Seal};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 
@@ -36,12 +36,12 @@ pub(crate) fn apply(mut config: Config) -> Result<Config, SidecarError> {
 }
 
 /// Pins the start time. A replica that enrols also pins the secret, because an operator generates a
-/// new one if it finds none.
+/// new one if it finds none. A label with a seal is the pin of its version's secret.
 pub(crate) fn pin(config: &Config) -> Result<(), SidecarError> {
     if let Some(determinism) = &config.app.determinism {
         keep(&config.keys.join(START), &determinism.start.to_string())?;
     }
-    if config.enrolment.is_some() {
+    if config.enrolment.is_some() && !is_sealed(config) {
         let fingerprint = fingerprint(&config.app.secret)?;
         keep(&config.keys.join(FINGERPRINT), &fingerprint)?;
     }
@@ -50,12 +50,11 @@ pub(crate) fn pin(config: &Config) -> Result<(), SidecarError> {
 
 /// Why the replica must not run with its secret, if it has run with another.
 pub(crate) fn foreign_secret(config: &Config) -> Result<Option<String>, SidecarError> {
-    let Some(pinned) = read(&config.keys.join(FINGERPRINT))? else {
+    let pinned = read(&config.keys.join(FINGERPRINT))?;
+    let Some(pinned) = pinned.filter(|_| !is_sealed(config)) else {
         return Ok(None);
     };
-    if pinned == fingerprint(&config.app.secret)?
-        || read(&shared(config).join(REPLACES))?.as_ref() == Some(&pinned)
-    {
+    if pinned == fingerprint(&config.app.secret)? || replaces(config, &pinned)? {
         return Ok(None);
     }
     Ok(Some(format!(
@@ -63,6 +62,15 @@ pub(crate) fn foreign_secret(config: &Config) -> Result<Option<String>, SidecarE
          (fingerprint {pinned}), so a replay would build another state. Next: restore the \
          service's original Secret while all its pods are stopped"
     )))
+}
+
+/// Whether the secret is declared to replace the lost one with this fingerprint.
+pub(super) fn replaces(config: &Config, fingerprint: &str) -> Result<bool, SidecarError> {
+    Ok(read(&shared(config).join(REPLACES))?.as_deref() == Some(fingerprint))
+}
+
+fn is_sealed(config: &Config) -> bool {
+    Seal::of_label(config.app.label()).is_some()
 }
 
 fn start_of(shared: &Path, keys: &Path, data: &Path) -> Result<Option<u64>, SidecarError> {
@@ -193,6 +201,20 @@ mod tests {
             let error = apply(replica.config(7)).unwrap_err().to_string();
             assert!(error.contains("not a time in milliseconds"), "{error}");
         }
+    }
+
+    #[test]
+    fn an_aborted_rotation_leaves_the_pin_of_the_first_secret() {
+        let replica = Replica::new();
+        replica.start(7);
+        replica.write("secret-g1e0", &"6".repeat(64));
+        let mut rotated = replica.config(7);
+        rotated.app.secret.set_file_name("secret-g1e0");
+        assert!(foreign_secret(&rotated).unwrap().is_some());
+        rotated.app.version = Some("v2.g1e0.memory-s1a2b3c4d".to_owned());
+        assert_eq!(foreign_secret(&rotated).unwrap(), None);
+        pin(&rotated).unwrap();
+        assert_eq!(foreign_secret(&replica.config(7)).unwrap(), None);
     }
 
     #[test]

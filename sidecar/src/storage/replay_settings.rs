@@ -5,14 +5,14 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_config::Seal;
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 use serde::{Deserialize, Serialize};
 
 use super::directory_snapshots::SkippedPoints;
-use super::inputs_record;
 use super::ledger::Ledger;
-use super::restart_record;
+use super::{inputs_record, restart_record, version_settings, versions};
 use crate::config::{
     App, AppState, Behavior, Config, ConfigError, Consensus, Determinism, Http, Listen, Log,
     Proofs, StateDirectory, StateRoot, Storage,
@@ -69,7 +69,14 @@ pub struct ReplaySettings {
     /// The restart points at which the app was not restarted, by their last calls.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped_points: Vec<RangeInclusive<u64>>,
-    /// The data directory that records them, if it is local.
+    /// Present if the other settings are those of a version with a seal: the seal that the versions
+    /// without one would have had, or nothing if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_seal: Option<String>,
+    /// Likewise: the `restartAtMost` of the versions whose seals state none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_at_most: Option<u64>,
+    /// The data directory that records the skipped points, if it is local.
     #[serde(skip)]
     data: Option<PathBuf>,
 }
@@ -79,7 +86,8 @@ impl LedgerDescription {
     pub fn new(ledger: &Ledger, mut settings: ReplaySettings) -> Self {
         let sequence = ledger.sequence().0;
         if let Some(data) = settings.data.take() {
-            settings.skipped_points = SkippedPoints::load(&data).runs().to_vec();
+            let skipped = |it: PathBuf| SkippedPoints::load(&it).runs().to_vec();
+            settings.skipped_points = versions::directories(&data).flat_map(skipped).collect();
         }
         Self {
             sequence,
@@ -118,7 +126,7 @@ impl ReplaySettings {
     pub fn configured(config: &byzantine_config::Config) -> Result<Self, SidecarError> {
         let config = inputs_record::apply(config.clone())?;
         let directory = restart_record::settings(&config)?;
-        let directory = directory.as_ref();
+        let (directory, seal) = (directory.as_ref(), Seal::of_label(config.app.label()));
         Ok(Self {
             behavior: Behavior::configured(&config)?.number(),
             start: config.app.determinism.as_ref().map(|it| it.start),
@@ -127,6 +135,11 @@ impl ReplaySettings {
             exclude: directory.map(|it| it.exclude.clone()).unwrap_or_default(),
             base: base_digests(&config.app.secret.with_file_name(BASE_DIGESTS)),
             skipped_points: Vec::new(),
+            default_at_most: restart_record::default_of(&config)?.filter(|_| seal.is_some()),
+            first_seal: seal.map(|_| {
+                let seal = version_settings::first_seal(&config.data);
+                seal.map(|it| it.to_string()).unwrap_or_default()
+            }),
             data: directory.map(|_| config.data.clone()),
             state: config.app.state,
             health_path: config.app.health_path,
@@ -151,6 +164,30 @@ impl ReplaySettings {
             }));
         }
         Self::configured(config).map(Some)
+    }
+
+    /// The seal of the version with this label, if it has one or would have had a known one.
+    pub fn seal_of(&self, label: &str) -> Option<Seal> {
+        Seal::of_label(label).or_else(|| Seal::parse(self.first_seal.as_ref()?))
+    }
+
+    /// The settings of the version with this label; `None` if they may be other ones.
+    pub fn of_version(&self, label: &str) -> Option<Self> {
+        let mut settings = self.clone();
+        let Some(seal) = self.seal_of(label) else {
+            let is_certain = self.first_seal.is_none() || !self.state.kind.is_replayed();
+            return is_certain.then_some(settings);
+        };
+        settings.state.kind = seal.kind();
+        settings.restart_every = seal.restarts().map(|(every, _)| every);
+        settings.restart_at_most = None;
+        if let Some((every, at_most)) = seal.restarts() {
+            let mut stated = StateDirectory::default();
+            (stated.restart_every, stated.restart_at_most) = (every, at_most);
+            settings.restart_at_most = stated.forced_after(self.default_at_most);
+            settings.state.snapshot_path = None;
+        }
+        Some(settings)
     }
 
     /// The behavior version that the service was created with.
@@ -249,6 +286,20 @@ mod tests {
             let error = LedgerDescription::parse(DOCUMENT.replace(from, to).as_bytes());
             assert!(error.clone().unwrap_err().contains(cause), "{error:?}");
         }
+    }
+
+    #[test]
+    fn each_version_has_the_settings_of_its_seal_or_none() {
+        let mut settings = LedgerDescription::parse(DOCUMENT.as_bytes())
+            .unwrap()
+            .settings;
+        let interval = |it: &ReplaySettings, label| Some(it.of_version(label)?.restart_every);
+        assert_eq!(interval(&settings, "initial"), Some(Some(10)));
+        assert_eq!(interval(&settings, "v2.dir-20-s1a2b3c4d"), Some(Some(20)));
+        settings.first_seal = Some("memory-s1a2b3c4d".to_owned());
+        assert_eq!(interval(&settings, "initial"), Some(None));
+        settings.first_seal = Some(String::new());
+        assert_eq!(interval(&settings, "initial"), None);
     }
 
     #[test]

@@ -63,7 +63,7 @@ pub(crate) fn pin_rule(config: &Config) -> Result<(), SidecarError> {
     }
 }
 
-fn default_of(config: &Config) -> Result<Option<u64>, SidecarError> {
+pub(super) fn default_of(config: &Config) -> Result<Option<u64>, SidecarError> {
     if let Some(pinned) = read_default(&config.keys)? {
         return Ok(Some(pinned));
     }

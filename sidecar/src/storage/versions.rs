@@ -67,6 +67,13 @@ pub(crate) fn directory(data: &Path, label: &str) -> PathBuf {
     }
 }
 
+/// The directories of all versions that still have one.
+pub(super) fn directories(data: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let later = fs::read_dir(data.join(VERSIONS)).into_iter().flatten();
+    let later = later.flatten().map(|entry| entry.path());
+    std::iter::once(data.to_owned()).chain(later)
+}
+
 impl Versions {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
@@ -114,8 +121,7 @@ impl Versions {
                 None => unused.push(path),
             }
         }
-        let later = fs::read_dir(self.data.join(VERSIONS)).into_iter().flatten();
-        let later = later.flatten().map(|entry| entry.path());
+        let later = directories(&self.data).skip(1);
         unused.extend(later.filter(|path| !path.ends_with(current) && !path.ends_with(previous)));
         let mut open = lock(&self.open);
         if ![current, previous].contains(&INITIAL_VERSION) {

@@ -185,7 +185,14 @@ impl Arbiter {
         let doing = || self.parts.health.borrow().detail.clone();
         let (phase, detail) = match (&self.role, result, &self.given_up) {
             (Role::Standby(_), ..) => {
-                let detail = format!("The service runs app version {}.", current.app());
+                let mut detail = format!("The service runs app version {}.", current.app());
+                detail.extend(
+                    self.parts
+                        .roles
+                        .misfit()
+                        .into_iter()
+                        .flat_map(|it| [" ", it]),
+                );
                 (Phase::Standby, detail)
             }
             (_, Some(Err(why)), _) => (Phase::Failed, why.clone()),

@@ -6,6 +6,11 @@ pub(crate) use byzantine_recovery::Pause;
 use byzantine_recovery::{Floor, executes};
 use tokio::sync::watch;
 
+use crate::storage::version_settings::is_conversion;
+
+/// A call that no service reaches.
+const NEVER: u64 = u64::MAX / 2;
+
 /// What a sidecar does with its app.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Role {
@@ -50,6 +55,8 @@ impl Role {
 #[derive(Clone)]
 pub(crate) struct Roles {
     label: String,
+    /// Why the sidecar's settings are not those of its label.
+    misfit: Option<String>,
     chain: watch::Receiver<Chain>,
     successor: watch::Receiver<Option<Configuration>>,
 }
@@ -63,9 +70,19 @@ impl Roles {
     ) -> Self {
         Self {
             label: label.to_owned(),
+            misfit: None,
             chain,
             successor,
         }
+    }
+
+    /// Rule 68: with a reason here, the sidecar never plays the service's version.
+    pub(crate) fn unless_misfit(self, misfit: Option<String>) -> Self {
+        Self { misfit, ..self }
+    }
+
+    pub(crate) fn misfit(&self) -> Option<&str> {
+        self.misfit.as_deref()
     }
 
     pub(crate) fn label(&self) -> &str {
@@ -81,7 +98,8 @@ impl Roles {
             let chain = self.chain.borrow();
             let pause = Pause::current(&chain);
             let current = chain.current();
-            (current.app() == self.label, current.number(), pause)
+            let serves = current.app() == self.label && self.misfit.is_none();
+            (serves, current.number(), pause)
         };
         let successor = self.successor.borrow();
         let next = successor.as_ref().filter(|it| it.number() == number + 1);
@@ -97,7 +115,7 @@ impl Roles {
 
     /// Rule 42: whether this version executes a sequence. One that was replaced executes none.
     pub(crate) fn executes(&self, sequence: Sequence) -> bool {
-        executes(&self.chain.borrow(), &self.label, sequence)
+        self.misfit.is_none() && executes(&self.chain.borrow(), &self.label, sequence)
     }
 
     /// Waits until the role may have changed.
@@ -120,6 +138,18 @@ impl Roles {
     pub(crate) fn handover(&self) -> Option<Handover> {
         let undecided = self.current().candidacy().map(|switch| switch.handover);
         undecided.or_else(|| Some(Pause::before(&self.chain(), &self.label)?.0.switch.handover))
+    }
+
+    /// Rule 75: the call after which this version has its first restart point, if it is a
+    /// conversion. While the switch is undecided, no call is late enough.
+    pub(crate) fn converted_after(&self) -> Option<u64> {
+        let (handover, ordinal) = if let Some(switch) = self.current().candidacy() {
+            (switch.handover, NEVER)
+        } else {
+            let (pause, _) = Pause::before(&self.chain(), &self.label)?;
+            (pause.switch.handover, pause.ordinal)
+        };
+        is_conversion(&self.label, handover).then_some(ordinal)
     }
 
     /// Rule 48: the first snapshot of the service's version, if that began with one.

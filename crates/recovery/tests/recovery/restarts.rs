@@ -125,3 +125,17 @@ fn all_ways_to_learn_the_order_give_the_same_points() {
     }
     assert!(compared > 5000, "{compared}");
 }
+
+#[test]
+fn a_converted_app_has_its_first_point_at_the_pause_and_counts_from_there() {
+    let converted = |call, sizes: &[u64]| {
+        let mut schedule = RestartSchedule::new(10, Some(30), 0);
+        schedule.begin_after(call);
+        points(schedule, &order(sizes))
+    };
+    assert_eq!(converted(52, &[12, 0, 40, 0]), []);
+    let both = [(52, 4, 50), (62, 5, 50)];
+    assert_eq!(converted(52, &[12, 0, 40, 0, 10, 0]), both);
+    assert_eq!(converted(3, &[3, 0, 1]), [(3, 2, 30)]);
+    assert_eq!(converted(0, &[10, 0]), [(10, 1, 10)]);
+}

@@ -100,6 +100,33 @@ impl Recovery {
             .await
     }
 
+    /// A `Directory` app that was a `Memory` app has its first restart point after this call.
+    pub(in crate::executor) fn convert_after(&mut self, call: u64) {
+        if let Strategy::Directory(directory) = &mut self.strategy {
+            directory.points().convert_after(call);
+        }
+    }
+
+    /// Restarts a `Directory` app from a snapshot in `scratch`. It must be rebuilt afterwards.
+    pub(in crate::executor) async fn rehearse(
+        &mut self,
+        app: &mut Caller,
+        scratch: &Snapshots,
+        point: RestartPoint,
+    ) -> Result<Instance, String> {
+        let (Strategy::Directory(directory), Some(scratch)) =
+            (&mut self.strategy, scratch.directories().cloned())
+        else {
+            return Err(NOT_A_DIRECTORY.to_owned());
+        };
+        self.tracker.state = AppState::Unknown;
+        self.tracker.replayer.suspects().stopped();
+        let points = directory.points();
+        points
+            .rehearse(scratch, point, app, &self.tracker.health)
+            .await
+    }
+
     /// Starts a `Directory` app from that snapshot.
     pub(in crate::executor) async fn start_migrated(
         &mut self,

@@ -56,6 +56,13 @@ impl Placing {
             .send_replace((!self.schedule.is_exact()).then_some(due));
     }
 
+    /// Puts the first point after this call.
+    pub(super) fn begin_after(&mut self, call: u64) {
+        if self.schedule.begin_after(call) {
+            self.count_from(self.schedule.origin());
+        }
+    }
+
     pub(super) fn observe(&mut self, execution: &Execution) {
         if let Some((sequence, time, calls)) = call_range(execution) {
             self.schedule.observe(sequence, time, &calls);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover};
 
-use super::Switching;
+use super::{Switching, comparing};
 use crate::config::StateKind;
 use crate::executor::caller::Caller;
 use crate::executor::instance::Instance;
@@ -18,6 +18,7 @@ use crate::executor::snapshot_schedule::take_snapshot;
 use crate::runtime::tasks::beside;
 use crate::storage::directory_snapshots::RestartPoint;
 use crate::storage::snapshots::{Snapshots, Stored};
+use crate::storage::version_settings::is_conversion;
 use crate::switch::{Pause, Reached, Role};
 
 /// How often a version that replays looks for new certified calls.
@@ -25,6 +26,9 @@ const FOLLOW_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many differing files a message names.
 const SHOWN_PATHS: usize = 5;
+
+const STATE_IN_MEMORY: &str = "Every restart point would lose what the app keeps only in memory. \
+    Make it store that in its directory, or keep the state type Memory.";
 
 /// An app version that is not the service's.
 pub(super) struct Candidate<'a> {
@@ -53,7 +57,8 @@ impl<'a> Candidate<'a> {
         let Some(switch) = role.candidacy() else {
             let detail = "This replica has another app version than the service. Restart it with \
                           the service's version.";
-            self.recovery.health().unhealthy(detail);
+            let misfit = self.switching.roles.misfit();
+            self.recovery.health().unhealthy(misfit.unwrap_or(detail));
             return ended.await;
         };
         self.switching.report(role, None);
@@ -80,6 +85,15 @@ impl<'a> Candidate<'a> {
 
     /// Whether this version can get its state in that way.
     fn check(&self, handover: Handover) -> Result<(), String> {
+        let Switching {
+            roles,
+            settings,
+            ledger,
+            ..
+        } = self.switching;
+        if let Some(why) = settings.obstacle(&roles.chain(), handover, ledger.first_bodies()) {
+            return Err(why);
+        }
         let kind = self.app.kind();
         let has_snapshots = kind == StateKind::Directory || self.app.snapshot_path().is_some();
         let obstacle = match handover {
@@ -93,12 +107,9 @@ impl<'a> Candidate<'a> {
                 "The switch hands over a snapshot, but the new version has no \
                  app.state.snapshotPath."
             }
-            Handover::Replay
-                if self.switching.roles.floor().is_some()
-                    || self.switching.ledger.first_bodies() > Sequence(1) =>
-            {
+            Handover::Replay if roles.floor().is_some() || ledger.first_bodies() > Sequence(1) => {
                 "A switch by replay needs every call, but earlier calls were pruned or precede a \
-                 switch by snapshot. Keep app.state.snapshotPath in the new version."
+                 switch by snapshot. Keep app.state.snapshotPath in the new version, and its type."
             }
             _ => return Ok(()),
         };
@@ -116,6 +127,8 @@ impl<'a> Candidate<'a> {
             }
         }
         self.recovery.check_as_new_version(true);
+        let mut compares = is_conversion(roles.label(), Handover::Replay);
+        let is_single = roles.chain().current().membership().n() == 1;
         let failure = loop {
             // In this order, the tip cannot lie beyond the pause's end.
             let (tip, role) = (self.switching.ledger.tip(), roles.current());
@@ -130,6 +143,21 @@ impl<'a> Candidate<'a> {
             }
             let sequence = role.pause().map_or(tip.sequence, |it| it.sequence);
             let passed = tip.sequence >= sequence && self.recovery.up_to_date(self.app).is_some();
+            // The pause is a single provider's trial.
+            if passed && compares && (role.pause().is_none() || is_single) {
+                compares = false;
+                let result = tokio::select! {
+                    result = self.compare(tip.sequence) => result,
+                    () = roles.clone().until(|it| it.candidacy().is_none()) => Ok(()),
+                };
+                self.recovery.forget_state();
+                match result {
+                    Err(why) => break Some(why),
+                    // An approval must wait for the rebuild. The result of a trial need not.
+                    Ok(()) if role.pause().is_some() => continue,
+                    Ok(()) => {}
+                }
+            }
             let snapshot = None;
             let result = passed.then_some(Ok(Reached { sequence, snapshot }));
             self.switching.report(&role, result);
@@ -139,6 +167,42 @@ impl<'a> Candidate<'a> {
         };
         self.recovery.check_as_new_version(false);
         failure
+    }
+
+    /// Rule 75: restarts the app from its files, and compares the owner's paths before and after.
+    async fn compare(&mut self, sequence: Sequence) -> Result<(), String> {
+        let Switching {
+            roles,
+            settings,
+            versions,
+            ledger,
+            ..
+        } = self.switching;
+        let current = self.recovery.up_to_date(self.app);
+        let (instance, ordinal) = current.ok_or("The app exited after the replay. See its log.")?;
+        let point = RestartPoint {
+            sequence,
+            ordinal,
+            time: self.app.inputs().not_before_first_start(ledger.time().0),
+        };
+        let scratch = versions.handover(roles.label());
+        let scratch = scratch.map_err(|error| error.to_string())?;
+        let paths = settings.compare_paths();
+        let before = comparing::read_all(self.app, &instance, paths, point).await;
+        let before = before.map_err(|why| {
+            format!("{why}. Name paths that show the app's state without credentials.")
+        })?;
+        let instance = self.recovery.rehearse(self.app, &scratch, point).await?;
+        let after = comparing::read_all(self.app, &instance, paths, point).await;
+        let after = after.map_err(|why| format!("After a restart, {why}. {STATE_IN_MEMORY}"))?;
+        let mut all = paths.iter().zip(before.iter().zip(&after));
+        match all.find(|(_, (before, after))| before != after) {
+            None => Ok(()),
+            Some((path, _)) => Err(format!(
+                "GET {path} (rollout.comparePaths) gave another response after a restart. \
+                 {STATE_IN_MEMORY}"
+            )),
+        }
     }
 
     async fn take_over(

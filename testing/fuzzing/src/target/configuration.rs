@@ -1,9 +1,15 @@
-//! A configuration has one form, and so has its successor.
+//! A configuration has one form, and so have its successor and the seal in a label.
 
+use byzantine_config::{Seal, SecretName};
 use byzantine_proof::{Change, Configuration};
 
 pub(super) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
+    for label in text.split_whitespace() {
+        if let Some(seal) = Seal::of_label(label) {
+            assert!(label.ends_with(&seal.label("", SecretName::of_label(label))));
+        }
+    }
     let Ok(configuration) = Configuration::parse(&text) else {
         return;
     };

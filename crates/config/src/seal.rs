@@ -1,0 +1,218 @@
+//! The end of an app version's label, which states the settings that all its replicas must have.
+//!
+//! ```text
+//! v3-5f0c1e7a.g2e1.dir-5000-50000-s1a2b3c4d
+//! name        |    seal: the state type, the restart rule and the secret's fingerprint
+//!             the name of the secret, unless it is the service's first
+//! ```
+
+use std::fmt;
+
+use crate::app::StateKind;
+
+/// Hexadecimal digits of the secret's fingerprint. They detect mistakes, and authenticate nothing.
+const DIGITS: usize = 8;
+
+/// The settings that only a switch can change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Seal {
+    kind: StateKind,
+    /// `restartEvery` and `restartAtMost` of a `Directory` app.
+    restarts: Option<(u64, Option<u64>)>,
+    secret: String,
+}
+
+/// Names a secret that a rotation has created. Sidecars do not use it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SecretName {
+    /// `spec.app.secretGeneration`.
+    pub generation: u64,
+    /// The epoch whose members were given it first. A member that has left knows none of a later one.
+    pub epoch: u64,
+}
+
+impl Seal {
+    /// That of an app with this state type. `secret` is the part `secret` of its fingerprint.
+    pub fn new(kind: StateKind, secret: &str) -> Self {
+        Self {
+            kind,
+            restarts: None,
+            secret: secret.chars().take(DIGITS).collect(),
+        }
+    }
+
+    /// The same with the restart rule as it is stated, if the app is a `Directory` app.
+    #[must_use]
+    pub fn restarting(mut self, every: u64, at_most: Option<u64>) -> Self {
+        self.restarts = (self.kind == StateKind::Directory).then_some((every, at_most));
+        self
+    }
+
+    /// Reads the text that it displays as, and no other spelling.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (settings, secret) = text.rsplit_once("-s")?;
+        let (kind, restarts) = match settings.split('-').collect::<Vec<_>>()[..] {
+            ["none"] => (StateKind::None, None),
+            ["memory"] => (StateKind::Memory, None),
+            ["durable"] => (StateKind::Durable, None),
+            ["dir", every] => (StateKind::Directory, Some((every.parse().ok()?, None))),
+            ["dir", every, at_most] => {
+                let rule = (every.parse().ok()?, Some(at_most.parse().ok()?));
+                (StateKind::Directory, Some(rule))
+            }
+            _ => return None,
+        };
+        let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        let is_fingerprint = secret.len() == DIGITS && secret.bytes().all(is_digit);
+        let seal = Self {
+            kind,
+            restarts,
+            secret: secret.to_owned(),
+        };
+        (is_fingerprint && seal.to_string() == text).then_some(seal)
+    }
+
+    /// The one that a label ends in, if any.
+    pub fn of_label(label: &str) -> Option<Self> {
+        Self::parse(label.rsplit_once('.')?.1)
+    }
+
+    /// The label of a version with this name and secret.
+    pub fn label(&self, name: &str, secret: Option<SecretName>) -> String {
+        match secret {
+            Some(secret) => format!("{name}.{secret}.{self}"),
+            None => format!("{name}.{self}"),
+        }
+    }
+
+    /// The state type.
+    pub const fn kind(&self) -> StateKind {
+        self.kind
+    }
+
+    /// `restartEvery` and `restartAtMost` of a `Directory` app.
+    pub const fn restarts(&self) -> Option<(u64, Option<u64>)> {
+        self.restarts
+    }
+
+    /// The start of the secret's fingerprint.
+    pub fn secret(&self) -> &str {
+        &self.secret
+    }
+
+    /// Whether the two differ in nothing but the secret.
+    pub fn has_settings_of(&self, other: &Self) -> bool {
+        (self.kind, self.restarts) == (other.kind, other.restarts)
+    }
+}
+
+impl fmt::Display for Seal {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self.kind {
+            StateKind::None => "none",
+            StateKind::Memory => "memory",
+            StateKind::Durable => "durable",
+            StateKind::Directory => "dir",
+        })?;
+        match self.restarts {
+            Some((every, Some(at_most))) => write!(out, "-{every}-{at_most}")?,
+            Some((every, None)) => write!(out, "-{every}")?,
+            None => {}
+        }
+        write!(out, "-s{}", self.secret)
+    }
+}
+
+impl SecretName {
+    /// The name with these values.
+    pub const fn new(generation: u64, epoch: u64) -> Self {
+        Self { generation, epoch }
+    }
+
+    /// That of the secret of the version with this label; `None` for the service's first.
+    pub fn of_label(label: &str) -> Option<Self> {
+        Seal::of_label(label)?;
+        let text = label.rsplit('.').nth(1)?;
+        let (generation, epoch) = text.strip_prefix('g')?.split_once('e')?;
+        let name = Self::new(generation.parse().ok()?, epoch.parse().ok()?);
+        (name.to_string() == text).then_some(name)
+    }
+
+    /// The file that holds it, beside the first secret.
+    pub fn file(self) -> String {
+        format!("secret-{self}")
+    }
+}
+
+impl fmt::Display for SecretName {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "g{}e{}", self.generation, self.epoch)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_proof::is_version_label;
+
+    use super::*;
+
+    const LABEL: &str = "v3-5f0c1e7a.g2e1.dir-5000-50000-s1a2b3c4d";
+
+    fn directory(every: u64, at_most: Option<u64>) -> Seal {
+        Seal::new(StateKind::Directory, "1a2b3c4d5e6f7a8b").restarting(every, at_most)
+    }
+
+    #[test]
+    fn the_spelling_is_stable_across_releases() {
+        let (seal, secret) = (directory(5000, Some(50_000)), SecretName::new(2, 1));
+        assert_eq!(seal.label("v3-5f0c1e7a", Some(secret)), LABEL);
+        assert_eq!(Seal::of_label(LABEL), Some(seal));
+        assert_eq!(SecretName::of_label(LABEL), Some(secret));
+        for (kind, label) in [
+            (StateKind::None, "v2.none-s00000000"),
+            (StateKind::Memory, "v2.memory-s00000000"),
+            (StateKind::Durable, "v2.durable-s00000000"),
+            (StateKind::Directory, "v2.dir-10-s00000000"),
+        ] {
+            let seal = Seal::new(kind, &"0".repeat(16)).restarting(10, None);
+            assert_eq!(seal.label("v2", None), label);
+            assert_eq!(Seal::of_label(label), Some(seal));
+            assert_eq!(SecretName::of_label(label), None);
+        }
+    }
+
+    #[test]
+    fn labels_of_earlier_releases_have_no_seal() {
+        for label in ["initial", "v2-5f0c1e7a", "v1767000000.3", "1.g1e0.memory"] {
+            assert_eq!(Seal::of_label(label), None, "{label}");
+            assert_eq!(SecretName::of_label(label), None, "{label}");
+        }
+    }
+
+    #[test]
+    fn the_longest_settings_fit_into_a_label() {
+        let seal = directory(1_000_000_000, Some(1_000_000_000));
+        let label = seal.label("v1767000000.1234", Some(SecretName::new(9999, 999)));
+        assert!(is_version_label(&label), "{label}");
+    }
+
+    #[test]
+    fn a_mutated_label_has_no_seal_or_ends_in_its_spelling() {
+        let (mut random, mut accepted) = (fastrand::Rng::with_seed(68), 0);
+        for _ in 0..5000 {
+            let mut bytes = LABEL.as_bytes().to_vec();
+            for _ in 0..random.usize(1..3) {
+                let place = random.usize(..bytes.len());
+                bytes[place] = random.choice(*b"019+-.aesgF").unwrap();
+            }
+            let label = String::from_utf8(bytes).unwrap();
+            if let Some(seal) = Seal::of_label(&label) {
+                let end = seal.label("", SecretName::of_label(&label));
+                assert!(label.ends_with(&end), "{label}");
+                accepted += 1;
+            }
+        }
+        assert!((500..4500).contains(&accepted), "{accepted}");
+    }
+}

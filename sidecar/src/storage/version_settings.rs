@@ -1,0 +1,214 @@
+//! Compares a sidecar's settings with the seal of its app version, and records what a later version
+//! or an audit must know about them.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use byzantine_config::{Config, Seal, StateKind};
+use byzantine_consensus::Sequence;
+use byzantine_determinism::Secret;
+use byzantine_proof::{Chain, Digest, Handover, Switch};
+use byzantine_recovery::Pause;
+
+use super::inputs_record;
+use crate::error::SidecarError;
+
+/// In the data directory: the settings of the versions whose labels have no seal.
+const FIRST_SEAL: &str = "first-seal";
+
+/// In the data directory: the label of the last conversion that the owner has confirmed.
+const CONFIRMED: &str = "confirmed-conversion";
+
+/// Beside the secret: one that a rotation is about to switch to.
+const NEXT_SECRET: &str = "next-secret";
+
+/// No valid record is this long.
+const MAX_RECORD_BYTES: u64 = 128;
+
+/// Hexadecimal digits of a fingerprint. They detect mistakes, and authenticate nothing.
+const DIGITS: usize = 16;
+
+/// The settings of this sidecar's app version.
+#[derive(Debug)]
+pub(crate) struct VersionSettings {
+    /// What its configuration says.
+    own: Seal,
+    /// What its label says.
+    sealed: Option<Seal>,
+    /// Whether its secret is declared to replace the lost one that the label names.
+    replaces_secret: bool,
+    confirmed: Option<String>,
+    compare_paths: Vec<String>,
+    data: PathBuf,
+    next_secret: PathBuf,
+}
+
+/// Identifies a secret without revealing it. The value must never change between releases.
+pub fn secret_fingerprint(secret: &Secret) -> String {
+    let derived = secret.seed(Digest::of(b"byzantine-fingerprint").as_bytes());
+    Digest::of(&derived).to_string()[..DIGITS].to_owned()
+}
+
+/// The seal that a configuration and its secret give.
+pub(crate) fn seal_of(config: &Config, secret: &Secret) -> Seal {
+    let seal = Seal::new(config.app.state.kind, &secret_fingerprint(secret));
+    match &config.directory {
+        Some(it) => seal.restarting(it.restart_every, it.restart_at_most),
+        None => seal,
+    }
+}
+
+/// The settings of the versions without a seal, if this replica saw them being replaced.
+pub(super) fn first_seal(data: &Path) -> Option<Seal> {
+    Seal::parse(&read(&data.join(FIRST_SEAL))?)
+}
+
+/// Rule 75: whether a version that gets its state in this way is a conversion to `Directory`.
+pub fn is_conversion(label: &str, handover: Handover) -> bool {
+    let kind = Seal::of_label(label).map(|it| it.kind());
+    handover == Handover::Replay && kind == Some(StateKind::Directory)
+}
+
+impl VersionSettings {
+    /// Reads the secret, and records the configuration's confirmation, which is final.
+    pub(crate) fn open(config: &Config) -> Result<Self, SidecarError> {
+        let (directory, sealed) = (
+            config.directory.as_ref(),
+            Seal::of_label(config.app.label()),
+        );
+        let record = config.data.join(CONFIRMED);
+        let given = directory.and_then(|it| it.confirmed_conversion.clone());
+        if let Some(label) = &given {
+            keep(&record, label);
+        }
+        let replaces_secret = match &sealed {
+            Some(seal) => inputs_record::replaces(config, seal.secret())?,
+            None => false,
+        };
+        Ok(Self {
+            own: seal_of(config, &Secret::read(&config.app.secret)?),
+            sealed,
+            replaces_secret,
+            confirmed: given.or_else(|| read(&record)),
+            compare_paths: directory.map_or_else(Vec::new, |it| it.compare_paths.clone()),
+            data: config.data.clone(),
+            next_secret: config.app.secret.with_file_name(NEXT_SECRET),
+        })
+    }
+
+    pub(crate) fn compare_paths(&self) -> &[String] {
+        &self.compare_paths
+    }
+
+    /// The fingerprint of the secret that a rotation is about to switch to. It may appear at any time.
+    pub(crate) fn next_secret(&self) -> Option<String> {
+        let secret = Secret::read(&self.next_secret).ok();
+        secret.as_ref().map(secret_fingerprint)
+    }
+
+    /// Rule 68: why this sidecar must not run the version that its label names.
+    pub(crate) fn misfit(&self) -> Option<String> {
+        let (own, sealed) = (&self.own, self.sealed.as_ref()?);
+        if !own.has_settings_of(sealed) {
+            return Some(format!(
+                "The label of this app version requires another state type or restart rule \
+                 ({sealed}) than this replica has ({own}). Restart it with those settings."
+            ));
+        }
+        (own.secret() != sealed.secret() && !self.replaces_secret).then(|| {
+            format!(
+                "The label of this app version requires another randomness secret (fingerprint {}) \
+                 than this replica has ({}). Restart it with a copy of that secret.",
+                sealed.secret(),
+                own.secret()
+            )
+        })
+    }
+
+    /// A switch has been proposed. After one to a sealed label, no label states today's settings.
+    pub(crate) fn note_proposal(&self, switch: &Switch) {
+        if self.sealed.is_none() && Seal::of_label(&switch.version).is_some() {
+            keep(&self.data.join(FIRST_SEAL), &self.own.to_string());
+        }
+    }
+
+    /// Rules 68, 69, 75 and 76: why this version must not take over from the service's in that way.
+    pub(crate) fn obstacle(
+        &self,
+        chain: &Chain,
+        handover: Handover,
+        first_bodies: Sequence,
+    ) -> Option<String> {
+        if let Some(misfit) = self.misfit() {
+            return Some(misfit);
+        }
+        let serving = Seal::of_label(chain.current().app());
+        if self.sealed.is_none() {
+            let next = format!("End this one in .{} too.", self.own);
+            return serving.map(|_| format!("The old version's label has a seal. {next}"));
+        }
+        let before = serving.or_else(|| first_seal(&self.data));
+        let rotates = before.is_some_and(|it| it.secret() != self.own.secret());
+        match handover {
+            Handover::Replay if rotates => Some(
+                "A replay cannot change the randomness secret. Give the app snapshots first, with \
+                 app.state.snapshotPath or the state type Directory."
+                    .to_owned(),
+            ),
+            Handover::Replay
+                if self.own.kind() == StateKind::Directory && self.compare_paths.is_empty() =>
+            {
+                Some(
+                    "A conversion to Directory needs paths that show the app's state. Set \
+                     directory.comparePaths."
+                        .to_owned(),
+                )
+            }
+            Handover::Snapshot => self.unconfirmed(chain, first_bodies).map(|label| {
+                format!(
+                    "A switch by snapshot would end the way back to Memory. {}",
+                    how_to_confirm(label)
+                )
+            }),
+            Handover::Replay | Handover::Nothing => None,
+        }
+    }
+
+    /// Rule 76: the service's version, if it is a conversion whose earlier history must be kept.
+    pub(crate) fn unconfirmed<'a>(
+        &self,
+        chain: &'a Chain,
+        first_bodies: Sequence,
+    ) -> Option<&'a str> {
+        let label = chain.current().app();
+        let (pause, _) = Pause::before(chain, label)?;
+        // A replica that joined after the others had pruned has nothing to keep.
+        let is_open = self.confirmed.as_deref() != Some(label) && first_bodies <= Sequence(1);
+        (is_open && is_conversion(label, pause.switch.handover)).then_some(label)
+    }
+}
+
+/// The next step for the owner of an unconfirmed conversion.
+pub(crate) fn how_to_confirm(label: &str) -> String {
+    format!(
+        "Check the app's data, and then confirm the conversion with `byz run --confirm-conversion \
+         {label}`, or with that label in the annotation byzantine.dev/confirm-conversion."
+    )
+}
+
+fn read(path: &Path) -> Option<String> {
+    let mut text = String::new();
+    let mut file = File::open(path).ok()?.take(MAX_RECORD_BYTES);
+    file.read_to_string(&mut text).ok()?;
+    Some(text.trim().to_owned())
+}
+
+/// Without either record a replica keeps more, and an audit of it decides less.
+fn keep(path: &Path, text: &str) {
+    if read(path).as_deref() != Some(text)
+        && let Err(error) = byzantine_files::write_atomically(path, format!("{text}\n").as_bytes())
+    {
+        tracing::warn!(%error, path = %path.display(), "cannot record a setting of the app's version");
+    }
+}
