@@ -425,14 +425,10 @@ spec:
                       rule: self.type != 'Directory' || !has(self.snapshotPath)
                     - message: app.state.path is immutable because a replay must find the files where they were; create a new service
                       rule: '!has(self.path) || !has(oldSelf.path) || self.path == oldSelf.path'
-                    - message: app.state.restartEvery is immutable because all replicas must restart their apps at the same sequences; create a new service
-                      rule: '(has(self.restartEvery) ? self.restartEvery : 5000) == (has(oldSelf.restartEvery) ? oldSelf.restartEvery : 5000)'
                     - message: 'app.state.restartAtMost: it limits how long a Directory app''s restart point may wait once restartEvery calls have made it due; set it to at least restartEvery, or remove it'
                       rule: '!has(self.restartAtMost) || (self.type == ''Directory'' && self.restartAtMost >= (has(self.restartEvery) ? self.restartEvery : 5000))'
-                    - message: app.state.restartAtMost is immutable because all replicas must restart their apps at the same sequences; create a new service
-                      rule: has(self.restartAtMost) == has(oldSelf.restartAtMost) && (!has(self.restartAtMost) || self.restartAtMost == oldSelf.restartAtMost)
-                    - message: app.state.type is immutable because it determines what the volumes hold; create a new service
-                      rule: self.type == oldSelf.type
+                    - message: app.state.type can change only between Memory and Directory; restore the previous value, or create a new service
+                      rule: self.type == oldSelf.type || (self.type in ['Memory', 'Directory'] && oldSelf.type in ['Memory', 'Directory'])
                     - message: 'app.state.appliedPath: a Durable app must report the last request that it applied; set the path that returns {"ordinal": N}, or choose Memory'
                       rule: self.type != 'Durable' || has(self.appliedPath)
                     - message: 'app.state.mountPath: a Durable app needs a volume; set the directory in which it stores its data'

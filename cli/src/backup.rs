@@ -7,6 +7,7 @@ mod original;
 mod preflight;
 mod restore;
 mod save;
+mod secrets;
 mod source;
 
 use crate::kubectl::{RESOURCE, SERVICE_LABEL, STOPPED, failure};

@@ -32,11 +32,23 @@ pub(crate) struct Identity {
     /// Where a `Directory` app restarts decides which random numbers it draws.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restart_every: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) restart_at_most: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) secret_generation: u64,
     /// Apps with another clock would answer a replay differently.
     pub(crate) determinism: Determinism,
     /// `spec.http`, which decides what requests and answers are.
     pub(crate) http: String,
     pub(crate) command: Vec<String>,
+}
+
+#[allow(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+pub(crate) const fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// A setting that differs between two identities.
@@ -90,6 +102,14 @@ impl Identity {
         self.reply_quorum = size.reply_quorum;
     }
 
+    /// Takes from `other` all that belongs to the app's version.
+    pub(crate) fn take_version(&mut self, other: &Self) {
+        self.command.clone_from(&other.command);
+        self.state.clone_from(&other.state);
+        (self.restart_every, self.restart_at_most) = (other.restart_every, other.restart_at_most);
+        self.secret_generation = other.secret_generation;
+    }
+
     /// The first setting that the later identity `other` changes.
     pub(crate) fn first_difference(&self, other: &Self) -> Option<Difference> {
         // A replay must find every host that an earlier request was given, so hosts are only added.
@@ -123,6 +143,9 @@ impl Identity {
     /// The fields, with those of `http` one by one, except for the hosts.
     fn parts(&self) -> Value {
         let mut parts = json!(self);
+        // They are not serialized while they are unused.
+        parts["restartAtMost"] = json!(self.restart_at_most);
+        parts["secretGeneration"] = json!(self.secret_generation);
         if let Ok(http) = serde_json::from_str::<Http>(&self.http)
             && let Value::Object(fields) = json!(http)
         {

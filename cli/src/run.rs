@@ -24,6 +24,7 @@ mod readiness;
 mod reconciler;
 mod replay;
 mod restart;
+mod sealing;
 mod shared;
 mod sidecar;
 mod supervisor;
@@ -128,6 +129,10 @@ struct ChangeArguments {
     /// How long a switch may pause the service before it is undone [default: 2m]
     #[arg(long, value_name = "TIME")]
     max_pause: Option<String>,
+    /// After a switch from --state memory to directory: let the requests before it be pruned, which
+    /// ends the way back; `byz status` shows the version's label
+    #[arg(long, value_name = "LABEL", conflicts_with = "fresh")]
+    confirm_conversion: Option<String>,
 }
 
 impl ChangeArguments {
@@ -167,7 +172,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     let plan = migrated_plan(&arguments)?;
     plan.warnings().iter().for_each(output::warn);
     let claim = Claim::new(&plan)?;
-    let intent = Intent::of(&plan, claim.changes())?;
+    let intent = Intent::of(&plan, claim.changes(), &arguments.changes)?;
     let plan = claim
         .changes()
         .map_or_else(|| plan.clone(), |it| it.settled(&plan));

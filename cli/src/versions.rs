@@ -8,10 +8,11 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use byzantine_proof::Configuration;
-use byzantine_resource::{Application, ReplicaOverride};
+use byzantine_resource::{Additions, Application, ReplicaOverride, State, StateType};
+use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
-use crate::data::ServiceRecord;
+use crate::data::{ServiceRecord, is_zero};
 use crate::error::CliError;
 use crate::files;
 use crate::files::FileError;
@@ -29,9 +30,25 @@ pub(crate) struct Description {
     /// Whether the run had `--view copy`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) in_copy: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) restart_at_most: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) secret_generation: u64,
 }
 
 impl Description {
+    pub(crate) fn settings(&self) -> Settings {
+        let mut additions = Additions::default();
+        self.add_to(&mut additions);
+        Settings::new(&self.app.state, &additions)
+    }
+
+    /// Sets the additions that belong to a version.
+    pub(crate) const fn add_to(&self, additions: &mut Additions) {
+        additions.restart_at_most = self.restart_at_most;
+        additions.secret_generation = self.secret_generation;
+    }
+
     pub(crate) fn read(path: &Path) -> Result<Option<Self>, FileError> {
         files::read_record(path)
     }
@@ -63,13 +80,24 @@ pub(crate) fn promote_if_serving(
     };
     Base::promote(directory)?;
     let mut record = ServiceRecord::read(directory)?;
-    record.identity.command = next.command;
+    let (identity, state) = (&mut record.identity, &next.app.state);
+    state.kind.as_str().clone_into(&mut identity.state);
+    identity.restart_every = restart_interval(state);
+    identity.restart_at_most = next.restart_at_most;
+    identity.secret_generation = next.secret_generation;
+    identity.command = next.command;
     record.write(directory)?;
     files::remove(&directory.join(UNPROVEN_FILE))?;
     Ok(files::move_over(
         &directory.join(NEXT_VERSION_FILE),
         &directory.join(SERVING_FILE),
     )?)
+}
+
+/// `restartEvery` as a service's record has it.
+pub(crate) fn restart_interval(state: &State) -> Option<u64> {
+    let calls = state.restart_every.unwrap_or(State::DEFAULT_RESTART_EVERY);
+    (state.kind == StateType::Directory).then_some(calls)
 }
 
 pub(crate) fn discard_next(directory: &Path) -> Result<(), CliError> {

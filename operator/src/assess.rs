@@ -165,7 +165,8 @@ pub fn status(
     conditions.set("Degraded", &degraded::degraded(&assessment));
     conditions.set("KeysPinned", &keys::pinned(&assessment));
     conditions.set("RepliesAgree", &degraded::replies_agree(&assessment));
-    if situation.observed.service.spec.app.state.kind == StateType::Directory {
+    let change = &situation.desired.settings;
+    if [change.old.state.kind, change.new.state.kind].contains(&StateType::Directory) {
         conditions.set("DirectoriesAgree", &directories::agree(&assessment));
     }
     if let Some(verdict) = remote::agree(&assessment) {

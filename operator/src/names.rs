@@ -69,6 +69,11 @@ pub fn secret(service: &str) -> String {
     format!("{service}-randomness")
 }
 
+/// A Secret that a rotation has created.
+pub(crate) fn later_secret(service: &str, name: byzantine_config::SecretName) -> String {
+    format!("{}-{name}", secret(service))
+}
+
 /// The `ConfigMap` that keeps the Secret from being garbage collected while it exists.
 pub(crate) fn secret_owner(service: &str) -> String {
     format!("{service}-randomness-owner")

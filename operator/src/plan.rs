@@ -93,10 +93,7 @@ fn follow(observed: &Observed) -> Plan {
     actions.extend(secret::retention(observed));
     actions.extend(claims.actions.iter().cloned());
     actions.extend(resume::actions(&situation));
-    // Once a replica has enrolled, it is there: a lost one is restored, and never made anew.
-    if situation.pinned.keys.is_empty() && remote::creates_secret(&situation) {
-        actions.push(secret::creation(observed));
-    }
+    actions.extend(new_secret(&situation));
     // Volumes and names come first: a pod that needs them would only wait.
     actions.sort_by_key(Action::kind);
     let pods = objects::replaced_pod(&situation, &course).into_iter();
@@ -122,6 +119,18 @@ fn follow(observed: &Observed) -> Plan {
         false => STEADY,
     };
     finish(observed, actions, status, again)
+}
+
+/// Once a secret is in use, it is there: a lost one is restored, and never made anew.
+fn new_secret(situation: &Situation<'_>) -> Option<Action> {
+    if !remote::creates_secret(situation) {
+        return None;
+    }
+    if situation.pinned.keys.is_empty() {
+        return Some(secret::creation(situation.observed));
+    }
+    let name = situation.lacking_secret()?;
+    Some(secret::later_creation(situation.observed, name))
 }
 
 fn finish(observed: &Observed, actions: Vec<Action>, status: Status, again: u64) -> Plan {

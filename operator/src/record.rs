@@ -35,7 +35,7 @@ pub(crate) struct Record {
     pub(crate) start: i64,
     /// How many ledger volumes this operator manages.
     pub(crate) volumes: usize,
-    /// The values that can never change, by field.
+    /// The values that a new resource must repeat, by field.
     pub(crate) fixed: BTreeMap<String, Value>,
     /// The HTTP settings of configuration 0, once the service has served.
     pub(crate) http: Option<Http>,
@@ -149,7 +149,11 @@ impl Record {
     }
 }
 
-/// The values that the API server keeps from changing only while the resource exists.
+/// The field of [`fixed`] that a record has only while it is set.
+pub(crate) const RESTART_AT_MOST: &str = "spec.app.state.restartAtMost";
+
+/// The values that a new resource must repeat. While one exists, the API server keeps them from
+/// changing, or a switch changes them.
 pub(crate) fn fixed(service: &ByzantineService) -> BTreeMap<String, Value> {
     let (spec, app) = (&service.spec, &service.spec.app);
     let restart_every = app.state.restart_every;
@@ -173,7 +177,10 @@ pub(crate) fn fixed(service: &ByzantineService) -> BTreeMap<String, Value> {
             json!(spec.consensus.checkpoint_interval),
         ),
     ];
-    fields.map(|(name, value)| (name.to_owned(), value)).into()
+    let limit = service.additions().restart_at_most;
+    let limit = limit.map(|it| (RESTART_AT_MOST, json!(it)));
+    let fields = fields.into_iter().chain(limit);
+    fields.map(|(it, value)| (it.to_owned(), value)).collect()
 }
 
 /// The label of the app's version in the configuration of a status.

@@ -171,6 +171,8 @@ pub struct AppReport {
 pub struct DirectoryReport {
     /// How its latest snapshot differs from a peer's, if it does.
     pub difference: Option<DirectoryDifference>,
+    /// The label of the app's version, while its conversion from `Memory` awaits confirmation.
+    pub unconfirmed_conversion: Option<String>,
 }
 
 /// How two snapshots of a directory differ.

@@ -10,16 +10,20 @@ mod recording;
 mod remote;
 mod replacement;
 mod restart;
+mod sealing;
 mod succession;
 mod switching;
 mod upgrade;
+mod version_settings;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::Configuration;
 use byzantine_resource::MAX_REPLICAS;
 
 use crate::claim_names::{ClaimNames, mounted_ledger};
+use crate::crd::ByzantineService;
 use crate::crd::switch::SwitchStatus;
 use crate::crd::upgrade::UpgradeStatus;
 use crate::membership::Pinned;
@@ -40,6 +44,7 @@ pub(crate) use recording::identify;
 pub(crate) use remote::GenesisBlocker;
 pub(crate) use replacement::course;
 pub use replacement::{Course, Step};
+pub(crate) use sealing::Unsealed;
 pub(crate) use succession::{Blocker, Intent, Succession};
 pub(crate) use switching::{Hold, Switching};
 
@@ -105,6 +110,11 @@ impl<'a> Situation<'a> {
     /// The number of replicas that have pods: the members, and those that are to join.
     pub fn replicas(&self) -> u32 {
         self.replicas
+    }
+
+    /// The resource with the state type and the restart rule of the version that has this label.
+    pub(crate) fn as_version(&self, label: &str) -> Cow<'a, ByzantineService> {
+        version_settings::as_version(&self.observed.service, &self.revisions, label)
     }
 
     /// Whether a request may have been executed.

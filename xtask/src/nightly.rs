@@ -45,7 +45,7 @@ const STEPS: &[Step] = &[
     step("directory-kills", 90, "BYZANTINE_KILLS=200 cargo xtask acceptance directory::kills"),
     step("idle-points", 40, "cargo xtask acceptance directory_idle:: --ignored"),
     step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),
-    step("switches", 40, "cargo xtask acceptance run_switch:: --ignored"),
+    step("switches", 300, "cargo xtask acceptance run_switch:: --ignored"),
     step("audit", 60, "cargo xtask bench audit --against-release"),
     step("regret", 30, "python3 -B examples/index/python/regret.py"),
     step("index-keys", 40, "cargo xtask demo index --keys 1000"),

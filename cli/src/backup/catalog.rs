@@ -22,6 +22,7 @@ const CATALOG: &str = "backup.json";
 /// The resource. It has no digest, so that storage classes and images can be edited.
 pub(super) const RESOURCE_FILE: &str = "resource.json";
 pub(super) const SECRET_FILE: &str = "secret.json";
+pub(super) const LATER_SECRET_PREFIX: &str = "secret-";
 pub(super) const POLICY_FILE: &str = "policy";
 
 /// The largest JSON file of a backup.
@@ -49,6 +50,18 @@ pub(super) struct Catalog {
     pub(super) config_maps: Vec<Value>,
     pub(super) replicas: Vec<Replica>,
     pub(super) files: BTreeMap<String, Checksum>,
+}
+
+impl Catalog {
+    /// The files of the Secrets that rotations have created, each with the name of its Secret.
+    pub(super) fn later_secrets(&self) -> impl Iterator<Item = (&str, String)> {
+        self.files.keys().filter_map(|file| {
+            let end = file.strip_prefix(LATER_SECRET_PREFIX)?;
+            let end = end.strip_suffix(".json")?;
+            let name = format!("{}-randomness-{end}", self.name);
+            (!end.contains(['/', '\\'])).then_some((file.as_str(), name))
+        })
+    }
 }
 
 /// A replica's volumes, and what a pod needs to mount them as the replica does.
@@ -133,7 +146,8 @@ impl Folder {
             let volumes = replica.volumes.iter();
             volumes.map(|volume| volume.role.file(replica.ordinal))
         });
-        for name in volumes.chain([SECRET_FILE.to_owned()]) {
+        let later = catalog.later_secrets().map(|(file, _)| file.to_owned());
+        for name in volumes.chain([SECRET_FILE.to_owned()]).chain(later) {
             output::note(format_args!("checking {name}"));
             let found = folder.checksum(&name);
             let found = found.map_err(|it| folder.unusable(&name, it))?;

@@ -28,6 +28,10 @@ pub(super) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<
     )?;
     let named = [&resource, &secret].into_iter().filter(|it| !it.is_null());
     let mut left: Vec<_> = named.map(reference).collect();
+    for (_, later) in catalog.later_secrets() {
+        let found = kubectl.get(&["secret", &later]).await?;
+        left.extend((!found.is_null()).then(|| reference(&found)));
+    }
     let Some(first) = left.first().cloned().or(others.first().map(reference)) else {
         return Ok(());
     };

@@ -150,6 +150,9 @@ impl Restore<'_> {
             claim
         });
         let mut objects = vec![folder.json(SECRET_FILE)?];
+        for (file, _) in catalog.later_secrets() {
+            objects.push(folder.json(file)?);
+        }
         objects.extend(catalog.config_maps.iter().cloned().chain(claims));
         for object in objects {
             self.kubectl.create(&object, &[]).await?;
@@ -257,8 +260,13 @@ impl Restore<'_> {
             json!({"metadata": {"ownerReferences": owners}})
         );
         let secret = format!("secret/{}-randomness", self.name);
-        let words = ["patch", &secret, "--type=merge", &patch];
-        self.kubectl.run(&words).await.map(drop)
+        let prefix = format!("{secret}-");
+        let later = self.created.iter().filter(|it| it.starts_with(&prefix));
+        for secret in std::iter::once(&secret).chain(later) {
+            let words = ["patch", secret, "--type=merge", &patch];
+            self.kubectl.run(&words).await?;
+        }
+        Ok(())
     }
 
     /// The volumes are complete, and only the last steps are missing.

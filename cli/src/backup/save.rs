@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::catalog::{Catalog, FORMAT, Folder, POLICY_FILE, RESOURCE_FILE, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
 use super::preflight::has_ended;
+use super::secrets;
 use super::source::{Source, portable};
 use super::{Interruptions, RESOURCE, SERVICE_LABEL, STOPPED, failure, secret_owner};
 use crate::error::CliError;
@@ -93,20 +94,16 @@ struct Backup<'a> {
 impl Backup<'_> {
     async fn save(&mut self, folder: &Folder) -> Result<(), CliError> {
         let (kubectl, name) = (self.kubectl, self.name);
-        let stopped = self.check().await?.stopped().map(str::to_owned);
+        let source = self.check().await?;
+        let stopped = source.stopped().map(str::to_owned);
+        secrets::later(kubectl, &source.resource).await?;
         let running = stopped.is_none();
         let (secret, config_maps) = self.save_objects(folder).await?;
         let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
         if running {
             self.stop_at(&time).await?;
         }
-        // Starting the service removes the value, so a restore can tell this stop from a later one.
-        let is_plain = |it: &String| !it.contains(SAVED_MARK) && !it.starts_with(BACKUP_MARK);
-        if let Some(value) = stopped.filter(is_plain) {
-            let annotation = format!("{STOPPED}={value}{SAVED_MARK}{time}");
-            let words = ["annotate", RESOURCE, name, &annotation, "--overwrite"];
-            kubectl.run(&words).await?;
-        }
+        self.mark_stop(stopped, &time).await?;
         wait_for("the replicas to stop", || activity(kubectl, name)).await?;
         let source = Source::read(kubectl, name).await?;
         for ordinal in &source.lost {
@@ -129,8 +126,11 @@ impl Backup<'_> {
         }
         let resource = portable(&source.resource, &["spec"]);
         folder.write(RESOURCE_FILE, &format!("{resource:#}\n"))?;
-        let secret = folder.write(SECRET_FILE, &format!("{secret:#}\n"))?;
-        files.insert(SECRET_FILE.to_owned(), secret);
+        let later = secrets::later(kubectl, &source.resource).await?;
+        for (file, secret) in later.into_iter().chain([(SECRET_FILE.to_owned(), secret)]) {
+            let checksum = folder.write(&file, &format!("{secret:#}\n"))?;
+            files.insert(file, checksum);
+        }
         let text = |value: &Value| value.as_str().map(str::to_owned);
         let status = &source.resource["status"];
         folder.complete(&Catalog {
@@ -146,6 +146,17 @@ impl Backup<'_> {
             replicas: source.replicas,
             files,
         })
+    }
+
+    /// Starting the service removes the value, so a restore can tell this stop from a later one.
+    async fn mark_stop(&self, stopped: Option<String>, time: &str) -> Result<(), CliError> {
+        let is_plain = |it: &String| !it.contains(SAVED_MARK) && !it.starts_with(BACKUP_MARK);
+        if let Some(value) = stopped.filter(is_plain) {
+            let annotation = format!("{STOPPED}={value}{SAVED_MARK}{time}");
+            let words = ["annotate", RESOURCE, self.name, &annotation, "--overwrite"];
+            self.kubectl.run(&words).await?;
+        }
+        Ok(())
     }
 
     async fn stop_at(&mut self, time: &str) -> Result<(), CliError> {
@@ -211,7 +222,7 @@ impl Backup<'_> {
             .filter(|it| items(&it["metadata"]["ownerReferences"]).next().is_none())
             .filter(|it| name_of(it) != secret_owner(name));
         let lasting = lasting.map(|it| portable(it, &["data", "binaryData", "immutable"]));
-        let secret = portable(&secret, &["type", "immutable", "data"]);
+        let secret = portable(&secret, &secrets::FIELDS);
         Ok((secret, lasting.collect()))
     }
 

@@ -28,6 +28,8 @@ pub(super) struct Changes {
     pub(super) size: Option<Size>,
     /// The new `spec.http`, if a reconfiguration is needed for it.
     pub(super) http: Option<Http>,
+    /// What the options describe.
+    wanted: Identity,
 }
 
 impl Changes {
@@ -38,8 +40,8 @@ impl Changes {
             versions::promote_if_serving(&plan.directory, chain.current())?;
         }
         let mut record = ServiceRecord::read(&plan.directory)?;
-        check_fixed(plan, &record.identity, ours)?;
         let behavior = creation::behavior(&plan.directory)?.unwrap_or_default();
+        check_fixed(plan, &record.identity, ours, behavior)?;
         let (before, now) = (recorded_http(&record), &plan.service.spec.http);
         let first = membership::read(&plan.directory)?;
         let current = chain.map_or_else(
@@ -88,6 +90,7 @@ impl Changes {
             current,
             size: resizes.then_some(wanted),
             http: orders_http.then(|| now.clone()),
+            wanted: ours.clone(),
         })
     }
 
@@ -105,12 +108,11 @@ impl Changes {
     }
 }
 
-/// Gets the user's consent to a switch, if the command differs from the `recorded` one.
-pub(super) fn consent_to_command(plan: &Plan, recorded: &Identity) -> Result<bool, CliError> {
-    let ours = Identity {
-        command: plan.command.words().to_vec(),
-        ..recorded.clone()
-    };
+/// Gets the user's consent to a switch, if the command or a setting of the app's version differs.
+pub(super) fn consent_to_version(plan: &Plan, changes: &Changes) -> Result<bool, CliError> {
+    let recorded = &changes.record.identity;
+    let mut ours = recorded.clone();
+    ours.take_version(&changes.wanted);
     consent(plan, recorded, &ours, "--switch", plan.consent.switch)?;
     Ok(ours != *recorded)
 }
@@ -192,10 +194,21 @@ pub(super) fn check_same(plan: &Plan, theirs: &Identity, ours: &Identity) -> Res
 }
 
 /// Refuses a difference that no reconfiguration can make.
-fn check_fixed(plan: &Plan, theirs: &Identity, ours: &Identity) -> Result<(), CliError> {
+fn check_fixed(
+    plan: &Plan,
+    theirs: &Identity,
+    ours: &Identity,
+    behavior: Behavior,
+) -> Result<(), CliError> {
     let mut theirs = theirs.clone();
     theirs.resize(ours.size());
-    theirs.command.clone_from(&ours.command);
+    // The apps of behavior version 1 have no base that a restore could start from.
+    let converts = |it: &Identity| {
+        behavior != Behavior::V1 && ["Memory", "Directory"].contains(&it.state.as_str())
+    };
+    if theirs.state == ours.state || converts(&theirs) && converts(ours) {
+        theirs.take_version(ours);
+    }
     let recorded = serde_json::from_str::<Http>(&theirs.http);
     let public = plan.service.spec.http.public_ledger;
     if recorded.is_ok_and(|it| it.public_ledger == public) {

@@ -24,6 +24,7 @@ pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<
     let mut file = configuration(plan, run, replica, app_port);
     let (config, home) = (&mut file.config, run.replica(replica));
     config.app.version = (label != INITIAL_VERSION).then(|| label.clone());
+    config.app.secret = run.secret(label);
     if let (Some(directory), Some(copy)) = (&mut config.directory, run.project_copy(replica)) {
         directory.roots = copy.prepare_roots()?;
         directory.control = Control::of(&home).socket().into();
@@ -51,7 +52,6 @@ fn configuration(plan: &Plan, run: &RunDirectory, replica: usize, app_port: u16)
     let config = &mut file.config;
     config.app.address = local(app_port).to_string();
     config.app.instance_file = Some(home.instance());
-    config.app.secret = run.secret();
     let is_provided = spec.app.determinism() == Determinism::Provided;
     config.app.determinism = is_provided.then(|| config::Determinism {
         library: run.library(replica),

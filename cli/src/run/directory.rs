@@ -8,13 +8,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_determinism::Secret;
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
-use byzantine_resource::State;
 use byzantine_sidecar::storage::keystore::Keystore;
 use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
 
 use super::changes::{self, Changes};
 use super::creation;
 use super::plan::Plan;
+use super::sealing::{self, SECRET_FILE};
 use crate::data::{Identity, ServiceRecord};
 use crate::error::CliError;
 use crate::files;
@@ -23,9 +23,6 @@ use crate::membership;
 use crate::paths::LOCK_FILE;
 use crate::paths::{ReplicaDirectory, SERVICE_FILE};
 use crate::project::{Base, ProjectCopy, Scan};
-
-/// The secret that the replicas share.
-const SECRET_FILE: &str = "secret";
 
 /// The library that apps are started with.
 const LIBRARY_FILE: &str = "libbyzantine.so";
@@ -178,9 +175,9 @@ impl RunDirectory {
         self.path.join("policy")
     }
 
-    /// What the replicas' randomness is made with.
-    pub(super) fn secret(&self) -> PathBuf {
-        self.path.join(SECRET_FILE)
+    /// What the randomness of the version with this label is made with.
+    pub(super) fn secret(&self, label: &str) -> PathBuf {
+        sealing::secret_file(&self.path, label)
     }
 
     /// What apps are started with, so that they see the agreed time and randomness.
@@ -299,7 +296,6 @@ impl Library {
 
 fn identity(plan: &Plan) -> Identity {
     let (service, spec) = (&plan.service, &plan.service.spec);
-    let interval = spec.app.state.restart_every;
     Identity {
         name: service.metadata.name.clone(),
         namespace: service.proof_namespace().to_owned(),
@@ -308,9 +304,9 @@ fn identity(plan: &Plan) -> Identity {
         fault_tolerance: plan.faults_tolerated(),
         reply_quorum: spec.reply_quorum() as usize,
         state: spec.app.state.kind.as_str().to_owned(),
-        restart_every: plan
-            .has_directory_state()
-            .then(|| interval.unwrap_or(State::DEFAULT_RESTART_EVERY)),
+        restart_every: crate::versions::restart_interval(&spec.app.state),
+        restart_at_most: service.additions().restart_at_most,
+        secret_generation: service.additions().secret_generation,
         determinism: spec.app.determinism(),
         http: serde_json::to_string(&spec.http).unwrap_or_default(),
         command: plan.command.words().to_vec(),

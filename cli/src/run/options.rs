@@ -30,7 +30,7 @@ pub(super) struct ServiceOptions {
     #[arg(long, value_enum)]
     pub(super) state: Option<StateOption>,
     /// With --state directory: the number of requests between two snapshots, for each of which the
-    /// app is restarted; cannot be changed later [default: 5000]
+    /// app is restarted; a switch can change it [default: 5000]
     #[arg(long, value_name = "N")]
     pub(super) restart_every: Option<u64>,
     /// With --state directory: a pattern of disposable files, such as '*.pid', which are left out of

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use byzantine_adversary::Fault;
 use byzantine_resource::{
-    Application, ByzantineService, CRASH_SAFE_ANNOTATION, DurationText, Http, Replay,
-    STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
+    Application, ByzantineService, CONFIRM_CONVERSION_ANNOTATION, CRASH_SAFE_ANNOTATION,
+    DurationText, Http, Replay, STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, StateType,
 };
+use byzantine_switch::Settings;
 
 use super::additions::LastRun;
 use super::options::{LOCAL_IMAGE, ReplayOption, ServiceOptions, name_of};
-use super::{RunArguments, creation, flags, restart};
+use super::{ChangeArguments, RunArguments, creation, flags, restart};
 use crate::app::AppError;
 use crate::app::command::Template;
 use crate::data::{PORT_STEP, ServiceRecord, Size, gateway_port};
@@ -69,9 +70,7 @@ impl Plan {
         }
         override_requests(&mut service, &arguments.service);
         override_annotations(&mut service, &arguments.service);
-        if let Some(limit) = &arguments.changes.max_pause {
-            service.spec.rollout.max_pause = DurationText::new(limit);
-        }
+        override_switches(&mut service, &arguments.changes);
         let archive = arguments.service.additions.apply(&mut service, last)?;
         flags::check(&service, arguments.file.is_some())?;
         arguments.project.check()?;
@@ -120,6 +119,11 @@ impl Plan {
     /// Whether the sidecars start the apps, and take snapshots of their files.
     pub(super) fn has_directory_state(&self) -> bool {
         self.service.spec.app.state.kind == StateType::Directory
+    }
+
+    /// The settings that belong to the app's version.
+    pub(super) fn settings(&self) -> Settings {
+        Settings::new(&self.service.spec.app.state, self.service.additions())
     }
 
     /// The gateway's port of a replica; +1 is its peers', +2 its administration's.
@@ -297,6 +301,16 @@ fn override_annotations(service: &mut ByzantineService, options: &ServiceOptions
     for pattern in &options.state_logs {
         let patterns = annotations.entry(STATE_LOGS_ANNOTATION.to_owned());
         patterns.or_default().extend(["\n", pattern]);
+    }
+}
+
+fn override_switches(service: &mut ByzantineService, options: &ChangeArguments) {
+    if let Some(limit) = &options.max_pause {
+        service.spec.rollout.max_pause = DurationText::new(limit);
+    }
+    if let Some(label) = &options.confirm_conversion {
+        let annotations = &mut service.metadata.annotations;
+        annotations.insert(CONFIRM_CONVERSION_ANNOTATION.to_owned(), label.clone());
     }
 }
 

@@ -38,7 +38,7 @@ pub(super) fn complete(given: &RunArguments, directory: &Path, last: &Additions)
     fixed.name(&record, program);
     fixed.state(&record, &app);
     fixed.public_ledger(&http);
-    fixed.additions(last);
+    fixed.additions(last, &record);
     let mut changeable = Completion::of(&fixed.options);
     changeable.size(&record);
     changeable.http(http);
@@ -116,15 +116,17 @@ impl Completion {
         let Ok(state) = StateOption::from_str(&identity.state, true) else {
             return;
         };
+        let is_replayed = |it| matches!(it, StateOption::Memory | StateOption::Directory);
         match self.options.state {
-            Some(given) if given != state => return,
+            Some(given) if given != state && !(is_replayed(given) && is_replayed(state)) => return,
             None if state != StateOption::Memory => {
                 self.add("--state", identity.state.to_lowercase());
                 self.options.state = Some(state);
             }
             _ => {}
         }
-        let interval = identity.restart_every;
+        let is_directory = self.options.state == Some(StateOption::Directory);
+        let interval = identity.restart_every.filter(|_| is_directory);
         let interval = interval.filter(|it| *it != State::DEFAULT_RESTART_EVERY);
         if let (None, Some(calls)) = (self.options.restart_every, interval) {
             self.options.restart_every = Some(self.add("--restart-every", calls));
@@ -150,7 +152,8 @@ impl Completion {
         }
     }
 
-    fn additions(&mut self, last: &Additions) {
+    /// The last run may have asked for a version that was refused, so the record has the serving one.
+    fn additions(&mut self, last: &Additions, record: &ServiceRecord) {
         let mut given = self.options.additions.clone();
         // Without its manifest, a service must not delete what that manifest archives.
         if given.history.is_none() && last.history == History::Bounded && last.archive.is_none() {
@@ -158,11 +161,12 @@ impl Completion {
             given.history = Some(HistoryOption::Bounded);
         }
         if given.restart_at_most.is_none() && self.options.state == Some(StateOption::Directory) {
-            let calls = last.restart_at_most;
+            let calls = record.identity.restart_at_most;
             given.restart_at_most = calls.map(|it| self.add("--restart-at-most", it));
         }
-        if given.secret_generation.is_none() && last.secret_generation > 0 {
-            given.secret_generation = Some(self.add("--secret-generation", last.secret_generation));
+        let generation = record.identity.secret_generation;
+        if given.secret_generation.is_none() && generation > 0 {
+            given.secret_generation = Some(self.add("--secret-generation", generation));
         }
         if given.compare_paths.is_empty() {
             let paths = last.compare_paths.iter().cloned();

@@ -2,12 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_proof::{Configuration, INITIAL_VERSION};
+use byzantine_proof::INITIAL_VERSION;
+use byzantine_resource::StateType;
 use byzantine_switch::Terms;
 
 use super::changes::{self, Changes};
 use super::directory::RunDirectory;
 use super::plan::Plan;
+use super::{ChangeArguments, sealing};
 use crate::app::command::Template;
 use crate::error::CliError;
 use crate::executable;
@@ -38,15 +40,21 @@ pub(super) struct Version {
 pub(super) enum Intent {
     /// Edited files are all that may lead to a switch.
     Unchanged,
-    /// The command differs, and the user wants the switch.
+    /// The command or a setting differs, and the user wants the switch.
     Switch,
     /// An earlier run was interrupted after it had approved a switch.
     Resume,
 }
 
 impl Intent {
-    /// Asks for consent if the command has changed.
-    pub(super) fn of(plan: &Plan, changes: Option<&Changes>) -> Result<Self, CliError> {
+    /// Asks for consent if the command or a setting of the version has changed.
+    pub(super) fn of(
+        plan: &Plan,
+        changes: Option<&Changes>,
+        options: &ChangeArguments,
+    ) -> Result<Self, CliError> {
+        let serving = changes.map_or(INITIAL_VERSION, |it| it.current.app());
+        sealing::check_confirmation(options.confirm_conversion.as_deref(), serving)?;
         let Some(changes) = changes else {
             return Ok(Self::Unchanged);
         };
@@ -58,12 +66,11 @@ impl Intent {
             return Ok(Self::Resume);
         }
         discard_next(&plan.directory)?;
-        let differs = changes::consent_to_command(plan, &changes.record.identity)?;
-        Ok(if differs {
-            Self::Switch
-        } else {
-            Self::Unchanged
-        })
+        if !changes::consent_to_version(plan, changes)? {
+            return Ok(Self::Unchanged);
+        }
+        sealing::check(plan, &Description::serving(plan, changes)?.settings())?;
+        Ok(Self::Switch)
     }
 }
 
@@ -83,7 +90,7 @@ impl Version {
             run.path().join(NEXT_VERSION_FILE),
         );
         let ours = Description::of(plan, label);
-        let mut serving = Description::read(&serving_file)?;
+        let serving = Description::read(&serving_file)?;
         let switches = match intent {
             Intent::Unchanged => {
                 changes.is_some() && ours.is_wanted(plan, serving.as_ref(), scan.as_ref())
@@ -97,18 +104,15 @@ impl Version {
             let (label, plan, run) = (ours.label, plan.clone(), run.with(base.transpose()?));
             return Ok((Self { label, plan, run }, None));
         };
-        let command = &changes.record.identity.command;
-        let serving = match serving.take_if(|it| it.command == *command) {
-            Some(serving) => serving,
-            None => Description::earlier(plan, label, command)?,
-        };
+        let serving = Description::serving(plan, changes)?;
         let has_base = scan.is_some();
         let next = if let (Intent::Resume, Some(next)) = (intent, Description::read(&next_file)?) {
             output::note("continuing an interrupted app switch with the files that it recorded");
             next
         } else {
             scan.map(Scan::stage).transpose()?;
-            Description::of(plan, &new_label(&changes.current))
+            let label = sealing::new_label(plan, &serving.settings(), &changes.current)?;
+            Description::of(plan, &label)
         };
         serving.write(&serving_file)?;
         files::write_atomically(&run.path().join(UNPROVEN_FILE), b"")?;
@@ -122,8 +126,12 @@ impl Version {
 
     /// The terms that the manifest sets for a switch from `old` to this version.
     pub(super) fn terms(&self, old: &Self) -> Terms {
-        let [old, new] = [old, self].map(|version| &version.plan.service.spec);
-        Terms::new(&old.app.state, &new.app.state, &new.rollout)
+        let (old, new, service) = (
+            old.plan.settings(),
+            self.plan.settings(),
+            &self.plan.service,
+        );
+        Terms::between(&old, &new, &service.spec, service.additions())
     }
 
     /// Whether a replica last ran this version.
@@ -167,15 +175,38 @@ impl Description {
             app: plan.service.spec.app.clone(),
             overrides: plan.service.spec.overrides.clone(),
             in_copy: plan.project.wants_copy(),
+            restart_at_most: plan.service.additions().restart_at_most,
+            secret_generation: plan.service.additions().secret_generation,
         }
     }
 
+    fn serving(plan: &Plan, changes: &Changes) -> Result<Self, CliError> {
+        let identity = &changes.record.identity;
+        let stored = Self::read(&plan.directory.join(SERVING_FILE))?;
+        let mut serving = match stored.filter(|it| it.command == identity.command) {
+            Some(stored) => stored,
+            None => Self::earlier(plan, changes)?,
+        };
+        serving.restart_at_most = identity.restart_at_most;
+        serving.secret_generation = identity.secret_generation;
+        Ok(serving)
+    }
+
     /// The version of a service that last ran before versions were described.
-    fn earlier(plan: &Plan, label: &str, words: &[String]) -> Result<Self, CliError> {
+    fn earlier(plan: &Plan, changes: &Changes) -> Result<Self, CliError> {
         let (beside, project) = (executable::directory(), plan.project.directory());
-        let mut plan = plan.clone();
-        plan.command = Template::in_project(words, &beside, project)?;
-        Ok(Self::of(&plan, label))
+        let (mut plan, identity) = (plan.clone(), &changes.record.identity);
+        plan.command = Template::in_project(&identity.command, &beside, project)?;
+        let state = &mut plan.service.spec.app.state;
+        state.restart_every = identity.restart_every;
+        if state.kind.as_str() != identity.state {
+            state.snapshot_path = None;
+            state.kind = match identity.restart_every {
+                Some(_) => StateType::Directory,
+                None => StateType::Memory,
+            };
+        }
+        Ok(Self::of(&plan, changes.current.app()))
     }
 
     /// Whether files or variables were edited, and the user wants a switch for that. After a refused
@@ -205,6 +236,7 @@ impl Description {
         stage: Option<Stage>,
     ) -> Result<Version, CliError> {
         let mut plan = plan.clone();
+        self.add_to(plan.service.additions_mut());
         plan.command = Template::recorded(PathBuf::from(self.program), self.command);
         (plan.service.spec.app, plan.service.spec.overrides) = (self.app, self.overrides);
         let base =
@@ -221,12 +253,4 @@ fn active_label(replica: &ReplicaDirectory) -> String {
     let label = std::fs::read_to_string(replica.0.join(LABEL_FILE)).ok();
     let label = label.filter(|label| byzantine_proof::is_version_label(label));
     label.unwrap_or_else(|| INITIAL_VERSION.to_owned())
-}
-
-/// The version's number, and a random part, since each attempt needs a label of its own.
-fn new_label(current: &Configuration) -> String {
-    let number = current.app().trim_start_matches('v').split('-').next();
-    let number: u32 = number.and_then(|it| it.parse().ok()).unwrap_or(1);
-    let random = getrandom::u32().expect("every supported system has random bytes");
-    format!("v{}-{random:08x}", number.saturating_add(1))
 }

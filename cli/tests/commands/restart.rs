@@ -43,6 +43,8 @@ fn a_restart_keeps_what_is_recorded_and_nothing_else() {
         ("--state memory", "--state was directory, now it is memory"),
         ("--determinism provided", "--determinism was own"),
         ("--restart-every 80", "--restart-every was 70, now it is 80"),
+        ("--secret-generation 1", "add --switch"),
+        ("--secret-generation 1 --switch", "public ledger is public"),
         ("--faults 1", "add --reconfigure"),
         ("--host other.example", "add --reconfigure"),
     ] {
@@ -129,4 +131,24 @@ fn assert_needs_manifest(fields: &str) {
         &format!("-f ../shop.yaml {APP}"),
         "publicLedger was true",
     );
+}
+
+#[test]
+fn settings_that_no_switch_can_give_are_refused_before_anything_starts() {
+    let (project, port) = (Project::new(), free_ports());
+    let first = format!("--port {port} --faults 0 --secret-generation 2 {APP}");
+    drop(project.run(&first));
+    for (options, words) in [
+        ("--secret-generation 3", "or as a Directory app"),
+        ("--secret-generation 1", "to at least 2"),
+        ("--state directory", "--compare-path"),
+        ("--state none", "--state was memory, now it is none"),
+        ("--confirm-conversion v2", "add --state directory"),
+        (
+            "--state directory --confirm-conversion v2.dir-10-s1a2b3c4d",
+            "the serving version is initial",
+        ),
+    ] {
+        assert_refused(&project, &format!("{options} --switch {APP}"), words);
+    }
 }

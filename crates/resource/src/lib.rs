@@ -9,6 +9,7 @@ mod additions;
 pub mod app_detail;
 mod application;
 mod consensus;
+mod conversion;
 mod encoding;
 mod error;
 mod exposure;
@@ -43,6 +44,7 @@ pub use application::{
     Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
 };
 pub use consensus::Consensus;
+pub use conversion::CONFIRM_CONVERSION_ANNOTATION;
 pub use encoding::decode;
 pub use error::ResourceError;
 pub use exposure::{Exposure, ExposureType, NetworkPolicy};

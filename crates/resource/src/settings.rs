@@ -13,7 +13,7 @@ use crate::proofs::Transport;
 use crate::sidecar::LogFormat;
 use crate::spec::Spec;
 use crate::text::DurationText;
-use crate::{state_logs, stopping};
+use crate::{conversion, state_logs, stopping};
 
 impl Spec {
     /// A sidecar's configuration with all that the spec, its additions and the annotations decide.
@@ -40,6 +40,10 @@ impl Spec {
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
         config.directory = has_directory.then(|| directory(state, additions, annotations));
+        if let Some(directory) = &mut config.directory {
+            directory.compare_paths.clone_from(&additions.compare_paths);
+            directory.confirmed_conversion = conversion::confirmed(annotations);
+        }
         config.log.format = self.sidecar.log_format.into();
         config.log.level.clone_from(&self.sidecar.log_level);
         ConfigFile::new(config, self.spelling(http, annotations))

@@ -24,6 +24,8 @@ impl ByzantineService {
         findings
             .problems
             .extend(stopping::problems(annotations, state));
+        let confirmation = crate::conversion::problem(annotations, state);
+        findings.problems.extend(confirmation);
         let logs = state_logs::problem(annotations, state);
         findings.problems.extend(logs);
         sizes::check(&mut findings, &self.spec);

@@ -51,7 +51,7 @@ impl Stage {
 }
 
 /// Why no attempt begins.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Hold {
     /// The new version could get its state only by a replay, and there is no consent to one.
@@ -65,4 +65,33 @@ pub enum Hold {
         /// One more than a quorum.
         needed: usize,
     },
+    /// The secret is to change, but the state could be handed over only by a replay.
+    #[error("the secret cannot change in a switch by replay, which needs the old random numbers")]
+    RotationByReplay,
+    /// The secret is to change, but everybody must know it.
+    #[error("the secret of a service with a public ledger is public, and cannot change")]
+    PublicSecret,
+    /// The state type is to change in a way that no handover supports.
+    #[error("the state type can change only between Memory and Directory")]
+    StateType,
+    /// Nothing would show whether the converted app loses its state at a restart.
+    #[error("a conversion to Directory needs paths whose responses show the app's state")]
+    NoComparePaths,
+}
+
+impl Hold {
+    /// What the owner can do about it.
+    pub const fn next_step(self) -> &'static str {
+        match self {
+            Self::Replay => "set spec.rollout.replay to true, or revert the change",
+            Self::NoSpareReplica { .. } => "repair or replace the others first",
+            Self::RotationByReplay => {
+                "restore spec.app.secretGeneration (--secret-generation), and raise it once the app \
+                 serves with spec.app.state.snapshotPath or as a Directory app"
+            }
+            Self::PublicSecret => "restore spec.app.secretGeneration (--secret-generation)",
+            Self::StateType => "restore spec.app.state.type, or create a new service",
+            Self::NoComparePaths => "name them in spec.rollout.comparePaths (--compare-path)",
+        }
+    }
 }

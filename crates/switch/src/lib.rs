@@ -1,6 +1,7 @@
 //! Decides each step of an app switch, for `byz run` and for the operator.
 //!
-//! [`Terms`] says how the new version gets its state, and whether that is allowed. A [`Planner`]
+//! [`Terms`] says how the new version gets its state, and whether that is allowed between versions
+//! with such [`Settings`]. A [`Planner`]
 //! turns the configuration, the replicas' reports and the time into the next [`Stage`] of an
 //! [`Attempt`]. Nothing here uses files, sockets or clocks. The caller carries out the stage:
 //!
@@ -18,9 +19,11 @@
 mod attempt;
 mod planner;
 mod replica;
+mod settings;
 mod terms;
 
 pub use attempt::{Attempt, Hold, Stage};
 pub use planner::Planner;
 pub use replica::Replica;
+pub use settings::Settings;
 pub use terms::Terms;

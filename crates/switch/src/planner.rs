@@ -57,6 +57,8 @@ impl<'a> Planner<'a> {
         let (stage, trial) = match self.current.membership().n() {
             // A single provider has no replica to spare. The pause is its trial, and can be undone.
             1 => (Stage::Pausing, 1),
+            // Orchestrators that each tried the version could take more than f replicas out.
+            _ if self.is_shared() => (Stage::Pausing, u32::MAX),
             _ => (Stage::Preparing, self.spare_replica()?),
         };
         Ok(Attempt {
@@ -162,6 +164,8 @@ impl<'a> Planner<'a> {
                 let has_passed = report.is_some_and(|it| it.phase == VersionPhase::Passed);
                 (report, Stage::Pausing, has_passed)
             }
+            // The other orchestrators approve when their owners are ready.
+            stage if self.is_shared() => return Ok(stage),
             // Only the members can order the pause.
             stage => return self.unless_late(attempt, None).map(|()| stage),
         };
@@ -195,11 +199,14 @@ impl<'a> Planner<'a> {
     }
 
     /// Rule 46: the old version may stop once a quorum has the same snapshot on disk, if one is
-    /// needed. It is not started again before the pause ends.
+    /// needed, or all the caller's own replicas if they are fewer. It is not started again before the
+    /// pause ends.
     fn in_pause(&self, attempt: &Attempt, switch: &Switch) -> Stage {
         let given = self.snapshots(&attempt.from, VersionPhase::Paused, None);
-        let is_handed_over = switch.handover != Handover::Snapshot
-            || given.values().any(|it| it.len() >= self.quorum());
+        let remote = self.members().filter(|(_, it)| it.is_remote).count();
+        let needed = self.quorum().min(self.current.membership().n() - remote);
+        let is_handed_over =
+            switch.handover != Handover::Snapshot || given.values().any(|it| it.len() >= needed);
         if is_handed_over || attempt.stage == Stage::Loading {
             Stage::Loading
         } else {
@@ -242,6 +249,11 @@ impl<'a> Planner<'a> {
 
     fn members(&self) -> impl Iterator<Item = (u32, &'a Replica)> + use<'a> {
         (0..).zip(self.replicas).take(self.current.membership().n())
+    }
+
+    /// Whether other orchestrators run some of the members.
+    fn is_shared(&self) -> bool {
+        self.members().any(|(_, it)| it.is_remote)
     }
 
     fn quorum(&self) -> usize {

@@ -21,4 +21,6 @@ pub struct Replica {
     pub trouble: Option<String>,
     /// Whether that trouble is a crash from which the version that it runs does not recover.
     pub has_crashed: bool,
+    /// Whether another orchestrator runs it, so that only `serves` is known.
+    pub is_remote: bool,
 }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use byzantine_proof::{Change, Configuration, Handover, Switch};
-use byzantine_resource::{Rollout, State, StateType};
+use byzantine_resource::{Additions, Rollout, Spec, State, StateType};
 
 use crate::attempt::Hold;
+use crate::settings::Settings;
 
 /// The terms of a switch, which the text of its pause states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub struct Terms {
     handover: Handover,
     may_replay: bool,
     max_pause: Duration,
+    /// Why no consent makes this switch possible.
+    obstacle: Option<Hold>,
 }
 
 impl Terms {
@@ -20,6 +23,7 @@ impl Terms {
     pub fn new(old: &State, new: &State, rollout: &Rollout) -> Self {
         let handover = match new.kind {
             StateType::None => Handover::Nothing,
+            _ if old.kind != new.kind => Handover::Replay,
             StateType::Directory => Handover::Snapshot,
             _ if old.snapshot_path.is_some() && new.snapshot_path.is_some() => Handover::Snapshot,
             _ => Handover::Replay,
@@ -28,7 +32,24 @@ impl Terms {
             handover,
             may_replay: rollout.replay,
             max_pause: rollout.max_pause.duration().unwrap_or_default(),
+            obstacle: None,
         }
+    }
+
+    /// Rules 69 and 75: the same for versions whose settings may differ, in a service with this spec.
+    pub fn between(old: &Settings, new: &Settings, spec: &Spec, additions: &Additions) -> Self {
+        use StateType::{Directory, Memory};
+        let mut terms = Self::new(&old.state, &new.state, &spec.rollout);
+        terms.obstacle = match (old.state.kind, new.state.kind) {
+            _ if new.rotates(old) && spec.http.public_ledger => Some(Hold::PublicSecret),
+            _ if new.rotates(old) && terms.handover == Handover::Replay => {
+                Some(Hold::RotationByReplay)
+            }
+            (Memory, Directory) if additions.compare_paths.is_empty() => Some(Hold::NoComparePaths),
+            (Memory, Directory) | (Directory, Memory) => None,
+            (before, after) => (before != after).then_some(Hold::StateType),
+        };
+        terms
     }
 
     /// The same with consent to a replay that does not come from `rollout.replay`.
@@ -48,11 +69,13 @@ impl Terms {
     /// Rule 44: how the new version gets its state.
     ///
     /// # Errors
-    /// [`Hold::Replay`] if that is by a replay, and there is no consent to one.
+    /// [`Hold::Replay`] if that is by a replay, and there is no consent to one. Another hold if the
+    /// new settings cannot follow the old ones.
     pub const fn handover(&self) -> Result<Handover, Hold> {
-        match (self.handover, self.may_replay) {
-            (Handover::Replay, false) => Err(Hold::Replay),
-            (handover, _) => Ok(handover),
+        match (self.obstacle, self.handover, self.may_replay) {
+            (Some(hold), ..) => Err(hold),
+            (None, Handover::Replay, false) => Err(Hold::Replay),
+            (None, handover, _) => Ok(handover),
         }
     }
 

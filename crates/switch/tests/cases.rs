@@ -7,9 +7,11 @@ use byzantine_proof::{
     Change, Configuration, Digest, Handover, HttpSettings, Member, Membership, ReplicaId,
     SecretKey, ServiceName,
 };
-use byzantine_resource::{DurationText, Rollout, State, StateType};
+use byzantine_resource::{
+    Additions, Application, ByzantineService, DurationText, Rollout, State, StateType,
+};
 use byzantine_status::{AppVersionStatus, VersionPhase};
-use byzantine_switch::{Attempt, Planner, Replica, Stage, Terms};
+use byzantine_switch::{Attempt, Planner, Replica, Settings, Stage, Terms};
 
 const NEW: &str = "new";
 
@@ -47,6 +49,11 @@ fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
         None => (u8::try_from(replicas.len()).unwrap(), service),
     };
     let first = first_configuration(size);
+    if let Err(hold) = terms.allowing_replay().handover() {
+        let planner = Planner::new(terms, &first, &[], SINCE);
+        assert_eq!(planner.begin(NEW), Err(hold));
+        return format!("Hold: {hold:?}");
+    }
     let pause = terms.allowing_replay().pause(&first, NEW).unwrap();
     let current = configuration(service, first, &pause);
     let replicas: Vec<_> = replicas.iter().map(|it| replica(it, &pause)).collect();
@@ -87,8 +94,9 @@ fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
 
 fn read_terms(text: &str) -> Terms {
     let words: Vec<&str> = text.split_whitespace().collect();
-    let state = |version: &str| State {
-        kind: match words[0] {
+    let (old, new) = words[0].split_once('>').unwrap_or((words[0], words[0]));
+    let state = |kind: &str, version: &str| State {
+        kind: match kind {
             "None" => StateType::None,
             "Memory" => StateType::Memory,
             "Durable" => StateType::Durable,
@@ -103,7 +111,14 @@ fn read_terms(text: &str) -> Terms {
         max_pause: DurationText::new(if words.contains(&"10s") { "10s" } else { "2m" }),
         ..Rollout::default()
     };
-    let terms = Terms::new(&state("old"), &state("new"), &rollout);
+    let mut spec = ByzantineService::new("app", Application::new("app")).spec;
+    (spec.rollout, spec.http.public_ledger) = (rollout, words.contains(&"public"));
+    let mut additions = Additions::default();
+    let old = Settings::new(&state(old, "old"), &additions);
+    additions.secret_generation = words.contains(&"rotate").into();
+    additions.compare_paths = Vec::from_iter(words.contains(&"paths").then(|| "/".to_owned()));
+    let new = Settings::new(&state(new, "new"), &additions);
+    let terms = Terms::between(&old, &new, &spec, &additions);
     if words.contains(&"asked") {
         return terms.allowing_replay();
     }
@@ -173,7 +188,8 @@ fn attempt(stage: &str, has_failed: bool) -> Attempt {
 
 fn replica(text: &str, pause: &Configuration) -> Replica {
     let mut replica = Replica::default();
-    if text == "-" {
+    if text == "-" || text == "remote" {
+        (replica.is_remote, replica.serves) = (text == "remote", text == "remote");
         return replica;
     }
     let mut app = AppVersionStatus {

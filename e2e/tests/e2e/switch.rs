@@ -66,3 +66,22 @@ async fn a_version_that_fails_during_the_pause_is_rolled_back() {
     bank.count("pvc", 8);
     bank.payer.settle().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn the_secret_is_rotated_and_the_old_one_is_kept() {
+    let mut bank = open("e2e-rotation").await;
+    let rotation = json!({"app": {"secretGeneration": 1}});
+    bank.edit(rotation, "Switched").await;
+    bank.service.comes_to("Progressing", "UpToDate");
+    let secret = |name| bank.kubectl(&["get", "secret", name, "--output=jsonpath={.data.secret}"]);
+    let [old, new] = ["bank-randomness", "bank-randomness-g1e0"].map(secret);
+    assert!(old.len() == new.len() && old != new);
+    let service = bank.service.object();
+    let label = service["status"]["app"]["switch"]["version"].to_string();
+    assert!(label.contains(".g1e0.durable-s"), "{label}");
+    // A pod that comes back must find the new secret without the operator's rollout.
+    bank.service.delete_pod(1);
+    bank.service.full_strength();
+    bank.payer.settle().await;
+}

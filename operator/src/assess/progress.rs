@@ -41,6 +41,7 @@ pub(super) fn progressing(assessment: &Assessment<'_>) -> Verdict {
                 }
                 None => unretained_secret(assessment)
                     .or_else(|| super::upgrade::waiting(assessment))
+                    .or_else(|| switch::unconfirmed(assessment))
                     .unwrap_or_else(|| {
                         Verdict::no(Reason::UpToDate, "all replicas are up to date")
                     }),

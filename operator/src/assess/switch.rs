@@ -1,9 +1,13 @@
 //! What the status says about switches of the app.
 
+use byzantine_resource::CONFIRM_CONVERSION_ANNOTATION;
+
 use super::{Assessment, Reason, Verdict, reconfiguration};
 use crate::crd::status::SuccessorStatus;
 use crate::crd::switch::{Stage, SwitchStatus};
-use crate::situation::Hold;
+use crate::facts::count;
+use crate::names;
+use crate::situation::{Hold, Unsealed};
 
 /// The longest cause of a refusal in `status.change`, in characters.
 const MAX_SHOWN_CHARS: usize = 160;
@@ -11,6 +15,9 @@ const MAX_SHOWN_CHARS: usize = 160;
 const NEEDS_REPLAY: &str = "the new app version is held back: without spec.app.state.snapshotPath, \
     it can get its state only by a replay of every request. Next: set spec.rollout.replay to true, \
     set spec.rollout.app to Rolling if both versions return identical responses, or revert the change";
+
+const OTHER_USER: &str = "the new state type is held back: a Directory app's sidecar runs as the \
+    app's user, who does not own the ledger. Next: remove the app's runAsUser, or revert the change";
 
 /// The paused configuration for the sidecars. They approve it only after the trial.
 pub(super) fn successor(assessment: &Assessment<'_>) -> Option<SuccessorStatus> {
@@ -41,11 +48,11 @@ pub(super) fn summary(assessment: &Assessment<'_>) -> Option<String> {
         return None;
     }
     match hold {
-        Some(Hold::Busy) => return Some("Waiting to switch".to_owned()),
-        Some(Hold::Replay | Hold::Distributed | Hold::Blocker(_)) => {
-            return Some("Held back".to_owned());
+        Some(Hold::Busy | Hold::Unsealed(Unsealed::Removal | Unsealed::NextSecret(_))) => {
+            return Some("Waiting to switch".to_owned());
         }
         Some(Hold::Refused) | None => {}
+        Some(_) => return Some("Held back".to_owned()),
     }
     let (attempt, current) = attempt.zip(assessment.situation.pinned.configuration.as_ref())?;
     let status = assessment.situation.observed.status();
@@ -78,7 +85,7 @@ pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
             "replica {} is trying the new version; the others continue to serve requests",
             attempt.trial
         ),
-        (Stage::Pausing, Some(next)) if assessment.situation.sizes.replicas == 1 => {
+        (Stage::Pausing, Some(next)) if attempt.trial >= assessment.situation.sizes.replicas => {
             reconfiguration::ordering(assessment, next)
         }
         (Stage::Pausing, Some(next)) => {
@@ -98,6 +105,13 @@ pub(super) fn under_way(assessment: &Assessment<'_>) -> Option<Verdict> {
 pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
     Some(match assessment.switching.hold.as_ref()? {
         Hold::Replay => Verdict::no(Reason::Stalled, NEEDS_REPLAY),
+        Hold::Settings(hold) => {
+            let next = hold.next_step();
+            let message = format!("the new app version is held back: {hold}. Next: {next}");
+            Verdict::no(Reason::Stalled, message)
+        }
+        Hold::User => Verdict::no(Reason::Stalled, OTHER_USER),
+        Hold::Unsealed(why) => unsealed(assessment, *why),
         Hold::Distributed => Verdict::no(Reason::Stalled, super::remote::NO_SWITCH),
         Hold::Blocker(blocker) => reconfiguration::blocked("switching the app", blocker),
         Hold::Busy => Verdict::yes(
@@ -114,4 +128,53 @@ pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
             Verdict::no(Reason::SwitchRefused, message)
         }
     })
+}
+
+fn unsealed(assessment: &Assessment<'_>, why: Unsealed) -> Verdict {
+    match why {
+        Unsealed::OldSidecar(ordinal) => {
+            let message = format!(
+                "the new app version is held back: the sidecar of replica {ordinal} is too old to \
+                 switch the secret, the state type or the restart rule. Next: upgrade or remove \
+                 spec.sidecar.image"
+            );
+            Verdict::no(Reason::Stalled, message)
+        }
+        Unsealed::Removal => Verdict::yes(
+            Reason::Switching,
+            "the secret will be rotated once the members that are to leave are gone",
+        ),
+        Unsealed::NextSecret(name) => {
+            let secret = names::later_secret(&assessment.situation.subject().name(), name);
+            let next = if assessment.situation.is_remote(0) {
+                "copy it from the cluster of replica 0"
+            } else {
+                "if this lasts for more than two minutes, restart the pods"
+            };
+            let message = format!(
+                "the secret will be rotated once all sidecars have the Secret {secret}. Next: {next}"
+            );
+            Verdict::yes(Reason::WaitingForSecret, message)
+        }
+        Unsealed::Secret => Verdict::no(
+            Reason::Stalled,
+            "the new app version is held back: the replicas report different secrets. Next: restore \
+             the original Secret, and restart the pods",
+        ),
+    }
+}
+
+/// What the owner has yet to do about a conversion, if f+1 replicas say so.
+pub(super) fn unconfirmed(assessment: &Assessment<'_>) -> Option<Verdict> {
+    let situation = assessment.situation;
+    let label = situation.pinned.configuration.as_ref()?.app();
+    let directories = situation.observed.reports.values();
+    let directories = directories.filter_map(|it| it.directory.as_ref());
+    let saying = directories.filter(|it| it.unconfirmed_conversion.as_deref() == Some(label));
+    let message = format!(
+        "all replicas are up to date, but no request is pruned until the conversion to Directory \
+         is confirmed. Next: check the app's data, and set the annotation \
+         {CONFIRM_CONVERSION_ANNOTATION}={label}"
+    );
+    (count(saying) > situation.sizes.faults).then(|| Verdict::no(Reason::UpToDate, message))
 }

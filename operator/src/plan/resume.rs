@@ -3,8 +3,6 @@
 //! Its status is restored from the record before any object is made, so the plan never takes it
 //! for a new service: no lost volume and no lost Secret is made anew.
 
-use std::collections::BTreeMap;
-
 use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
 use byzantine_resource::{AppRollout, Spec};
 
@@ -49,8 +47,12 @@ fn objection(observed: &Observed, record: &Record) -> Option<String> {
             record.volumes
         ));
     }
-    let wanted: BTreeMap<_, _> = record::fixed(&observed.service);
-    let mut fixed = record.fixed.iter();
+    let (mut wanted, mut fixed) = (record::fixed(&observed.service), record.fixed.clone());
+    for fields in [&mut wanted, &mut fixed] {
+        let field = record::RESTART_AT_MOST.to_owned();
+        fields.entry(field).or_default();
+    }
+    let mut fixed = fixed.iter();
     if let Some((field, was)) = fixed.find(|(it, was)| wanted.get(*it).is_some_and(|it| it != *was))
     {
         return Some(format!(

@@ -3,6 +3,7 @@
 //! The garbage collector deletes an object when all its owners are gone. Under `Delete` the Secret
 //! is created with two: the resource, and a `ConfigMap` whose own owner the operator can change.
 
+use byzantine_config::SecretName;
 use byzantine_resource::Retention;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt as _;
@@ -32,7 +33,21 @@ pub(super) fn preparation(observed: &Observed) -> Option<Action> {
 
 /// Creates the Secret, unless it exists.
 pub(super) fn creation(observed: &Observed) -> Action {
-    let mut secret = render::secret(observed.subject());
+    owned(observed, render::secret(observed.subject()))
+}
+
+/// Creates the Secret of a rotation, unless it exists. With the resource as its only owner, it would
+/// not follow a later change to `Retain`; it then gets none.
+pub(super) fn later_creation(observed: &Observed, name: SecretName) -> Action {
+    let mut secret = render::later_secret(observed.subject(), name);
+    if owner(observed).is_none() {
+        secret.body["metadata"]["ownerReferences"] = json!([]);
+        secret = Object::new(secret.kind, secret.name, secret.body);
+    }
+    owned(observed, secret)
+}
+
+fn owned(observed: &Observed, mut secret: Object) -> Action {
     let owners = secret.body["metadata"]["ownerReferences"].as_array_mut();
     let second = owner(observed).filter(|_| !is_retained(observed));
     if let Some((owners, map)) = owners.zip(second) {

@@ -44,7 +44,8 @@ pub(super) fn replica_config(subject: Subject<'_>, ordinal: u32, origins: Origin
     let mut file = spec.sidecar_config(&additions, origins.http, &annotations);
     let config = &mut file.config;
     config.app.address = format!("127.0.0.1:{}", spec.app.port);
-    config.app.secret = Path::new(secret::DIRECTORY).join(secret::KEY);
+    let later = origins.secret().map(byzantine_config::SecretName::file);
+    config.app.secret = Path::new(secret::DIRECTORY).join(later.as_deref().unwrap_or(secret::KEY));
     config.app.determinism = determinism(subject, origins.start);
     config.app.version = origins.later_version().map(str::to_owned);
     config.launcher = spec.app.uses_launcher().then(|| launcher::PROGRAM.into());

@@ -1,5 +1,6 @@
 //! What a service started with.
 
+use byzantine_config::SecretName;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::Http;
 
@@ -17,12 +18,19 @@ pub(crate) struct Origins<'a> {
     pub(crate) version: &'a str,
     /// When the service was first created, in milliseconds since 1970.
     pub(crate) start: i64,
+    /// The secret that a rotation is about to switch to.
+    pub(crate) next_secret: Option<SecretName>,
 }
 
 impl<'a> Origins<'a> {
     /// The label, unless it is that of the first version, which earlier sidecars would refuse.
     pub(super) fn later_version(&self) -> Option<&'a str> {
         Some(self.version).filter(|it| *it != INITIAL_VERSION)
+    }
+
+    /// The version's secret, unless it is the first.
+    pub(super) fn secret(&self) -> Option<SecretName> {
+        SecretName::of_label(self.version)
     }
 
     /// Those of a new service.
@@ -33,6 +41,7 @@ impl<'a> Origins<'a> {
             http,
             version: INITIAL_VERSION,
             start: super::created(subject),
+            next_secret: None,
         }
     }
 }

@@ -48,6 +48,7 @@ pub(super) struct Sources {
     pub(super) config_key: String,
     pub(super) ledger_claim: String,
     pub(super) app_claim: String,
+    pub(super) secrets: Volume,
 }
 
 /// The pod template of a replica.
@@ -301,7 +302,7 @@ fn volumes(subject: Subject<'_>, app: &AppVersion, sources: &Sources) -> Vec<Vol
         config_volume(&name, &sources.config_key),
         specs::claim_volume("ledger", &sources.ledger_claim, false),
         token_volume(),
-        secret::volume(&name),
+        sources.secrets.clone(),
         specs::memory_volume("inputs", "1Mi"),
         specs::empty_volume("tmp"),
     ];

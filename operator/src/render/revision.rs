@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::runtime::RawExtension;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{AppVersion, Origins, Subject, config, placement, pod, specs};
+use super::{AppVersion, Origins, Subject, config, placement, pod, secret, specs};
 use crate::claim_names::{ClaimNames, mounted_ledger};
 use crate::digest;
 use crate::names;
@@ -54,6 +54,7 @@ impl Revision {
             config_key: config::key(&config),
             ledger_claim: claims.ledger(),
             app_claim: claims.app(origins.version),
+            secrets: secret::volume_of(&subject.name(), origins.secret(), origins.next_secret),
         };
         let template = pod::template(subject, ordinal, &app.mounted(), &sources);
         Self {

@@ -7,8 +7,12 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_config::SecretName;
 use byzantine_resource::Spec;
-use k8s_openapi::api::core::v1::{ConfigMap, Secret, SecretVolumeSource, Volume, VolumeMount};
+use k8s_openapi::api::core::v1::{
+    ConfigMap, KeyToPath, ProjectedVolumeSource, Secret, SecretProjection, SecretVolumeSource,
+    Volume, VolumeMount, VolumeProjection,
+};
 use kube::core::ObjectMeta;
 
 use super::{Subject, specs};
@@ -39,6 +43,17 @@ pub fn secret(subject: Subject<'_>) -> Object {
         data: None,
     };
     Object::of(names::secret(&subject.name()), &secret)
+}
+
+/// The Secret of a rotation, without the secret. The pods keep the first one for its other keys.
+pub(crate) fn later_secret(subject: Subject<'_>, name: SecretName) -> Object {
+    let secret = Secret {
+        metadata: lasting_metadata(subject),
+        type_: Some("Opaque".to_owned()),
+        immutable: Some(true),
+        ..Secret::default()
+    };
+    Object::of(names::later_secret(&subject.name(), name), &secret)
 }
 
 /// The second owner of a Secret that is created under `Delete`. Its own owner follows the retention.
@@ -93,6 +108,9 @@ const BEHAVIOR_KEY: &str = "behavior";
 /// The key of the start time. The sidecar reads this file beside the secret.
 const START_KEY: &str = "start";
 
+/// The sidecar reports the fingerprint of the secret in this file.
+const NEXT_FILE: &str = "next-secret";
+
 /// The behavior version of new services.
 const LATEST_BEHAVIOR: u32 = 3;
 
@@ -107,6 +125,45 @@ pub(super) fn volume(service: &str) -> Volume {
         secret: Some(SecretVolumeSource {
             secret_name: Some(names::secret(service)),
             ..SecretVolumeSource::default()
+        }),
+        ..specs::volume(VOLUME)
+    }
+}
+
+/// The same with the version's `own` secret and the `next` one, each in a file beside the first.
+pub(super) fn volume_of(
+    service: &str,
+    own: Option<SecretName>,
+    next: Option<SecretName>,
+) -> Volume {
+    if own.or(next).is_none() {
+        return volume(service);
+    }
+    let first = SecretProjection {
+        name: names::secret(service),
+        ..SecretProjection::default()
+    };
+    let later = |name: SecretName, path: String, optional| SecretProjection {
+        name: names::later_secret(service, name),
+        items: Some(vec![KeyToPath {
+            key: KEY.to_owned(),
+            path,
+            ..KeyToPath::default()
+        }]),
+        optional,
+    };
+    let own = own.map(|it| later(it, it.file(), None));
+    // An administrator may have yet to copy it, and the pod must run meanwhile.
+    let next = next.map(|it| later(it, NEXT_FILE.to_owned(), Some(true)));
+    let source = |secret| VolumeProjection {
+        secret: Some(secret),
+        ..VolumeProjection::default()
+    };
+    let sources = std::iter::once(first).chain(own).chain(next).map(source);
+    Volume {
+        projected: Some(ProjectedVolumeSource {
+            sources: Some(sources.collect()),
+            ..ProjectedVolumeSource::default()
         }),
         ..specs::volume(VOLUME)
     }

@@ -42,13 +42,10 @@ impl Claims {
     /// Looks at all volumes.
     pub fn new(situation: &Situation<'_>) -> Self {
         let mut claims = Self::default();
-        let has_volume = situation.observed.service.spec.app.state.kind.has_volume();
         let record = recording::text(situation);
         for ordinal in situation.local() {
             claims.ledger(situation, ordinal, record.as_deref());
-            if has_volume {
-                claims.app(situation, ordinal);
-            }
+            claims.app(situation, ordinal);
         }
         claims
     }
@@ -81,6 +78,7 @@ impl Claims {
         for version in [own]
             .into_iter()
             .chain(next.as_ref().map(|it| &*it.version))
+            .filter(|it| situation.as_version(it).spec.app.state.kind.has_volume())
         {
             let name = situation.claim_names(ordinal).app(version);
             let object = render::named_claim(situation.subject(), ordinal, Volume::App, 1, name);

@@ -5,12 +5,14 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_config::SecretName;
 use byzantine_proof::{Configuration, INITIAL_VERSION};
 use byzantine_resource::{AppRollout, Http};
 use kube::ResourceExt as _;
 
 use super::incarnations::Incarnations;
 use super::legacy;
+use super::version_settings::{SettingsChange, as_version};
 use crate::claim_names::ClaimNames;
 use crate::membership::Pinned;
 use crate::names;
@@ -36,6 +38,9 @@ pub struct Desired {
     pub(super) incarnations: Incarnations,
     /// What of the spec is held back.
     pub held_back: HeldBack,
+    pub(crate) settings: SettingsChange,
+    /// Whether more of the app's version is held back than those settings.
+    pub(super) has_other_app: bool,
 }
 
 impl Desired {
@@ -65,20 +70,14 @@ impl Desired {
             app: false,
             http: render::agreed(&http) != render::agreed(&spec.http.for_existing(&http)),
         };
-        let genesis = pinned.genesis.as_ref().map(Sizes::of);
-        let first = genesis.unwrap_or_else(|| pinned.sizes(observed));
         let attempt = observed.status().app.switch;
-        // Without agreed addresses, the file has to list every replica.
-        let listed = if spec.is_distributed() {
-            replicas
-        } else {
-            first.replicas
-        };
+        let listed = listed(observed, pinned, replicas);
+        let any = spec.local(replicas).next().unwrap_or_default();
+        let settings =
+            SettingsChange::of(observed, revisions, pinned, history.serving(pinned, any));
         let incarnations = Incarnations::of(observed, revisions, pinned, replicas);
         let wanted = spec.local(replicas).map(|ordinal| {
-            let assigned = revisions.assigned(ordinal).map(|it| it.revision.label());
-            let serving = pinned.configuration.as_ref().map(Configuration::app);
-            let serving = serving.or(assigned).unwrap_or(INITIAL_VERSION);
+            let serving = history.serving(pinned, ordinal);
             let app = AppVersion::wanted(spec, ordinal);
             let kept = history.app(ordinal, serving);
             let kept = kept.map(|it| legacy::with_copies(it, history.labelled(serving), &app));
@@ -97,19 +96,21 @@ impl Desired {
                 http: &http,
                 version,
                 start: record.map_or_else(|| render::created(subject), |it| it.start),
+                next_secret: settings
+                    .next_secret
+                    .filter(|it| SecretName::of_label(version) != Some(*it)),
             };
-            let app = kept.unwrap_or(app);
-            let mut revision = placed(observed, ordinal, app, origins, &incarnations);
-            if revisions.named(ordinal, &revision.digest()).is_none() {
-                revision = revision.with_additions(subject);
-            }
+            let revision = history.revision(ordinal, kept.unwrap_or(app), origins, &incarnations);
             (ordinal, (revision.digest(), revision))
         });
-        let revisions = wanted.collect();
+        let (revisions, has_other_app) = (wanted.collect(), held_back.app);
+        held_back.app |= settings.new.need_switch(&settings.old);
         Self {
             revisions,
             incarnations,
             held_back,
+            settings,
+            has_other_app,
         }
     }
 
@@ -142,21 +143,29 @@ impl Desired {
     }
 }
 
+/// How many replicas a sidecar's file lists. Without agreed addresses, it has to list every one.
+fn listed(observed: &Observed, pinned: &Pinned, replicas: u32) -> u32 {
+    if observed.service.spec.is_distributed() {
+        return replicas;
+    }
+    let genesis = pinned.genesis.as_ref().map(Sizes::of);
+    genesis.unwrap_or_else(|| pinned.sizes(observed)).replicas
+}
+
 /// The revision on the replica's current claims, and away from the node that it is to avoid.
 fn placed(
-    observed: &Observed,
+    subject: Subject<'_>,
     ordinal: u32,
     app: AppVersion,
     origins: Origins<'_>,
     incarnations: &Incarnations,
 ) -> Revision {
-    let subject = observed.subject();
     let Some(incarnation) = incarnations.get(ordinal) else {
         let first = ClaimNames::new(&subject.name(), ordinal, 1);
         return Revision::of(subject, ordinal, app, origins, &first);
     };
     let revision = Revision::of(subject, ordinal, app, origins, &incarnation.claims);
-    let annotations = observed.service.annotations();
+    let annotations = subject.service.annotations();
     match annotations.get(&names::avoid_node_annotation(ordinal)) {
         // The claims that it is waiting to leave may be on that node.
         Some(node) if !incarnation.waits && !node.is_empty() => revision.avoiding(node),
@@ -173,6 +182,34 @@ struct History<'a> {
 }
 
 impl<'a> History<'a> {
+    /// The label of the service's version, or else of the one that this replica was assigned.
+    fn serving(&self, pinned: &'a Pinned, ordinal: u32) -> &'a str {
+        let assigned = self.revisions.assigned(ordinal);
+        let serving = pinned.configuration.as_ref().map(Configuration::app);
+        let serving = serving.or(assigned.map(|it| it.revision.label()));
+        serving.unwrap_or(INITIAL_VERSION)
+    }
+
+    /// What a replica runs with that version, which keeps its own state type and restart rule.
+    fn revision(
+        &self,
+        ordinal: u32,
+        app: AppVersion,
+        origins: Origins<'_>,
+        incarnations: &Incarnations,
+    ) -> Revision {
+        let service = as_version(self.subject.service, self.revisions, origins.version);
+        let subject = Subject {
+            service: &service,
+            ..self.subject
+        };
+        let revision = placed(subject, ordinal, app, origins, incarnations);
+        match self.revisions.named(ordinal, &revision.digest()) {
+            Some(_) => revision,
+            None => revision.with_additions(subject),
+        }
+    }
+
     fn assigned(&self, ordinal: u32) -> Option<&'a Revision> {
         let kept = self.revisions.assigned(ordinal)?;
         has_served(self.subject).then_some(&kept.revision)

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_config::Seal;
+
 use super::Situation;
 use crate::report::quoted;
 use crate::sizes::Sizes;
@@ -78,7 +80,11 @@ impl<'a> Fingerprints<'a> {
         // From configuration 1 on, the replicas take the HTTP settings from their log.
         let current = self.situation.pinned.configuration.as_ref();
         let is_ordered = current.is_some_and(|it| it.number() > 0);
+        // Each sidecar checks its secret against a seal, so the entries may be from before a rotation.
+        let labels = current.map(|it| it.switch().map_or(it.app(), |it| it.version.as_str()));
+        let is_sealed = labels.and_then(Seal::of_label).is_some();
         let compared = REPORTED.into_iter().chain([MEMBERSHIP]);
+        let compared = compared.filter(|part| *part != "secret" || !is_sealed);
         let mut compared = compared.filter(|part| *part != "http" || !is_ordered);
         compared.find_map(|part| {
             let value = parts.get(part)?;

@@ -51,7 +51,7 @@ pub(super) fn text(situation: &Situation<'_>) -> Option<String> {
             (0, Some(before)) => before.volumes,
             (volumes, _) => volumes,
         },
-        fixed: record::fixed(&observed.service),
+        fixed: record::fixed(&situation.as_version(&label)),
         http: http.or_else(|| before?.http.clone()),
         app: app_of(&label),
         next_app: later.find_map(|it| Some((it.to_owned(), app_of(it)?))),

@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use byzantine_proof::Configuration;
-use byzantine_resource::Spec;
 use byzantine_status::AppVersionStatus;
 use byzantine_switch::{Attempt, Planner, Replica, Terms};
 use serde_json::json;
 
 use super::succession::reconfigurable;
-use super::{Blocker, Course, Situation, Step, Succession};
+use super::{Blocker, Course, Situation, Step, Succession, Unsealed};
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::digest;
 use crate::pod::Trouble;
-use crate::render::AppVersion;
+use crate::render::{AppVersion, USER};
 use crate::report::{VersionPhase, VersionReport, quoted};
 
 /// The pause at which a Deployment is released is not meant to end.
@@ -24,7 +23,13 @@ const RELEASE_PAUSE: Duration = Duration::from_hours(365 * 24);
 pub(crate) enum Hold {
     /// It could get its state only by a replay, which the spec does not allow.
     Replay,
-    /// Some replicas run elsewhere, and operators do not coordinate a switch.
+    /// Its settings cannot follow those of the serving version.
+    Settings(byzantine_switch::Hold),
+    /// Its state type would change the user of the sidecar, who owns the ledger.
+    User,
+    /// Its label cannot be made yet.
+    Unsealed(Unsealed),
+    /// Some replicas run elsewhere, and operators coordinate no switch but a rotation.
     Distributed,
     /// No reconfiguration is possible.
     Blocker(Blocker),
@@ -64,9 +69,8 @@ impl Switching {
             },
         };
         let active = attempt.as_ref().filter(|it| it.is_active()).zip(current);
-        let spec = &situation.observed.service.spec;
         Self {
-            successor: active.and_then(|(attempt, current)| paused(spec, current, attempt)),
+            successor: active.and_then(|(attempt, current)| paused(situation, current, attempt)),
             attempt,
             hold,
         }
@@ -87,10 +91,7 @@ fn begin(
     if refused.is_some_and(|it| it.wanted == wanted(situation)) {
         return Err(Hold::Refused);
     }
-    if spec.is_distributed() {
-        return Err(Hold::Distributed);
-    }
-    terms(spec).handover().map_err(|_| Hold::Replay)?;
+    check(situation)?;
     let current = reconfigurable(situation).map_err(Hold::Blocker)?;
     if spec.paused {
         return Err(Hold::Blocker(Blocker::Paused));
@@ -101,8 +102,16 @@ fn begin(
     if !idle || situation.is_changing_versions() || !replicas.iter().all(|it| it.serves) {
         return Err(Hold::Busy);
     }
-    let planner = Planner::new(terms(spec), current, &replicas, time(observed.now));
-    let attempt = planner.begin(&format!("v{}.{generation}", observed.now));
+    // The operators of several clusters must all arrive at the same text.
+    let name = if spec.is_distributed() {
+        format!("v{}", current.number() + 2)
+    } else {
+        format!("v{}.{generation}", observed.now)
+    };
+    let label = situation.new_label(&name, current);
+    let terms = situation.desired.settings.terms;
+    let planner = Planner::new(terms, current, &replicas, time(observed.now));
+    let attempt = planner.begin(&label.map_err(Hold::Unsealed)?);
     let attempt = attempt.map_err(|_| Hold::Busy)?;
     Ok(SwitchStatus {
         stage: attempt.stage,
@@ -115,6 +124,26 @@ fn begin(
         trial: attempt.trial,
         detail: attempt.detail,
     })
+}
+
+/// Whether the spec asks for a switch that is possible, and allowed.
+fn check(situation: &Situation<'_>) -> Result<(), Hold> {
+    let (spec, change) = (
+        &situation.observed.service.spec,
+        &situation.desired.settings,
+    );
+    let only_rotates = !situation.desired.has_other_app && change.new.keeps_state_as(&change.old);
+    if spec.is_distributed() && !only_rotates {
+        return Err(Hold::Distributed);
+    }
+    let converts = change.old.state.kind != change.new.state.kind;
+    let user = spec.app.security_context.run_as_user;
+    match change.terms.handover() {
+        _ if converts && user.is_some_and(|it| it != USER) => Err(Hold::User),
+        Err(byzantine_switch::Hold::Replay) if !converts => Err(Hold::Replay),
+        Err(hold) => Err(Hold::Settings(hold)),
+        Ok(_) => Ok(()),
+    }
 }
 
 fn advance(
@@ -131,7 +160,7 @@ fn advance(
     attempt.detail.clone_from(&status.detail);
 
     let replicas = replicas(situation, Some(&status.version));
-    let terms = terms(&observed.service.spec);
+    let terms = situation.desired.settings.terms;
     let planner = Planner::new(terms, current, &replicas, time(observed.now));
     let attempt = planner.advance(attempt, objection(situation, &status).as_deref());
     if attempt.stage != status.stage {
@@ -145,7 +174,9 @@ fn advance(
 fn objection(situation: &Situation<'_>, attempt: &SwitchStatus) -> Option<String> {
     let unchanged = attempt.wanted == wanted(situation) && situation.desired.held_back.app;
     // Once it is approved, the pause may be ordered whatever the spec says.
-    if !unchanged && attempt.stage != Stage::Pausing {
+    // Where it waits for other operators, the owner must still be able to withdraw.
+    let may_wait = situation.observed.service.spec.is_distributed();
+    if !unchanged && (attempt.stage != Stage::Pausing || may_wait) {
         return Some("the spec changed during the trial".to_owned());
     }
     let ordinal = situation.old_sidecar()?;
@@ -161,7 +192,9 @@ fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
         let trouble = pod.and_then(|it| it.trouble.as_ref());
         let configuration = report.and_then(|it| it.configuration.as_ref());
         let mut replica = Replica::default();
-        replica.serves = pod.is_some_and(|it| it.ready) && facts.is_caught_up(ordinal);
+        replica.is_remote = situation.is_remote(ordinal);
+        let runs = replica.is_remote || pod.is_some_and(|it| it.ready);
+        replica.serves = runs && facts.is_caught_up(ordinal);
         replica.is_primary = primary == Some(ordinal);
         replica.is_overridden = !AppVersion::is_common(&observed.service.spec, ordinal);
         replica.successor =
@@ -204,20 +237,22 @@ fn app_status(report: &VersionReport) -> AppVersionStatus {
 }
 
 /// The configuration that pauses the service for an attempt, unless one has followed already.
-fn paused(spec: &Spec, current: &Configuration, attempt: &SwitchStatus) -> Option<Configuration> {
+fn paused(
+    situation: &Situation<'_>,
+    current: &Configuration,
+    attempt: &SwitchStatus,
+) -> Option<Configuration> {
+    let (change, spec) = (
+        &situation.desired.settings,
+        &situation.observed.service.spec,
+    );
     let terms = if attempt.is_release() {
-        terms(spec).lasting(RELEASE_PAUSE)
+        Terms::new(&change.old.state, &change.old.state, &spec.rollout).lasting(RELEASE_PAUSE)
     } else {
-        terms(spec)
+        change.terms
     };
     let next = terms.pause(current, &attempt.version).ok();
     next.filter(|_| current.number() == attempt.configuration)
-}
-
-/// `spec.app.state` is not part of a version. An attempt begins only once a change of it has
-/// reached all replicas, so the old version is asked for a snapshot if the spec has a path for one.
-fn terms(spec: &Spec) -> Terms {
-    Terms::new(&spec.app.state, &spec.app.state, &spec.rollout)
 }
 
 fn time(seconds: i64) -> Duration {
@@ -228,5 +263,10 @@ fn time(seconds: i64) -> Duration {
 fn wanted(situation: &Situation<'_>) -> String {
     let spec = &situation.observed.service.spec;
     let all = (0..situation.sizes.replicas).map(|it| AppVersion::wanted(spec, it));
-    digest::short(&json!(all.collect::<Vec<_>>()))
+    let (all, change) = (json!(all.collect::<Vec<_>>()), &situation.desired.settings);
+    if !change.new.need_switch(&change.old) {
+        return digest::short(&all);
+    }
+    let seal = change.new.seal("").to_string();
+    digest::short(&json!([all, seal, change.new.secret_generation]))
 }

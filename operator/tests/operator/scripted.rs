@@ -23,6 +23,7 @@ mod refusal;
 mod remote;
 mod replay;
 mod safekeeping;
+mod sealing;
 mod single;
 mod story;
 mod switch;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_config::StateDirectory;
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, INITIAL_VERSION, Membership, is_version_label};
 use byzantine_sidecar::executor::Rerun;
@@ -33,7 +34,8 @@ pub(super) struct Commands {
 
 pub(super) struct Apps {
     versions: BTreeMap<String, AuditedVersion>,
-    secret: Option<Secret>,
+    /// By version; `None` if the source lacks it.
+    secrets: BTreeMap<String, Option<Secret>>,
     /// Why the service's app may have started from other files, unless the auditor has named them.
     other_base: Option<String>,
     has_times: bool,
@@ -120,9 +122,13 @@ impl Apps {
             let version = AuditedVersion::new(command, &base, commands.variables.clone())?;
             versions.insert(label, version);
         }
+        let secret = |label: &str| {
+            let seal = settings.seal_of(label);
+            (label.to_owned(), source.secret(seal.as_ref()))
+        };
         Ok(Self {
             versions,
-            secret: source.secret(),
+            secrets: chain.configurations().map(|it| secret(it.app())).collect(),
             other_base,
             has_times: base.has_times,
             timeout: arguments.timeout(),
@@ -137,7 +143,12 @@ impl Apps {
         sequence: u64,
         settings: &ReplaySettings,
         chain: &Chain,
-    ) -> Result<(AuditedApp, Rerun), Stop> {
+    ) -> Result<(AuditedApp, Rerun, Option<StateDirectory>), Stop> {
+        let settings = &settings.of_version(label).ok_or_else(|| {
+            let why = format!("this replica does not know the settings of version {label}");
+            let next = "audit a replica that was a member when that version was replaced";
+            Stop::undecided(Cause::Unavailable, why, next)
+        })?;
         let version = self.versions.get(label).ok_or_else(|| {
             let why = format!("sequence {sequence} ran on version {label} of the app");
             let next = format!("add --app-version '{label}=COMMAND'");
@@ -146,18 +157,29 @@ impl Apps {
         let (app, config) =
             AuditedApp::prepare(version, settings, self.timeout, self.scratch.clone())?;
         let substitute = Secret::new(PUBLIC_SECRET);
-        let secret = self.secret.as_ref().unwrap_or(&substitute).to_hex();
+        let secret = self.secrets.get(label).and_then(Option::as_ref);
+        let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
         let rerun = Rerun::open(&config, settings.behavior(), chain);
         let rerun = rerun.map_err(CliError::from)?;
-        Ok((app, rerun.skipping(&settings.skipped_points)))
+        let rerun = rerun.skipping(&settings.skipped_points);
+        Ok((app, rerun, config.directory))
+    }
+
+    /// An empty directory for the snapshot that one version hands over to the next.
+    pub(super) fn handover_directory(&self) -> Result<PathBuf, CliError> {
+        let path = self.scratch.with_file_name("handover");
+        files::remove_all(&path)?;
+        std::fs::create_dir(&path).map_err(files::write_error(&path))?;
+        Ok(path)
     }
 
     /// Why this difference may be the auditor's own doing.
     pub(super) fn doubt(&self, finding: &Finding) -> Option<Stop> {
-        if self.secret.is_none() {
+        if self.secrets.values().any(Option::is_none) {
             let why = "the service's secret is missing, so the app drew other random numbers";
-            let next = "ask the service's operator for the file `secret`";
+            let next =
+                "ask the service's operator for the file `secret`, and those of its rotations";
             return Some(Stop::undecided(Cause::NoSecret, why, next));
         }
         if let Some(why) = &self.other_base {

@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_config::{Seal, StateDirectory};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Sequence};
-use byzantine_proof::{Handover, INITIAL_VERSION, ResponseLeaf};
-use byzantine_recovery::Position;
+use byzantine_proof::{Chain, Handover, INITIAL_VERSION, ResponseLeaf};
+use byzantine_recovery::{Pause, Position};
 use byzantine_sidecar::config::StateKind;
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::message::diff::differences;
 use byzantine_sidecar::message::void_vote::is_vote;
+use byzantine_sidecar::storage::directory_snapshots::RestartPoint;
 use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
+use byzantine_sidecar::storage::version_settings::is_conversion;
 
 use super::app::AuditedApp;
 use super::apps::Apps;
@@ -54,6 +57,8 @@ struct Running {
     label: String,
     app: AuditedApp,
     rerun: Rerun,
+    /// Present for a `Directory` app.
+    directory: Option<StateDirectory>,
 }
 
 /// Why a replay ends early.
@@ -201,17 +206,88 @@ impl<'a> Replays<'a> {
         done: u64,
     ) -> Result<&'r mut Running, Break> {
         let chain = self.copy.chain();
-        let label = chain.at(sequence.0).app();
-        if let Some(old) = running.take_if(|it| it.label != label) {
+        let runs = |label: &str| running.as_ref().is_some_and(|it| it.label == label);
+        let (mut label, mut pauses) = (chain.at(sequence.0).app(), Vec::new());
+        while !runs(label)
+            && let Some(pause) = repeated_handover(chain, label, sequence, pauses.last())
+        {
+            label = chain.at(pause.sequence.0).app();
+            pauses.push(pause);
+        }
+        if !runs(label) {
+            self.begin(running, label, sequence, done).await?;
+        }
+        for pause in pauses.iter().rev() {
+            self.hand_over(running, pause).await?;
+        }
+        Ok(running.as_mut().expect("a version has been started"))
+    }
+
+    /// Lays out a version in place of the running one, whose files go.
+    async fn replace<'r>(
+        &self,
+        running: &'r mut Option<Running>,
+        label: &str,
+        sequence: Sequence,
+        adapt: impl FnOnce(Rerun) -> Rerun,
+    ) -> Result<&'r mut Running, Break> {
+        if let Some(old) = running.take() {
             old.app.finish().await?;
         }
-        if let Some(running) = running {
-            return Ok(running);
+        let chain = self.copy.chain();
+        let (app, rerun, directory) = self.apps.prepare(label, sequence.0, self.settings, chain)?;
+        Ok(running.insert(Running {
+            label: label.to_owned(),
+            app,
+            rerun: adapt(rerun),
+            directory,
+        }))
+    }
+
+    /// Rule 43: replaces the running version by the next, which loads its snapshot.
+    async fn hand_over(&self, running: &mut Option<Running>, pause: &Pause) -> Result<(), Break> {
+        let failed = |why: String| {
+            let why = format!("the switch at sequence {} failed: {why}", pause.sequence);
+            Stop::undecided(Cause::AppFailed, why, "check the commands of both versions")
+        };
+        let old = running.as_mut().expect("the old version has been started");
+        if let Some(point) = old.rerun.stop_before_pause(pause) {
+            old.restart(point).await?;
         }
+        if old.directory.is_some() {
+            old.rerun.stop_at(pause);
+            old.app.terminate().await;
+        }
+        let place = self.apps.handover_directory()?;
+        let given = old.rerun.hand_over(pause, old.directory.as_ref(), &place);
+        let given = given.await.map_err(failed)?;
+        let label = &pause.switch.version;
+        let with_keys = |it: Rerun| it.with_keys_of(label);
+        let new = self.replace(running, label, pause.sequence, with_keys);
+        let new = new.await?;
+        if new.directory.is_none() {
+            new.start().await?;
+            return Ok(new.rerun.load(given).await.map_err(failed)?);
+        }
+        new.rerun.import(&given).map_err(failed)?;
+        new.start().await?;
+        let point = new.rerun.end_migration(pause);
+        Ok(new.restart(point).await?)
+    }
+
+    /// Starts a version that began without a snapshot, and gives it the calls up to `done`.
+    async fn begin(
+        &self,
+        running: &mut Option<Running>,
+        label: &str,
+        sequence: Sequence,
+        done: u64,
+    ) -> Result<(), Break> {
         let catches_up = self.catches_up(label, sequence)?;
-        let (app, rerun) = self.apps.prepare(label, sequence.0, self.settings, chain)?;
-        let label = label.to_owned();
-        let running = running.insert(Running { label, app, rerun });
+        let pause = Pause::before(self.copy.chain(), label).map(|(pause, _)| pause);
+        let conversion = pause.filter(|it| is_conversion(label, it.switch.handover));
+        let converted = |it: Rerun| it.converted_after(conversion.map_or(0, |it| it.ordinal));
+        let running = self.replace(running, label, sequence, converted).await?;
         running.start().await?;
         let (mut sequence, mut repeated) = (Sequence(0), 0);
         while catches_up && repeated < done {
@@ -222,7 +298,7 @@ impl<'a> Replays<'a> {
             }
             sequence = batch.sequence;
         }
-        Ok(running)
+        Ok(())
     }
 
     /// Rule 43: whether a version got its state by executing all earlier calls.
@@ -255,9 +331,7 @@ impl<'a> Replays<'a> {
         certified: &Answer,
     ) -> Result<Option<Answer>, Break> {
         if let Some(point) = running.rerun.stop_before(item) {
-            running.app.terminate().await;
-            running.rerun.pass(point).map_err(CliError::from)?;
-            running.start().await?;
+            running.restart(point).await?;
         }
         let call = ordinal(item);
         // A void read changes nothing, so its response can still be compared.
@@ -331,6 +405,12 @@ impl<'a> Replays<'a> {
 }
 
 impl Running {
+    async fn restart(&mut self, point: RestartPoint) -> Result<(), Stop> {
+        self.app.terminate().await;
+        self.rerun.pass(point).map_err(CliError::from)?;
+        self.start().await
+    }
+
     async fn start(&mut self) -> Result<(), Stop> {
         let next = "check the app's command";
         let started = self.app.start().await;
@@ -343,6 +423,20 @@ impl Running {
             )
         })
     }
+}
+
+/// The pause at which a version with a seal took over a snapshot. It lies before `sequence` and
+/// before the `later` pause, even if administrators have used a label twice.
+fn repeated_handover(
+    chain: &Chain,
+    label: &str,
+    sequence: Sequence,
+    later: Option<&Pause>,
+) -> Option<Pause> {
+    Seal::of_label(label)?;
+    let (pause, _) = Pause::before(chain, label)?;
+    let is_earlier = pause.sequence < later.map_or(sequence, |it| it.sequence);
+    (is_earlier && pause.switch.handover == Handover::Snapshot).then_some(pause)
 }
 
 /// The calls of a batch from the ledger, each with its certified answer and its number.

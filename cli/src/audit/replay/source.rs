@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
+use byzantine_config::Seal;
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, Digest, HttpSettings, Membership};
@@ -104,11 +105,11 @@ impl Source {
         Err(invalid(format!("the body {digest} has other content")))
     }
 
-    /// What the app's random numbers were made with, if the source has that.
-    pub(super) fn secret(&self) -> Option<Secret> {
+    /// What the random numbers of a version with this seal were made with, if the source has that.
+    pub(super) fn secret(&self, seal: Option<&Seal>) -> Option<Secret> {
         match self {
             Self::Gateway(_) => Some(Secret::new(PUBLIC_SECRET)),
-            Self::Stopped(stopped) => stopped.secret(),
+            Self::Stopped(stopped) => stopped.secret(seal),
         }
     }
 

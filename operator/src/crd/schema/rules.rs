@@ -223,13 +223,6 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec.app.state",
-        "(has(self.restartEvery) ? self.restartEvery : 5000) \
-         == (has(oldSelf.restartEvery) ? oldSelf.restartEvery : 5000)",
-        "app.state.restartEvery is immutable because all replicas must restart their apps at the \
-         same sequences; create a new service",
-    ),
-    (
-        "spec.app.state",
         "!has(self.restartAtMost) || (self.type == 'Directory' \
              && self.restartAtMost >= (has(self.restartEvery) ? self.restartEvery : 5000))",
         "app.state.restartAtMost: it limits how long a Directory app's restart point may wait once \
@@ -237,16 +230,10 @@ const RULES: &[(&str, &str, &str)] = &[
     ),
     (
         "spec.app.state",
-        "has(self.restartAtMost) == has(oldSelf.restartAtMost) \
-         && (!has(self.restartAtMost) || self.restartAtMost == oldSelf.restartAtMost)",
-        "app.state.restartAtMost is immutable because all replicas must restart their apps at the \
-         same sequences; create a new service",
-    ),
-    (
-        "spec.app.state",
-        "self.type == oldSelf.type",
-        "app.state.type is immutable because it determines what the volumes hold; \
-         create a new service",
+        "self.type == oldSelf.type \
+         || (self.type in ['Memory', 'Directory'] && oldSelf.type in ['Memory', 'Directory'])",
+        "app.state.type can change only between Memory and Directory; restore the previous value, \
+         or create a new service",
     ),
     (
         "spec.app.state",

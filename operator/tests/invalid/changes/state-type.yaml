@@ -1,4 +1,4 @@
-# app.state.type is immutable
+# app.state.type can change only between Memory and Directory
 apiVersion: byzantine.dev/v1alpha1
 kind: ByzantineService
 metadata:

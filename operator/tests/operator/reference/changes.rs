@@ -28,6 +28,14 @@ const RECONFIGURED: [&str; 14] = [
     "replicas",
 ];
 
+/// The settings of an app version that are no part of its `AppVersion`.
+const SEALED: [&str; 4] = [
+    "app.secretGeneration",
+    "app.state.restartAtMost",
+    "app.state.restartEvery",
+    "app.state.type",
+];
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
     Never,
@@ -121,7 +129,7 @@ impl Restrictions {
             Change::Never
         } else if RECONFIGURED.contains(&path) {
             Change::ByReconfiguration
-        } else if is_part_of_version(path) {
+        } else if is_part_of_version(path) || SEALED.contains(&path) {
             Change::BySwitch
         } else if rules.is_empty() {
             Change::Free

@@ -9,7 +9,9 @@ use byzantine_operator::names;
 use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
-use byzantine_operator::report::{ConfigurationReport, EnrolmentReport, PeerReport, Report};
+use byzantine_operator::report::{
+    ConfigurationReport, EnrolmentReport, PeerReport, Report, VersionPhase, VersionReport,
+};
 use byzantine_proof::{
     Configuration, Digest, HttpSettings, Member, Membership, ReplicaId, SecretKey,
 };
@@ -18,6 +20,7 @@ use serde_json::{Value, json};
 
 use super::kubelet::NAME;
 use super::story::Story;
+use super::{sealing, switch};
 
 /// One cluster.
 pub(crate) struct Site {
@@ -115,6 +118,18 @@ impl Consortium {
             self.current = genesis.map(|it| Configuration::initial(it, default_http()));
             return;
         };
+        if let Some(switch) = current.switch() {
+            let reports = self
+                .sites
+                .iter()
+                .flat_map(|it| it.observed.reports.values());
+            let versions = reports.filter_map(|it| it.app_version.as_ref());
+            let loaded = versions.filter(|it| it.label == switch.version);
+            if loaded.count() >= current.membership().order_quorum() {
+                self.current = current.successor(switch::resumption(switch)).ok();
+            }
+            return;
+        }
         let mut approvals: BTreeMap<String, usize> = BTreeMap::new();
         for site in &self.sites {
             if let Some(successor) = site.status().successor().filter(|it| it.approved) {
@@ -316,7 +331,9 @@ impl Site {
             executed_sequence: 100,
         };
         let secret = self.secret.as_deref().unwrap();
-        let parts = json!({"secret": secret, "start": "7", "state": "a", "http": "b"});
+        let mut parts = json!({"secret": secret, "start": "7", "state": "a", "http": "b"});
+        let is_rotating = self.observed.service.additions().secret_generation > 0;
+        let version = is_rotating.then(|| self.version(replica, &mut parts));
         let others = linked.iter().filter(|it| **it != replica);
         Report {
             replica,
@@ -331,7 +348,25 @@ impl Site {
                 text: it.to_text(),
             }),
             fingerprint: serde_json::from_value(parts).unwrap(),
+            app_version: version,
             ..Report::default()
+        }
+    }
+
+    /// The app's version in a rotation, which is always ready for the next step.
+    fn version(&self, replica: u32, fingerprint: &mut Value) -> VersionReport {
+        let file = sealing::config(&self.observed, replica);
+        let label = file["app"]["version"].as_str();
+        for (part, value) in sealing::fingerprint(&self.observed, replica) {
+            if part != "secret" || label.is_some() {
+                fingerprint[part] = json!(value);
+            }
+        }
+        VersionReport {
+            label: label.unwrap_or("initial").to_owned(),
+            phase: label.map_or(VersionPhase::Paused, |_| VersionPhase::Passed),
+            snapshot: Some("ab".to_owned()),
+            detail: String::new(),
         }
     }
 
@@ -345,6 +380,9 @@ impl Site {
             busy |= !matches!(action, Action::Conceal(_));
             match action {
                 Action::Apply { object, .. } => self.put(object.kind, &object.name, object.body),
+                Action::Conceal(object) if object.name != names::secret(NAME) => {
+                    self.put(object.kind, &object.name, object.body);
+                }
                 Action::Conceal(_) => {
                     let own = self.observed.service.namespace_name();
                     self.secret.get_or_insert(own);

@@ -10,7 +10,7 @@ use byzantine_operator::object::{Existing, Kind};
 use byzantine_operator::observed::Observed;
 use byzantine_operator::plan::plan;
 use byzantine_operator::report::{
-    ConfigurationReport, Divergence, PeerReport, Report, SuccessorReport,
+    ConfigurationReport, DirectoryReport, Divergence, PeerReport, Report, SuccessorReport,
 };
 use byzantine_proof::{
     Configuration, Digest, HttpSettings, Member, Membership, Policy, ReplicaId, SecretKey,
@@ -371,19 +371,22 @@ impl World {
 
     /// The app version in the file that the replica's sidecar was started with.
     pub(crate) fn label(&self, ordinal: u32) -> String {
-        let pod = self.observed.object(Kind::Pod, &names::pod(NAME, ordinal));
-        let revision = pod.unwrap().annotation(names::REVISION_ANNOTATION).unwrap();
-        let name = format!("{}-{revision}", names::replica(NAME, ordinal));
-        let kept = self
-            .observed
-            .object(Kind::ControllerRevision, &name)
-            .unwrap();
-        let file = kept.body["data"]["config"].as_str().unwrap();
-        let file: Value = serde_yaml::from_str(file).unwrap();
+        let file = super::sealing::config(&self.observed, ordinal);
         file["app"]["version"]
             .as_str()
             .unwrap_or("initial")
             .to_owned()
+    }
+
+    /// What a sidecar says about a conversion, which only a replica with paths to compare can be.
+    fn conversion(&self, replica: u32) -> Option<DirectoryReport> {
+        if self.observed.service.additions().compare_paths.is_empty() {
+            return None;
+        }
+        let file = super::sealing::config(&self.observed, replica);
+        let label = &file["app"]["version"];
+        let is_open = file.get("directory")?["confirmedConversion"] != *label;
+        serde_json::from_value(json!({"unconfirmedConversion": is_open.then_some(label)})).ok()
     }
 
     fn report(&self, replica: u32, running: &BTreeSet<u32>) -> Report {
@@ -418,6 +421,8 @@ impl World {
                 text: self.current().to_text(),
             }),
             app_version: (!is_old).then(|| super::switch::report(self, replica)),
+            fingerprint: super::sealing::fingerprint(&self.observed, replica),
+            directory: self.conversion(replica),
             ..Report::default()
         }
     }

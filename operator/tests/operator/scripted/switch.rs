@@ -2,7 +2,7 @@
 
 use byzantine_operator::object::Kind;
 use byzantine_operator::report::{VersionPhase, VersionReport};
-use byzantine_proof::{Change, Configuration, Digest};
+use byzantine_proof::{Change, Configuration, Digest, Handover, Switch};
 use serde_json::json;
 
 use super::members::World;
@@ -37,10 +37,14 @@ pub(crate) fn outcome(world: &World) -> Option<Configuration> {
         .filter_map(|it| it.app_version.as_ref());
     let loading: Vec<_> = loading.filter(|it| it.label == switch.version).collect();
     let change = match loading.get(world.current().membership().n() - 1)?.phase {
-        VersionPhase::Passed => Change::Resume(Some(Digest::of(b"snapshot"))),
+        VersionPhase::Passed => resumption(switch),
         _ => Change::Abort,
     };
     world.current().successor(change).ok()
+}
+
+pub(crate) fn resumption(switch: &Switch) -> Change {
+    Change::Resume((switch.handover == Handover::Snapshot).then(|| Digest::of(b"snapshot")))
 }
 
 pub(crate) fn image(world: &World, replica: u32) -> &str {

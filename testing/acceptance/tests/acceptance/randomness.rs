@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod rotation;
+
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -4,6 +4,7 @@
 
 mod liveness;
 mod pods;
+mod seals;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -279,6 +280,8 @@ fn wallet(label: &str, options: &str) -> Release {
         command: command([program], options),
         state: json!({ "type": "Durable", "appliedPath": "/byzantine/applied", "snapshotPath": "/byzantine/snapshot" }),
         provided: false,
+        secret: 0x55,
+        restart_every: 10,
     }
 }
 
@@ -289,6 +292,8 @@ fn tickets(label: &str, state: &Value, options: &str) -> Release {
         command: command([PYTHON.clone(), script.display().to_string()], options),
         state: state.clone(),
         provided: true,
+        secret: 0x55,
+        restart_every: 10,
     }
 }
 

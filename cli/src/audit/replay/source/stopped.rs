@@ -5,7 +5,7 @@ use std::io::{Read as _, Take};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_config::Config;
+use byzantine_config::{Config, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
@@ -14,6 +14,7 @@ use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
 use byzantine_sidecar::storage::ledger_archive::LedgerArchive;
 use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
+use byzantine_sidecar::storage::version_settings::secret_fingerprint;
 
 use super::super::outcome::{Cause, Stop, invalid};
 use super::unavailable;
@@ -205,8 +206,23 @@ impl Stopped {
         }
     }
 
-    pub(super) fn secret(&self) -> Option<Secret> {
-        Secret::read(&self.config.app.secret).ok()
+    /// After a rotation, the secrets are told apart by their fingerprints.
+    pub(super) fn secret(&self, seal: Option<&Seal>) -> Option<Secret> {
+        let own = &self.config.app.secret;
+        let Some(seal) = seal else {
+            let is_sealed = Seal::of_label(self.config.app.label()).is_some();
+            let is_first = self.service.is_some() || !is_sealed;
+            return Secret::read(own).ok().filter(|_| is_first);
+        };
+        let beside = std::fs::read_dir(own.with_file_name(".")).into_iter();
+        let beside = beside.flatten().flatten();
+        let beside = beside.filter(|it| it.file_name().to_string_lossy().starts_with("secret"));
+        let is_small = |path: &PathBuf| {
+            std::fs::metadata(path).is_ok_and(|it| it.is_file() && it.len() <= MAX_FILE_BYTES)
+        };
+        let files = std::iter::once(own.clone()).chain(beside.map(|it| it.path()));
+        let mut secrets = files.filter(is_small).flat_map(|it| Secret::read(&it));
+        secrets.find(|it| secret_fingerprint(it).starts_with(seal.secret()))
     }
 }
 

@@ -7,6 +7,7 @@ mod app;
 mod clients;
 mod faults;
 mod history;
+mod rotation;
 mod run;
 mod schedule;
 mod script;

@@ -80,6 +80,10 @@ async fn prepare(world: &mut World, seed: u64) -> Checked {
         let change = changes[fastrand::Rng::with_seed(seed).usize(..changes.len())];
         world.reconfigure(&change).await?;
     }
+    if world.setup.has(Feature::Rotated) {
+        let crashes = fastrand::Rng::with_seed(!seed).bool();
+        world.rotate_secret(crashes).await?;
+    }
     if world.setup.has(Feature::Switched) {
         world.switch().await?;
     }

@@ -52,6 +52,8 @@ impl Schedule {
         self.faults.retain(|fault| !is_named(fault));
         if names.iter().any(|name| name == IDLE_POINTS) {
             self.setup.remove(Feature::IdlePoints);
+            // That release cannot rotate its secret either.
+            self.setup.remove(Feature::Rotated);
         }
         self
     }

@@ -41,12 +41,15 @@ pub(crate) enum Feature {
     Switched,
     /// Restart points wait for idle moments.
     IdlePoints,
+    /// The randomness secret was rotated before the first fault.
+    Rotated,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Setup {
     pub(crate) state: State,
     features: BTreeSet<Feature>,
+    pub(crate) secret_generation: u64,
 }
 
 impl Feature {
@@ -55,7 +58,7 @@ impl Feature {
         match self {
             Self::Aged | Self::Snapshots | Self::SavesAtExit | Self::IdlePoints => 50,
             Self::UnequalSnapshots => 10,
-            Self::Reconfigured | Self::Switched => 20,
+            Self::Reconfigured | Self::Switched | Self::Rotated => 20,
             Self::Digests | Self::Signatures | Self::LargeBodies | Self::UnorderedReads => 30,
         }
     }
@@ -66,13 +69,19 @@ impl Setup {
     pub(crate) fn draw(state: State, needed: &[Feature], random: &mut fastrand::Rng) -> Self {
         let all = Feature::value_variants().iter().copied();
         // From a stream of its own, so that the rest of a schedule does not depend on it.
-        let idle = fastrand::Rng::with_seed(!random.get_seed()).u8(..100);
+        let mut own = fastrand::Rng::with_seed(!random.get_seed());
+        let (idle, rotated) = (own.u8(..100), own.u8(..100));
         let drawn = all.filter(|it| match it {
             Feature::IdlePoints => idle < it.percent(),
+            Feature::Rotated => rotated < it.percent(),
             _ => random.u8(..100) < it.percent(),
         });
         let features = drawn.chain(needed.iter().copied()).collect();
-        let mut setup = Self { state, features };
+        let mut setup = Self {
+            state,
+            features,
+            secret_generation: 0,
+        };
         // Without a digest, no replica could use another's snapshot.
         if setup.has(Feature::UnequalSnapshots) {
             setup.features.insert(Feature::Digests);
@@ -91,6 +100,7 @@ impl Setup {
             Feature::SavesAtExit | Feature::IdlePoints => self.state == State::Directory,
             // A handover needs a snapshot on which the replicas agree.
             Feature::Switched => !(snapshots && self.has(Feature::UnequalSnapshots)),
+            Feature::Rotated => self.allows(Feature::Aged) && self.allows(Feature::Switched),
             _ => true,
         }
     }
@@ -150,6 +160,9 @@ impl Setup {
         if self.has(Feature::UnorderedReads) {
             spec["app"]["determinism"] = json!("Own");
             spec["app"]["readOnlyPaths"] = json!(["/read"]);
+        }
+        if self.secret_generation > 0 {
+            spec["app"]["secretGeneration"] = json!(self.secret_generation);
         }
         if self.has(Feature::Signatures) {
             spec["http"]["clientSignatures"] = json!(true);

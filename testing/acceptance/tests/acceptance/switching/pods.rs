@@ -42,6 +42,9 @@ pub(super) struct Release {
     pub(super) state: Value,
     /// Whether the app gets the preloaded library.
     pub(super) provided: bool,
+    /// Each byte of the randomness secret.
+    pub(super) secret: u8,
+    pub(super) restart_every: u64,
 }
 
 pub(super) struct Pods {
@@ -72,7 +75,6 @@ impl Pods {
         let service = ServiceName::new("app", "local", "test.example").unwrap();
         let membership = Membership::new(service, 0, 1, 3, ALL.map(member).into()).unwrap();
         fs::write(path.join("membership"), membership.to_text()).unwrap();
-        fs::write(path.join("secret"), "5".repeat(64)).unwrap();
         fs::write(path.join("behavior"), "2\n").unwrap();
         let first_port = free_block(16);
         let gateways = ALL.map(|it| format!("http://127.0.0.1:{}", first_port + u16::from(it)));
@@ -322,6 +324,10 @@ impl Pods {
     fn config(&self, replica: u8, release: &Release) -> Value {
         let (shared, path) = (self.directory.path(), self.path(replica));
         let (pod, address) = (path.join("pod"), |port| self.address(replica, port));
+        let secret = shared.join(format!("secret-{}", release.secret));
+        if !secret.exists() {
+            fs::write(&secret, hex::encode([release.secret; 32])).unwrap();
+        }
         let mut config = json!({
             "replica": replica,
             "membership": shared.join("membership"),
@@ -332,7 +338,7 @@ impl Pods {
             "app": {
                 "address": address(Port::App),
                 "instanceFile": pod.join("instance"),
-                "secret": shared.join("secret"),
+                "secret": secret,
                 "state": release.state,
                 "version": release.label,
             },
@@ -350,7 +356,7 @@ impl Pods {
                 "roots": [{ "name": "data", "path": self.app_data(replica, release) }],
                 "control": pod.join("control"),
                 "displaced": path.join("displaced"),
-                "restartEvery": 10,
+                "restartEvery": release.restart_every,
             });
         }
         config

@@ -1,0 +1,97 @@
+//! Changes of the state type, the restart rule and the secret: whether a switch can make them, and
+//! the label and the secret of the version that has them.
+
+use std::path::{Path, PathBuf};
+
+use byzantine_config::SecretName;
+use byzantine_determinism::Secret;
+use byzantine_proof::Configuration;
+use byzantine_sidecar::SidecarError;
+use byzantine_sidecar::storage::version_settings::secret_fingerprint;
+use byzantine_switch::{Settings, Terms};
+
+use super::plan::Plan;
+use crate::error::CliError;
+use crate::files;
+
+/// The secret that the service was created with.
+pub(super) const SECRET_FILE: &str = "secret";
+
+/// The file with the secret of the version that has this label.
+pub(super) fn secret_file(directory: &Path, label: &str) -> PathBuf {
+    named_file(directory, SecretName::of_label(label))
+}
+
+/// Refuses settings that no switch can give to a version with the `old` ones.
+pub(super) fn check(plan: &Plan, old: &Settings) -> Result<(), CliError> {
+    let new = plan.settings();
+    if new.secret_generation < old.secret_generation {
+        return Err(CliError::Option {
+            option: "--secret-generation",
+            given: new.secret_generation.to_string(),
+            why: "a service never returns to an earlier secret".to_owned(),
+            next: format!(
+                "set it, or spec.app.secretGeneration, to at least {}",
+                old.secret_generation
+            ),
+        });
+    }
+    let terms = Terms::between(old, &new, &plan.service.spec, plan.service.additions());
+    match terms.allowing_replay().handover() {
+        Ok(_) => Ok(()),
+        Err(hold) => Err(CliError::Usage {
+            problem: hold.to_string(),
+            next: hold.next_step(),
+        }),
+    }
+}
+
+/// Refuses a confirmation that names another version than the serving one.
+pub(super) fn check_confirmation(label: Option<&str>, serving: &str) -> Result<(), CliError> {
+    match label.filter(|it| *it != serving) {
+        None => Ok(()),
+        Some(label) => Err(CliError::Option {
+            option: "--confirm-conversion",
+            given: label.to_owned(),
+            why: format!("the serving version is {serving}"),
+            next: "copy the label from `byz status`, or remove the option".to_owned(),
+        }),
+    }
+}
+
+/// The label for a new attempt. A rotation gets a secret that no earlier attempt has shown to anybody.
+pub(super) fn new_label(
+    plan: &Plan,
+    old: &Settings,
+    current: &Configuration,
+) -> Result<String, CliError> {
+    let (name, new) = (new_name(current), plan.settings());
+    if !new.need_seal(old, current.app()) {
+        return Ok(name);
+    }
+    let mut secret = SecretName::of_label(current.app());
+    if new.rotates(old) {
+        let epoch = current.membership().epoch();
+        secret = Some(SecretName::new(new.secret_generation, epoch));
+        let mut bytes = [0; 32];
+        getrandom::fill(&mut bytes).expect("every supported system has random bytes");
+        let file = named_file(&plan.directory, secret);
+        files::write_private(&file, Secret::new(bytes).to_hex().as_bytes())?;
+        byzantine_files::sync_directory(&plan.directory).map_err(files::write_error(&file))?;
+    }
+    let read = Secret::read(&named_file(&plan.directory, secret));
+    let fingerprint = secret_fingerprint(&read.map_err(SidecarError::from)?);
+    Ok(new.seal(&fingerprint).label(&name, secret))
+}
+
+/// The version's number, and a random part, since each attempt needs a label of its own.
+fn new_name(current: &Configuration) -> String {
+    let number = current.app().trim_start_matches('v').split('-').next();
+    let number: u32 = number.and_then(|it| it.parse().ok()).unwrap_or(1);
+    let random = getrandom::u32().expect("every supported system has random bytes");
+    format!("v{}-{random:08x}", number.saturating_add(1))
+}
+
+fn named_file(directory: &Path, name: Option<SecretName>) -> PathBuf {
+    directory.join(name.map_or_else(|| SECRET_FILE.to_owned(), SecretName::file))
+}

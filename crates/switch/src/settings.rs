@@ -1,0 +1,54 @@
+//! The settings that belong to an app version, so that only a switch changes them.
+
+use byzantine_config::Seal;
+use byzantine_resource::{Additions, State};
+
+/// How a version keeps its state, and which secret it has.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// `spec.app.state`.
+    pub state: State,
+    /// `spec.app.state.restartAtMost`.
+    pub restart_at_most: Option<u64>,
+    /// `spec.app.secretGeneration`.
+    pub secret_generation: u64,
+}
+
+impl Settings {
+    /// Those that a manifest states.
+    pub fn new(state: &State, additions: &Additions) -> Self {
+        Self {
+            state: state.clone(),
+            restart_at_most: additions.restart_at_most,
+            secret_generation: additions.secret_generation,
+        }
+    }
+
+    /// Their seal, with the secret that has this fingerprint.
+    pub fn seal(&self, secret: &str) -> Seal {
+        let every = self.state.restart_every;
+        let every = every.unwrap_or(State::DEFAULT_RESTART_EVERY);
+        Seal::new(self.state.kind.into(), secret).restarting(every, self.restart_at_most)
+    }
+
+    /// Whether they ask for a later secret than `old` has. No version returns to an earlier one.
+    pub const fn rotates(&self, old: &Self) -> bool {
+        self.secret_generation > old.secret_generation
+    }
+
+    /// Whether the two have the same state type and restart rule.
+    pub fn keeps_state_as(&self, other: &Self) -> bool {
+        self.seal("") == other.seal("")
+    }
+
+    /// Whether only a switch leads from `old` to them.
+    pub fn need_switch(&self, old: &Self) -> bool {
+        self.rotates(old) || !self.keeps_state_as(old)
+    }
+
+    /// Rule 68: whether their version needs a seal if it follows the one with `old` and that label.
+    pub fn need_seal(&self, old: &Self, label: &str) -> bool {
+        self.need_switch(old) || Seal::of_label(label).is_some()
+    }
+}

@@ -1,0 +1,80 @@
+//! The label of a new app version, which may have to state its settings and its secret.
+//!
+//! The operator cannot read Secrets. The pods mount the next one first, and their sidecars report
+//! its fingerprint. That also shows that it exists, so no pod lacks it during the pause.
+
+use byzantine_config::SecretName;
+use byzantine_proof::Configuration;
+
+use super::Situation;
+use crate::pod::PodView;
+use crate::report::Report;
+
+/// The parts of a sidecar's fingerprint that are used here.
+const SEAL: &str = "seal";
+const SECRET: &str = "secret";
+const NEXT_SECRET: &str = "nextSecret";
+
+/// Why a new version has no label yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unsealed {
+    /// This replica's sidecar would not check a seal.
+    OldSidecar(u32),
+    /// A member that is to leave would learn the next secret.
+    Removal,
+    /// Not all replicas report the same next secret.
+    NextSecret(SecretName),
+    /// They do not report the same current one.
+    Secret,
+}
+
+impl Situation<'_> {
+    /// The label of a new version with this name.
+    pub(super) fn new_label(
+        &self,
+        name: &str,
+        current: &Configuration,
+    ) -> Result<String, Unsealed> {
+        let change = &self.desired.settings;
+        if !change.new.need_seal(&change.old, current.app()) {
+            return Ok(name.to_owned());
+        }
+        if let Some(ordinal) = self.sidecar_without_seals() {
+            return Err(Unsealed::OldSidecar(ordinal));
+        }
+        let (secret, fingerprint) = if change.new.rotates(&change.old) {
+            let next = change.next_secret.filter(|_| self.leaving.is_empty());
+            let next = next.ok_or(Unsealed::Removal)?;
+            let fingerprint = self.agreed(NEXT_SECRET).ok_or(Unsealed::NextSecret(next))?;
+            (Some(next), fingerprint)
+        } else {
+            let fingerprint = self.agreed(SECRET).ok_or(Unsealed::Secret)?;
+            (SecretName::of_label(current.app()), fingerprint)
+        };
+        Ok(change.new.seal(fingerprint).label(name, secret))
+    }
+
+    /// The secret of a rotation that has not begun, unless all pods are known to have it.
+    pub(crate) fn lacking_secret(&self) -> Option<SecretName> {
+        let is_outdated = |(it, pod): (&u32, &PodView)| pod.revision != self.desired.digest(*it);
+        let is_there = self.agreed(NEXT_SECRET).is_some() && !self.pods.iter().any(is_outdated);
+        let waits = self.is_changing_versions() || self.sidecar_without_seals().is_some();
+        let next = self.desired.settings.next_secret;
+        next.filter(|_| !is_there && !waits)
+    }
+
+    fn sidecar_without_seals(&self) -> Option<u32> {
+        let lacks = |it: &Report| !it.fingerprint.contains_key(SEAL);
+        let mut local = self.local();
+        local.find(|it| self.observed.reports.get(it).is_some_and(lacks))
+    }
+
+    /// A part of the fingerprint that all local replicas report alike.
+    fn agreed(&self, part: &str) -> Option<&str> {
+        let reported = |ordinal| self.observed.reports.get(&ordinal)?.fingerprint.get(part);
+        let mut values = self.local().map(reported);
+        let first = values.next()??;
+        let is_digest = first.len() >= 8 && first.bytes().all(|it| it.is_ascii_hexdigit());
+        (is_digest && values.all(|it| it == Some(first))).then_some(first.as_str())
+    }
+}

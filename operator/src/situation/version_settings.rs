@@ -1,0 +1,117 @@
+//! The state type, the restart rule and the secret of each app version.
+//!
+//! A version keeps those that it was first rendered with, whatever the spec says later. Its label
+//! names its secret, and its revisions have the rest. Other fields of `spec.app.state`, such as
+//! `snapshotPath`, are rolled out before an attempt begins, and so apply to both versions.
+
+use std::borrow::Cow;
+
+use byzantine_config::{Seal, SecretName};
+use byzantine_proof::Membership;
+use byzantine_resource::{MAX_REPLICAS, State, StateType};
+use byzantine_switch::{Settings, Terms};
+use serde_json::Value;
+
+use crate::crd::ByzantineService;
+use crate::membership::Pinned;
+use crate::observed::Observed;
+use crate::render::Revision;
+use crate::revisions::Revisions;
+use crate::sizes::Sizes;
+
+/// The settings of the serving version, and those that the spec asks for.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct SettingsChange {
+    pub(crate) old: Settings,
+    pub(crate) new: Settings,
+    pub(crate) terms: Terms,
+    /// The secret that the pods are to mount besides their own, so that a rotation can begin.
+    pub(crate) next_secret: Option<SecretName>,
+}
+
+impl SettingsChange {
+    /// `label` is that of the serving version.
+    pub(super) fn of(
+        observed: &Observed,
+        revisions: &Revisions,
+        pinned: &Pinned,
+        label: &str,
+    ) -> Self {
+        let service = &observed.service;
+        let mut old = settings(&as_version(service, revisions, label));
+        old.secret_generation = SecretName::of_label(label).map_or(0, |it| it.generation);
+        let new = settings(service);
+        let terms = Terms::between(&old, &new, &service.spec, &service.additions());
+        let is_due =
+            new.rotates(&old) && terms.handover().is_ok() && !awaits_removal(observed, pinned);
+        let epoch = pinned.current().filter(|_| is_due).map(Membership::epoch);
+        Self {
+            next_secret: epoch.map(|epoch| SecretName::new(new.secret_generation, epoch)),
+            old,
+            new,
+            terms,
+        }
+    }
+}
+
+/// The resource with the state type and the restart rule of the version that has this label.
+pub(crate) fn as_version<'a>(
+    service: &'a ByzantineService,
+    revisions: &Revisions,
+    label: &str,
+) -> Cow<'a, ByzantineService> {
+    let seal = Seal::of_label(label);
+    let kept = (0..MAX_REPLICAS).flat_map(|ordinal| revisions.history(ordinal));
+    let kept = kept.map(|it| &it.revision).filter(|it| it.label() == label);
+    // A resource that was created again may have rendered a label with settings that it contradicts.
+    let fits = |(it, _): &(Settings, bool)| {
+        let seal = seal.as_ref();
+        seal.is_none_or(|seal| seal.has_settings_of(&it.seal("")))
+    };
+    let kept = kept.filter_map(rendered).find(fits);
+    let Some((kept, launcher)) = kept.filter(|(it, _)| !it.keeps_state_as(&settings(service)))
+    else {
+        return Cow::Borrowed(service);
+    };
+    let (mut service, mut additions) = (service.clone(), service.additions());
+    additions.restart_at_most = kept.restart_at_most;
+    service.set_additions(&additions);
+    let app = &mut service.spec.0.app;
+    app.state.restart_every = kept.state.restart_every;
+    if app.state.kind != kept.state.kind {
+        (app.state, app.launcher) = (kept.state, launcher);
+    }
+    Cow::Owned(service)
+}
+
+fn settings(service: &ByzantineService) -> Settings {
+    Settings::new(&service.spec.app.state, &service.additions())
+}
+
+/// The settings that a revision was rendered from, and whether it has the launcher.
+fn rendered(revision: &Revision) -> Option<(Settings, bool)> {
+    let config: Value = serde_yaml::from_str(&revision.config).ok()?;
+    let mut state: State = serde_json::from_value(config["app"]["state"].clone()).ok()?;
+    let directory = &config["directory"];
+    state.restart_every = directory["restartEvery"].as_u64();
+    state.exclude = serde_json::from_value(directory["exclude"].clone()).unwrap_or_default();
+    state.replay = serde_json::from_value(config["replay"].clone()).unwrap_or_default();
+    let mounts = revision.template["spec"]["containers"][0]["volumeMounts"].as_array();
+    let mount = mounts.into_iter().flatten().find(|it| it["name"] == "app");
+    let path = mount.and_then(|it| it["mountPath"].as_str());
+    match state.kind {
+        StateType::Directory => state.path = path.map(str::to_owned),
+        _ => state.mount_path = path.map(str::to_owned),
+    }
+    let mut additions = byzantine_resource::Additions::default();
+    additions.restart_at_most = directory["restartAtMost"].as_u64();
+    let has_launcher = config["launcher"].is_string();
+    Some((Settings::new(&state, &additions), has_launcher))
+}
+
+/// Whether a member is still to be replaced or removed. It must not get to see the next secret.
+fn awaits_removal(observed: &Observed, pinned: &Pinned) -> bool {
+    let (spec, sizes) = (&observed.service.spec, pinned.sizes(observed));
+    let is_abandoned = |it: u32| spec.incarnation_of(it) > pinned.incarnation(it).unwrap_or(1);
+    sizes != Sizes::wanted(spec) || (0..sizes.replicas).any(is_abandoned)
+}
