@@ -5,7 +5,7 @@
 //! [`storage::ledger`] that holds it. [`sidecar::serve_until`] wires these together.
 //!
 //! Each module imports only those after it in this order, which `cargo xtask check` enforces:
-//! [`sidecar`], [`admin`], [`gateway`], [`driver`], [`peers`], [`transfer`], [`enrolment`],
+//! [`sidecar`], [`backup`], [`admin`], [`gateway`], [`driver`], [`peers`], [`transfer`], [`enrolment`],
 //! [`executor`], `switch`, [`submission`], [`storage`], [`message`], [`telemetry`], [`runtime`], [`config`],
 //! [`error`].
 
@@ -15,6 +15,7 @@
 )]
 
 pub mod admin;
+pub mod backup;
 pub mod config;
 pub mod driver;
 pub mod enrolment;

@@ -3,6 +3,7 @@
 //! Command matters at both ends: nothing listens before disk and keys are known to be good, and
 //! the gateway ends first, the driver second, so that what was accepted is answered.
 
+mod backups;
 mod compat;
 mod configuration;
 pub mod copy;
@@ -119,6 +120,7 @@ pub async fn serve_until(
     let listeners = Listeners::bind(&foundation.config, admin)?;
     let running = foundation.start(opened, listeners, inputs, Arc::from(interposer))?;
     let _upkeep = foundation.stores.upkeep(&foundation.config, &chain);
+    let _backups = foundation.serve_backups(&chain);
     running.until(&foundation, stop).await
 }
 

@@ -23,6 +23,7 @@ const NAME: &str = "byzantine-sidecar-test";
 fn main() -> ExitCode {
     program::run_volume_tool()
         .or_else(program::run_void_tool)
+        .or_else(program::run_backup_tool)
         .or_else(copy::run_if_asked)
         .unwrap_or_else(|| {
             program::serve(NAME, &Arguments::parse(), |it| faulty(&it.data, it.replica))

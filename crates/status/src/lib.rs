@@ -3,6 +3,7 @@
 //! A replica is named in an observation only on proof or own measurement; silence is reported as
 //! silence, not as blame.
 
+mod backup;
 mod configuration;
 mod directory;
 mod evidence;
@@ -13,6 +14,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;

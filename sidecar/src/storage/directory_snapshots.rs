@@ -15,6 +15,7 @@ mod databases;
 mod displaced;
 mod download;
 mod exclude;
+mod export;
 mod files;
 mod handover;
 mod hashes;

@@ -6,6 +6,7 @@
 //! nobody needs any more are dropped, and their pages used again. Entries and tree stay, unless the
 //! ledger is bounded: then it begins above a horizon, and keeps only hashes of what lies below.
 
+mod backup;
 mod bound;
 mod calls;
 mod configuration;
@@ -41,6 +42,7 @@ use redb::{Database, ReadTransaction, ReadableDatabase as _};
 use crate::runtime::tasks::lock;
 use tail::Tail;
 
+pub(crate) use backup::Hold;
 pub use byzantine_consensus::Sequence;
 pub use entry::StoredEntry;
 pub(crate) use history::call_range;
@@ -72,6 +74,8 @@ pub struct Ledger {
     spare: AtomicU64,
     start: Mutex<start::Start>,
     bound: Mutex<bound::Bound>,
+    /// Locked during a step of pruning.
+    held: Mutex<Option<backup::Held>>,
     end: Mutex<End>,
 }
 

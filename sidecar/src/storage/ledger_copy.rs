@@ -288,7 +288,7 @@ fn step_at(chain: &Chain, sequence: Sequence) -> Option<&Step> {
 }
 
 /// An authority that only verifies: its secret keys are no member's.
-fn verifier(membership: &Membership) -> Arc<dyn Authority> {
+pub(crate) fn verifier(membership: &Membership) -> Arc<dyn Authority> {
     let key = || SecretKey::from_seed(&[0; 32]);
     Arc::new(Keys::new(membership.clone(), key(), key()))
 }

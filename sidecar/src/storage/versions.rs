@@ -47,7 +47,7 @@ pub(crate) const FAILED_WRITES: &str = "failed-writes";
 pub(crate) const LAST_FAILED: &str = "last-failed-write";
 
 const VERSIONS: &str = "versions";
-const SNAPSHOTS: &str = "snapshots";
+pub(crate) const SNAPSHOTS: &str = "snapshots";
 
 /// The directory of the snapshots that a version took at a pause.
 pub(crate) const HANDOVER: &str = "handover";

@@ -6,6 +6,7 @@
 )]
 
 mod adopting;
+mod backup;
 mod enrolling;
 mod horizon;
 mod ledger;

@@ -1,5 +1,6 @@
 //! The decoders by name.
 
+mod backup;
 mod configuration;
 mod copied;
 mod description;
@@ -26,7 +27,8 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 20] = [
+pub const DECODERS: [(&str, Check); 21] = [
+    ("backup", backup::check),
     ("configuration", configuration::check),
     ("copied", copied::check),
     ("evidence", evidence::check),

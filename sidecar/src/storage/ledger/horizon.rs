@@ -43,7 +43,8 @@ impl Ledger {
     /// [bounded](Self::bound) and [knows its configurations](Self::sign_by). It is durable with what
     /// is made durable next, and changes the file's format for good.
     pub fn prune_entries(&self) -> Result<PrunedEntries> {
-        let Some((step, anchor)) = self.next_horizon()? else {
+        let (_held, copied) = self.unheld();
+        let Some((step, anchor)) = self.next_horizon(copied)? else {
             return Ok(PrunedEntries::default());
         };
         self.defer_index()?;
@@ -112,8 +113,8 @@ impl Ledger {
         Some(key_expiry(lock(&self.chain).as_ref()?, sequence, time))
     }
 
-    fn next_horizon(&self) -> Result<Option<(Step, LedgerState)>> {
-        let bare = self.first_bodies().previous();
+    fn next_horizon(&self, copied: Sequence) -> Result<Option<(Step, LedgerState)>> {
+        let bare = self.first_bodies().previous().min(copied);
         if !self.is_bounded() || bare <= self.horizon() {
             return Ok(None);
         }

@@ -45,6 +45,7 @@ impl Ledger {
             tail: Mutex::default(),
             start: Mutex::default(),
             bound: Mutex::default(),
+            held: Mutex::default(),
             end: Mutex::default(),
         };
         let format = ledger.claim(replica)?;

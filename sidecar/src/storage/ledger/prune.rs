@@ -33,9 +33,9 @@ impl Ledger {
     /// Drops bodies, some at a time, and returns the long ones that nothing here names any more. It
     /// is durable with what is made durable next; their pages are used again from then on.
     pub fn prune(&self, dispensable: Dispensable) -> Result<Vec<Digest>> {
-        let from = self.first_bodies();
+        let ((_held, copied), from) = (self.unheld(), self.first_bodies());
         let end = self.end_of_dispensable(from, dispensable)?;
-        let end = self.archived_of(end.previous()).next();
+        let end = self.archived_of(end.previous()).min(copied).next();
         if end <= from.max(Sequence(1)) {
             return Ok(Vec::new());
         }

@@ -27,31 +27,32 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError::Pruned`] where the bodies were dropped.
     pub fn entries(&self, first: Sequence) -> Result<Option<Entries>> {
-        self.piece(first, |read, sequence| {
-            Ok(self.whole(read, sequence)?.entry())
-        })
+        self.entries_between((first, self.sequence()), true)
     }
 
     /// The same without bodies.
     pub fn bare_entries(&self, first: Sequence) -> Result<Option<Entries>> {
-        self.piece(first, |read, sequence| {
-            Ok(self.entry(read, sequence)?.bare())
-        })
+        self.entries_between((first, self.sequence()), false)
     }
 
-    fn piece(
+    /// A piece that has no entry after `last`, which the ledger has reached.
+    pub(crate) fn entries_between(
         &self,
-        first: Sequence,
-        entry: impl Fn(&ReadTransaction, Sequence) -> Result<Entry>,
+        (first, last): (Sequence, Sequence),
+        whole: bool,
     ) -> Result<Option<Entries>> {
-        if !self.has(first) {
+        if !(Sequence(1)..=last).contains(&first) {
             return Ok(None);
         }
-        let sequences = (first.0..=self.sequence().0).take(SEQUENCES);
+        let sequences = (first.0..=last.0).take(SEQUENCES);
         let read = self.read_through(first + SEQUENCES as u64)?;
         let (mut entries, mut bytes) = (Vec::new(), 0);
         for sequence in sequences {
-            let entry = entry(&read, Sequence(sequence))?;
+            let entry = if whole {
+                self.whole(&read, Sequence(sequence))?.entry()
+            } else {
+                self.entry(&read, Sequence(sequence))?.bare()
+            };
             bytes += borsh::object_length(&entry)?;
             if bytes > GIVE_BYTES && !entries.is_empty() {
                 break;

@@ -1,0 +1,26 @@
+//! An online backup, encrypted or as its plaintext, which anybody can write.
+
+use std::io::Read as _;
+
+use byzantine_proof::Policy;
+use byzantine_sidecar::backup::{Decryptor, Identities, unpack_decrypted};
+
+const IDENTITY: &str = include_str!("../../../acceptance/fixtures/online-backup-1/identity");
+const POLICY: &str = include_str!("../../../acceptance/fixtures/online-backup-1/directory.policy");
+
+/// Nothing is written beside the directory, and a refused backup leaves nothing at all.
+pub(super) fn check(bytes: &[u8]) {
+    let identities = Identities::parse(IDENTITY).expect("the fixture is an identity");
+    let mut plain = Vec::new();
+    let decrypted =
+        Decryptor::new(bytes, &identities).and_then(|mut it| it.read_to_end(&mut plain));
+    let plain = if decrypted.is_ok() { &plain } else { bytes };
+    let policy = Policy::parse(POLICY).expect("the fixture is a policy");
+    let parent = tempfile::tempdir().expect("there is a temporary directory");
+    let unpacked = unpack_decrypted(plain, &policy, &parent.path().join("backup"));
+    let left = std::fs::read_dir(parent.path()).expect("it exists").count();
+    assert_eq!(left, usize::from(unpacked.is_ok()));
+    if let Ok(unpacked) = unpacked {
+        assert_eq!(Policy::of(unpacked.chain.at(0).membership()), policy);
+    }
+}
