@@ -68,6 +68,10 @@ pub(crate) struct ClientOptions {
     /// .checkpoint appended]
     #[arg(long, env = "BYZANTINE_CHECKPOINT", value_name = "FILE")]
     checkpoint: Option<PathBuf>,
+    /// If the gateways have pruned the hashes for the stored checkpoint, discard it provided that
+    /// it has not advanced for this long, such as 7days; 0s discards any [default: never]
+    #[arg(long, value_name = "DURATION")]
+    discard_checkpoint_after: Option<humantime::Duration>,
     /// The file that stores the proofs of reconfigurations since the policy [default: the policy's
     /// path with .epochs appended]
     #[arg(long, env = "BYZANTINE_EPOCHS", value_name = "FILE")]

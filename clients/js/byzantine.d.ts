@@ -88,6 +88,11 @@ export interface ClientOptions {
   maxBodyBytes?: number
   /** The result of {@link Client.checkpoint} in an earlier run. */
   checkpoint?: string
+  /**
+   * Called if the gateways have pruned the hashes for the client's checkpoint. Return `true` to
+   * discard it and go on; otherwise the call fails with `E_CHECKPOINT_EXPIRED`.
+   */
+  discardExpired?: (checkpoint: string) => boolean
   /** The contents of an epochs file: what {@link onEpochs} got in an earlier run. Verified again. */
   epochs?: string
   /** Called after the client has entered a later epoch, with all proofs since its policy. */
@@ -249,7 +254,13 @@ export type VerificationCode =
 
 /** Explained in README.md. */
 export type ClientCode =
-  'E_NO_CRYPTO' | 'E_TIMEOUT' | 'E_KEY_TAKEN' | 'E_TOO_LARGE' | 'E_UNREACHABLE' | 'E_BUSY'
+  | 'E_NO_CRYPTO'
+  | 'E_TIMEOUT'
+  | 'E_KEY_TAKEN'
+  | 'E_TOO_LARGE'
+  | 'E_UNREACHABLE'
+  | 'E_BUSY'
+  | 'E_CHECKPOINT_EXPIRED'
 
 export class ByzantineError extends Error {
   private constructor()
@@ -267,8 +278,9 @@ export class ByzantineError extends Error {
   readonly refused?: boolean
   /** The response that failed verification, as received; `proof` if that was behind a link. */
   readonly evidence?: { response: Received; proof?: string }
-  /** For `E_ROLLBACK`: the two checkpoints, and whether they contradict each other outright. */
+  /** For `E_ROLLBACK` and `E_CHECKPOINT_EXPIRED`: the two checkpoints. */
   readonly checkpoints?: [string, string]
+  /** For `E_ROLLBACK`: whether they contradict each other outright. */
   readonly proven?: boolean
 }
 

@@ -210,7 +210,10 @@ impl Client {
         match incoming.status().as_u16() {
             200 => Ok(Some(String::from_utf8_lossy(incoming.body()).into_owned())),
             404 => Ok(None),
-            _ => Err(own_error(&incoming)),
+            status => Err(Failure {
+                gone: status == 410,
+                ..own_error(&incoming)
+            }),
         }
     }
 }

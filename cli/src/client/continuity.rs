@@ -8,10 +8,15 @@ use byzantine_proof::{
 
 use super::failure::after_restore;
 use super::{Client, Failure, Gateway};
+use crate::output;
 
 /// Milliseconds between attempts while the only gateway does not know the larger tree. Its address
 /// may be a load balancer, which can lead to a correct replica that is slightly behind.
 const LAG_PAUSES: [u64; 8] = [20, 50, 100, 200, 400, 800, 1500, 2000];
+
+const AFTER_EXPIRY: &str = "the request has run. If the checkpoint is old enough to have been \
+    pruned, delete its file and start byz again, or add --discard-checkpoint-after 0s; then repeat \
+    the request with the same key. Otherwise keep the file, and ask the operator";
 
 impl Client {
     /// No lock is held while gateways are asked, or a slow one would hold up all calls. So the
@@ -35,6 +40,7 @@ impl Client {
     }
 
     /// One good path is enough, and it takes more denials than there may be liars to call it a fork.
+    /// Once a correct gateway has pruned the path, denials say nothing: a lagging one denies too.
     async fn compare(
         &self,
         first: &Gateway,
@@ -52,13 +58,17 @@ impl Client {
         gateways.sort_by_cached_key(|it| (it.has_failed_lately(), it.address != first.address));
         let mut pauses = LAG_PAUSES.into_iter();
         loop {
-            let (mut denials, mut unknown) = (0, false);
+            let (mut denials, mut gone, mut unknown) = (0, 0, false);
             for gateway in &gateways {
                 match self.fetch(gateway, &target).await {
                     Ok(Some(path)) if self.connects(&path, seen, new) => return Ok(()),
                     Ok(path) => (denials, unknown) = (denials + 1, unknown || path.is_none()),
+                    Err(failure) if failure.gone => gone += 1,
                     Err(_) => gateway.note_failure(),
                 }
+            }
+            if gone > self.faults() || gone == gateways.len() {
+                return self.expired(seen, new);
             }
             if denials > self.faults() {
                 return Err(self.fork(seen, note));
@@ -71,6 +81,34 @@ impl Client {
             let pause = pause.ok_or_else(|| self.fork(seen, note))?;
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
+    }
+
+    /// Fails, unless the user's age limit allows `new` to replace `seen` without a path.
+    fn expired(&self, seen: &Checkpoint, new: &Checkpoint) -> Result<(), Failure> {
+        if new.size < seen.size {
+            let why =
+                "the response is so old that the gateways have pruned its checkpoint's hashes";
+            return Err(Failure::unanswered(why));
+        }
+        let place = self.largest.path();
+        let place = place.map_or("memory".into(), |it| it.to_string_lossy());
+        let cause = format!(
+            "the gateways have pruned the hashes for the checkpoint of size {} in {place}, so a \
+             fork since then cannot be ruled out",
+            seen.size
+        );
+        let ages = self
+            .largest
+            .age()
+            .zip(self.options.discard_checkpoint_after);
+        if ages.is_some_and(|(age, limit)| age >= *limit) {
+            output::warn(format_args!("{cause}; it is discarded"));
+            return Ok(());
+        }
+        Err(Failure {
+            advice: Some(AFTER_EXPIRY),
+            ..Failure::unverified(format_args!("E_CHECKPOINT_EXPIRED: {cause}"))
+        })
     }
 
     fn connects(&self, path: &str, checkpoint: &Checkpoint, new: &Checkpoint) -> bool {

@@ -22,6 +22,8 @@ pub(super) struct Failure {
     pub(super) pause: Duration,
     /// The gateway says that the service is paused for an app switch.
     pub(super) paused: bool,
+    /// The gateway says that it has pruned the page that was asked for.
+    pub(super) gone: bool,
     /// The request did not reach the gateway.
     pub(super) unsent: bool,
     /// A standby has sent the request too, so it may have run whatever this gateway says.

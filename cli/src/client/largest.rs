@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once, PoisonError};
+use std::time::{Duration, SystemTime};
 
 use byzantine_proof::{Checkpoint, Origin, SignedNote};
 
@@ -19,6 +20,8 @@ const MAX_NOTE_BYTES: u64 = 16 * 1024;
 pub(super) struct Largest {
     path: Option<PathBuf>,
     known: Mutex<Option<Checkpoint>>,
+    /// When this process last replaced it.
+    advanced: Mutex<Option<SystemTime>>,
     warning: Once,
 }
 
@@ -34,12 +37,23 @@ impl Largest {
         Ok(Self {
             path,
             known,
+            advanced: Mutex::default(),
             warning: Once::new(),
         })
     }
 
     pub(super) fn path(&self) -> Option<&Path> {
         self.path.as_deref()
+    }
+
+    /// For how long it has not advanced, by this machine's clock: the times in its signatures are
+    /// chosen by those who could fork the log.
+    pub(super) fn age(&self) -> Option<Duration> {
+        let written = self
+            .path()
+            .and_then(|it| it.metadata().ok()?.modified().ok());
+        let advanced = *self.advanced.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(written.max(advanced)?.elapsed().unwrap_or_default())
     }
 
     /// Keeps `note` if the largest is still `compared`, which it extends. Else returns the largest.
@@ -60,6 +74,7 @@ impl Largest {
             return known.clone();
         }
         *known = Some(note.checkpoint.clone());
+        *self.advanced.lock().unwrap_or_else(PoisonError::into_inner) = Some(SystemTime::now());
         if let Some(file) = file {
             self.warned(|_| write(&file, &note.to_string()));
         }

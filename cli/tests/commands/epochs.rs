@@ -4,6 +4,7 @@ pub(crate) mod gateway;
 
 use std::fs;
 use std::process::Command;
+use std::time::{Duration, SystemTime};
 
 use crate::history::{History, http, members};
 use byzantine_proof::{Change, HttpSettings, Policy};
@@ -155,6 +156,50 @@ fn a_fork_is_detected_across_epochs() {
     scene.byz(&format!("call {branch}"), 0, "epoch 0");
     scene.rotate(2);
     scene.byz("call URL", 1, "E_ROLLBACK");
+}
+
+#[test]
+fn an_expired_checkpoint_is_no_fork_and_stays_until_it_is_given_up() {
+    let scene = Scene::new();
+    let [a, b] = [Behavior::Pruned; 2].map(|it| scene.service.gateway(it));
+    let [c, d] = [Behavior::Denies; 2].map(|it| scene.service.gateway(it));
+    scene.byz("call URL", 0, "");
+    scene.byz(&format!("call {a} {b} URL"), 0, "epoch 0");
+    let saved = scene.read("policy.checkpoint");
+    for gateways in [a.clone(), format!("{c} {d} {a} {b}")] {
+        let text = scene.byz(&format!("call {gateways}"), 1, "E_CHECKPOINT_EXPIRED");
+        assert!(text.contains("--discard-checkpoint-after") && !text.contains("E_ROLLBACK"));
+    }
+    // One gateway may be faulty, so its word neither hides a fork nor discards the checkpoint.
+    let eager = "--discard-checkpoint-after 0s";
+    scene.byz(&format!("call {a} {c} {d} {eager}"), 1, "E_ROLLBACK");
+    scene.byz(&format!("call {a} {c} {eager}"), 3, "too few gateways");
+    let limited = format!("call {a} {b} --discard-checkpoint-after 1day");
+    scene.byz(&limited, 1, "E_CHECKPOINT_EXPIRED");
+    assert_eq!(scene.read("policy.checkpoint"), saved);
+
+    let file = fs::File::open(scene.directory.path().join("policy.checkpoint")).unwrap();
+    file.set_modified(SystemTime::now() - Duration::from_hours(25))
+        .unwrap();
+    scene.byz(&limited, 0, "it is discarded");
+    assert_ne!(scene.read("policy.checkpoint"), saved);
+    scene.byz(&limited, 1, "E_CHECKPOINT_EXPIRED");
+}
+
+#[test]
+fn an_old_response_does_not_expire_a_newer_checkpoint() {
+    let scene = Scene::new();
+    let old = scene.service.fork().gateway(Behavior::Pruned);
+    for _ in 0..12 {
+        scene.byz("call URL", 0, "");
+    }
+    let saved = scene.read("policy.checkpoint");
+    scene.byz(
+        &format!("call {old} --discard-checkpoint-after 0s"),
+        3,
+        "so old",
+    );
+    assert_eq!(scene.read("policy.checkpoint"), saved);
 }
 
 #[test]

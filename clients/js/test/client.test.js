@@ -303,6 +303,55 @@ describe('the log', () => {
     })
   }
 
+  /** From now on, each gateway answers requests for a path with its status, or honestly. */
+  const answerPaths = (service, statuses) => {
+    service.act = (request) => {
+      const status = isAboutLog(request) && statuses[service.servers.indexOf(request.gateway)]
+      return status ? { status, body: '{}' } : service.honest(request)
+    }
+  }
+
+  scene('is followed through the one gateway that has not pruned it', async (service) => {
+    const client = service.client()
+    await client.fetch('/')
+    answerPaths(service, [410, 410, 410])
+    for (const _ of range(4)) await client.fetch('/')
+    assert.equal(client.checkpoint().split('\n')[1], '5')
+  })
+
+  for (const [statuses, code] of [
+    [[410, 410, 410, 410], 'E_CHECKPOINT_EXPIRED'],
+    [[404, 404, 410, 410], 'E_CHECKPOINT_EXPIRED'],
+    [[404, 404, 404, 410], 'E_ROLLBACK'],
+  ]) {
+    scene(`keeps its checkpoint, with ${code}, after ${statuses}`, async (service) => {
+      const client = service.client({ discardExpired: () => code === 'E_ROLLBACK' })
+      await client.fetch('/')
+      const saved = client.checkpoint()
+      answerPaths(service, statuses)
+      await assert.rejects(client.fetch('/'), { code })
+      assert.equal(client.checkpoint(), saved)
+    })
+  }
+
+  scene('loses an expired checkpoint only if the caller says so', async (service) => {
+    const earlier = service.client()
+    for (const _ of range(3)) await earlier.fetch('/')
+    answerPaths(service, [410, 410, 410, 410])
+    const [checkpoint, asked] = [earlier.checkpoint(), []]
+    await assert.rejects(earlier.fetch('/'), { code: 'E_CHECKPOINT_EXPIRED' })
+    const discardExpired = (text) => asked.push(text) > 0
+    const client = service.client({ checkpoint, discardExpired, deadlineMs: 10_000 })
+    await client.fetch('/')
+    assert.deepEqual([asked, client.checkpoint().split('\n')[1]], [[checkpoint], '5'])
+
+    // A response that is older than the checkpoint does not make that one expire.
+    service.log = []
+    const newer = service.client({ checkpoint, discardExpired, deadlineMs: 1000 })
+    await assert.rejects(newer.fetch('/'), { code: 'E_TIMEOUT' })
+    assert.deepEqual([asked.length, newer.checkpoint()], [1, checkpoint])
+  })
+
   scene('cannot show two branches to two calls at once', async (service) => {
     const client = service.client()
     await client.fetch('/')

@@ -307,6 +307,50 @@ async def test_another_log_is_a_fork(size):
     assert stage.transport.checkpoint == seen
 
 
+def on_paths(*statuses):
+    return {index: on_pages(says(status)) for index, status in enumerate(statuses)}
+
+
+async def test_one_gateway_that_has_not_pruned_the_path_is_enough():
+    stage = Stage(*on_paths(410, 410, 410).values())
+    await stage.call(times=5)
+    assert stage.transport.checkpoint.size == 5
+
+
+@pytest.mark.parametrize(
+    ("statuses", "error"),
+    [
+        ((410, 410, 410, 410), byzantine.CheckpointExpired),
+        ((404, 404, 410, 410), byzantine.CheckpointExpired),
+        ((404, 404, 404, 410), byzantine.Forked),
+        ((503, 503, 404, 410), byzantine.NoAnswer),
+    ],
+)
+async def test_a_pruned_path_is_no_fork_and_keeps_the_checkpoint(statuses, error):
+    is_expiry = error is byzantine.CheckpointExpired
+    stage = Stage(discard_expired=None if is_expiry else lambda _: True)
+    await stage.call()
+    seen, stage.faults = stage.transport.checkpoint, on_paths(*statuses)
+    with pytest.raises(error, match="E_CHECKPOINT_EXPIRED" if is_expiry else None):
+        await stage.call()
+    assert stage.transport.checkpoint == seen
+
+
+async def test_an_expired_checkpoint_is_discarded_if_the_caller_says_so():
+    asked, answers = [], iter([False, True])
+    stage = Stage(discard_expired=lambda seen: asked.append(seen.size) or next(answers))
+    await stage.call(times=3)
+    stage.faults = on_paths(410, 410, 410, 410)
+    with pytest.raises(byzantine.CheckpointExpired):
+        await stage.call()
+    await stage.call()
+    # A response that is older than the checkpoint does not make that one expire.
+    stage.log = Log()
+    with pytest.raises(byzantine.NoAnswer, match="too old"):
+        await stage.call()
+    assert (asked, stage.transport.checkpoint.size) == ([3, 3], 5)
+
+
 async def test_of_two_continuations_at_once_only_one_is_accepted():
     stage = Stage()
     await stage.call()

@@ -16,8 +16,8 @@ const RETRY_ELSEWHERE: &str = "Send the request to another gateway with the same
                                and keep this response as evidence.";
 
 /// Every code, in the order of the checks: `E_POLICY`, those of
-/// [`VerifyError::name`](crate::VerifyError::name), and `E_KEY_TAKEN`, `E_EPOCH` and
-/// `E_RECOVERED`, which only clients report.
+/// [`VerifyError::name`](crate::VerifyError::name), and `E_KEY_TAKEN`, `E_EPOCH`,
+/// `E_RECOVERED` and `E_CHECKPOINT_EXPIRED`, which only clients report.
 pub const ERROR_CODES: &[ErrorCode] = &[
     ErrorCode {
         code: "E_POLICY",
@@ -144,5 +144,14 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         next_step: "Ask the operator of the service for the digest of the recovery, without going \
                   through a gateway. Then run `byz policy URL --accept-recovery DIGEST`, or add \
                   the line `# accept-recovery DIGEST` to the policy.",
+    },
+    ErrorCode {
+        code: "E_CHECKPOINT_EXPIRED",
+        meaning: "The response is authentic, but the gateways have pruned the hashes that link it \
+                  to the checkpoint that this client saved. This is no evidence of a fork, but \
+                  one since that checkpoint cannot be ruled out.",
+        next_step: "The request has run. If the checkpoint is old enough to have been pruned, \
+                  discard it, and repeat the request with the same idempotency key. Otherwise \
+                  keep it, and ask the operator of the service.",
     },
 ];

@@ -119,6 +119,11 @@ export class Connection {
     return certified
   }
 
+  /** Makes the next visit compare the bank's history with nothing. The policy stays pinned. */
+  async discardCheckpoint() {
+    await this.#remember({ checkpoint: undefined })
+  }
+
   /** Makes the next visit a first one. The key stays. */
   async unpin() {
     await this.#storage.update('pin', () => undefined)

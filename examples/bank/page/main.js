@@ -43,6 +43,9 @@ class Page {
     this.#decisionStatus = new Status('decision-status', connection)
     this.#wireDecisions(this.#decisionStatus)
     byId('unpin').addEventListener('click', () => connection.unpin().then(() => location.reload()))
+    byId('discard-checkpoint').addEventListener('click', () =>
+      connection.discardCheckpoint().then(() => location.reload()),
+    )
     byId('more').addEventListener('click', () => {
       this.#listed = Math.min(5 * this.#listed, MAX_LISTED)
       this.#poller.now()

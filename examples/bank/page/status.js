@@ -21,6 +21,9 @@ const CHANGED =
 const ROLLED_BACK =
   'The bank’s history contradicts what this browser verified earlier. ' +
   'Send the details to its administrator before you trust it again.'
+const EXPIRED =
+  'The bank no longer keeps its history from your last visit, so this browser cannot check that ' +
+  'it is unchanged. That is normal after a long absence. Otherwise, ask its administrator.'
 const UNREADABLE = 'The bank’s policy cannot be read. Send the details to its administrator.'
 const CLOCK = 'The request expired before it ran. Check this device’s clock.'
 
@@ -43,6 +46,7 @@ export function explain(error) {
   if (error instanceof Refusal && error.answer.kind === 'late') return CLOCK
   if (error instanceof ByzantineError) {
     if (error.code === 'E_ROLLBACK') return ROLLED_BACK
+    if (error.code === 'E_CHECKPOINT_EXPIRED') return EXPIRED
     if (error.refused) {
       const suspect = error.status === 400 || error.status === 410 ? 'clock' : 'network'
       return `The request is refused with status ${error.status}. Check this device’s ${suspect}.`
@@ -114,7 +118,8 @@ export function showProblem(error, connection) {
   const failure = error instanceof ByzantineError ? error : undefined
   const changed = failure && failure.code !== 'E_TIMEOUT' && connection?.offersOtherPolicy
   const distrusted = changed || failure?.code === 'E_ROLLBACK'
-  const retrying = connection && !distrusted ? ' The page keeps trying.' : ''
+  const expired = failure?.code === 'E_CHECKPOINT_EXPIRED'
+  const retrying = connection && !distrusted && !expired ? ' The page keeps trying.' : ''
   const stale = byId('wallet').hidden ? '' : ' What you see may be out of date.'
   const cause = failure && !connection ? UNREADABLE : explain(error)
   const text = (changed ? CHANGED : cause) + stale + retrying
@@ -123,6 +128,7 @@ export function showProblem(error, connection) {
   write('problem-cause', [failure?.message, ...(failure?.checkpoints ?? [])].join('\n\n'))
   byId('problem-details').hidden = !failure
   byId('unpin').hidden = !distrusted
+  byId('discard-checkpoint').hidden = !expired
   byId('loading').hidden = true
 }
 

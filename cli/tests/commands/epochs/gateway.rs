@@ -14,6 +14,9 @@ use crate::service::{Exchange, transfer};
 const PAUSED: &str = "503 Paused\r\nretry-after: 0\r\ncontent-type: application/problem+json\r\n\r\n\
                       {\"type\":\"https://byzantine.dev/problems/paused\",\"title\":\"Paused\"}";
 
+const GONE: &str = "410 Gone\r\ncontent-type: application/problem+json\r\n\r\n\
+                    {\"type\":\"https://byzantine.dev/problems/checkpoint-expired\"}";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Behavior {
     Correct,
@@ -27,6 +30,10 @@ pub(crate) enum Behavior {
     Floods,
     /// Never responds, like a machine that has died.
     Silent,
+    /// Has pruned the hashes of all earlier trees.
+    Pruned,
+    /// Does not know the larger tree.
+    Denies,
     /// Reports a pause to this many requests.
     Paused(usize),
 }
@@ -79,6 +86,7 @@ impl Service {
                 write!(stream, "HTTP/1.1 200 OK\r\n\r\n")?;
                 return io::copy(&mut io::repeat(b'a'), &mut stream).map(drop);
             }
+            (Some(page), Behavior::Pruned) if page.starts_with("consistency/") => GONE.into(),
             (Some(page), _) => self.page(page, how).map_or_else(
                 || "404 Not Found\r\n\r\n".to_owned(),
                 |text| format!("200 OK\r\n\r\n{text}"),
@@ -93,7 +101,7 @@ impl Service {
     fn page(&self, page: &str, behavior: Behavior) -> Option<String> {
         let history = self.history();
         match (&page.split('/').collect::<Vec<_>>()[..], behavior) {
-            (["epoch", _], Behavior::Withholds) => None,
+            (["epoch", _], Behavior::Withholds) | (["consistency", ..], Behavior::Denies) => None,
             (["epoch", _], Behavior::Repeats(epoch)) => history.ends.get(epoch).cloned(),
             (["epoch", epoch], _) => history.ends.get(epoch.parse::<usize>().ok()?).cloned(),
             (["consistency", old, new], _) => {

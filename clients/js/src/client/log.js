@@ -1,7 +1,7 @@
 // Fork detection: all responses must belong to one log (step 16).
 
 import { fromBase64, fromUtf8 } from '../bytes.js'
-import { demand } from '../errors.js'
+import { ByzantineError, demand } from '../errors.js'
 import { exchange } from '../exchange.js'
 import { linesOf } from '../grammar.js'
 import { bySize, isConsistent, rollback } from '../merkle.js'
@@ -15,6 +15,18 @@ import { within } from './timeout.js'
 
 const MAX_PATH_BYTES = 64 * 45
 const HEAD_START_MS = 1000
+const EXPIRED = 'E_CHECKPOINT_EXPIRED'
+
+/**
+ * @param {Trees} trees
+ * @returns {ByzantineError}
+ */
+function expired([first, second]) {
+  const message =
+    `the gateways have pruned the hashes for the checkpoint of size ${first.size}, so a fork since ` +
+    'then cannot be ruled out. If it is old enough for that, create the client without it'
+  return new ByzantineError(EXPIRED, message, { checkpoints: [first.text, second.text] })
+}
 
 export class Log {
   #settings
@@ -57,7 +69,12 @@ export class Log {
     this.#expected = bySize(expected, checkpoint)[1]
     const turn = this.#queue.then(async () => {
       const largest = this.largest ?? checkpoint
-      await (largest.text === expected.text ? early : linkTo(largest))
+      await (largest.text === expected.text ? early : linkTo(largest)).catch((error) => {
+        if (error.code !== EXPIRED) throw error
+        // The response may be the old one, and then the client's checkpoint is not at fault.
+        demand(largest.size < checkpoint.size, 'E_BUSY', 'the response is too old to be compared')
+        if (this.#settings.discardExpired?.(largest.text) !== true) throw error
+      })
       this.largest = bySize(largest, checkpoint)[1]
     })
     this.#queue = turn.catch(() => undefined)
@@ -92,11 +109,12 @@ export class Log {
       throw rollback(trees, { proven: true })
     }
     const { servers, timeoutMs } = this.#settings
-    const deniers = new Set()
+    /** @type {Map<string, number>} */
+    const failures = new Map()
     /** @type {(gateways: string[], ms: number) => Promise<void>} */
     const askAll = (gateways, ms) =>
       within(ms, undefined, (signal) =>
-        Promise.any(gateways.map((one) => this.#askPath(one, trees, deniers, signal))),
+        Promise.any(gateways.map((one) => this.#askPath(one, trees, failures, signal))),
       )
     try {
       await askAll([gateway], HEAD_START_MS).catch(() => {
@@ -104,7 +122,14 @@ export class Log {
         return askAll(servers, timeoutMs)
       })
     } catch {
-      const denied = deniers.size > faults || deniers.size === servers.length
+      /** @param {number[]} statuses */
+      const isAgreed = (...statuses) => {
+        const { length } = [...failures.values()].filter((it) => statuses.includes(it))
+        return length > faults || length === servers.length
+      }
+      // Once a correct gateway has pruned the path, denials say nothing: a lagging one denies too.
+      if (isAgreed(410)) throw expired(trees)
+      const denied = isAgreed(200, 404)
       demand(denied, 'E_BUSY', 'no gateway has proven that the log extends the last checkpoint')
       throw rollback(trees)
     }
@@ -113,16 +138,16 @@ export class Log {
   /**
    * @param {string} gateway
    * @param {Trees} trees
-   * @param {Set<string>} deniers
+   * @param {Map<string, number>} failures Gets the status of a denial, or of a pruned path.
    * @param {AbortSignal} signal
    * @returns {Promise<void>}
    */
-  async #askPath(gateway, trees, deniers, signal) {
+  async #askPath(gateway, trees, failures, signal) {
     const url = `${gateway}${WELL_KNOWN}/consistency/${trees[0].size}/${trees[1].size}`
     const { status, body } = await exchange(this.#settings, url, { signal }, MAX_PATH_BYTES)
     const path = linesOf(fromUtf8(body)).map(fromBase64)
     if (path.every((hash) => hash.length === 32) && (await isConsistent(trees, path))) return
-    if (status === 200 || status === 404) deniers.add(gateway)
+    if ([200, 404, 410].includes(status)) failures.set(gateway, status)
     throw rollback(trees)
   }
 }

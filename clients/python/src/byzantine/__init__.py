@@ -8,7 +8,15 @@ from ._blocking import Transport
 from ._call import Receipt, receipt
 from ._client import AsyncClient, Client
 from ._epochs import Epochs
-from ._errors import CallError, Forked, KeyTaken, NoAnswer, RequestRefused, VerificationError
+from ._errors import (
+    CallError,
+    CheckpointExpired,
+    Forked,
+    KeyTaken,
+    NoAnswer,
+    RequestRefused,
+    VerificationError,
+)
 from ._gateways import Lie
 from ._leaf import Leaf
 from ._legacy import LegacyLeaf
@@ -24,6 +32,7 @@ __all__ = [
     "AsyncTransport",
     "CallError",
     "Checkpoint",
+    "CheckpointExpired",
     "Client",
     "Epochs",
     "Forked",

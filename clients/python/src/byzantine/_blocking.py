@@ -7,7 +7,7 @@ A gateway that sends a byte now and then would hold a thread for days.
 import asyncio
 import os
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 
 import httpx
@@ -39,6 +39,7 @@ class Transport(httpx.BaseTransport):
         epochs: Epochs | None = None,
         identity: Ed25519PrivateKey | None = None,
         unordered_reads: bool = False,
+        discard_expired: Callable[[Checkpoint], bool] | None = None,
     ) -> None:
         self._inner = AsyncTransport(
             servers,
@@ -49,6 +50,7 @@ class Transport(httpx.BaseTransport):
             epochs=epochs,
             identity=identity,
             unordered_reads=unordered_reads,
+            discard_expired=discard_expired,
         )
         self._lock = threading.Lock()
         self._worker: Worker | None = None

@@ -54,6 +54,7 @@ class Verifying:
         epochs: Epochs | None = None,
         identity: Ed25519PrivateKey | None = None,
         unordered_reads: bool = False,
+        discard_expired: Callable[[Checkpoint], bool] | None = None,
         **options: Unpack[Options],
     ) -> None:
         _refuse_unknown(options)
@@ -67,6 +68,7 @@ class Verifying:
             epochs=epochs,
             identity=identity,
             unordered_reads=unordered_reads,
+            discard_expired=discard_expired,
         )
         options.setdefault("base_url", listed[0])
         # In a subclass, the next base is a client of httpx.

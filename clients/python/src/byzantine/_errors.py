@@ -43,6 +43,10 @@ class RequestRefused(NoAnswer):
     """The status of the refusal, such as 413."""
 
 
+class CheckpointExpired(CallError):
+    """The gateways have pruned the hashes for the client's checkpoint (`E_CHECKPOINT_EXPIRED`)."""
+
+
 class KeyTaken(CallError):
     """Another request was ordered under a key that only this call's gateways knew."""
 

@@ -1,6 +1,6 @@
 """Step 16 over many calls: every checkpoint accepted is a beginning of the largest one."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -8,7 +8,7 @@ import httpx
 
 from ._call import Call
 from ._epochs import Epochs
-from ._errors import Forked
+from ._errors import CheckpointExpired, Forked
 from ._race import Race, Refused, Unavailable
 from ._reconfiguration import epoch_of
 from ._text import digest, lines, require
@@ -25,9 +25,17 @@ class Behind(Unavailable):
     """A gateway's log is shorter than a checkpoint: it lags, or it was rolled back."""
 
 
+class Pruned(Refused):
+    """A gateway no longer has the hashes for a checkpoint."""
+
+
 class History:
     def __init__(
-        self, epochs: Epochs, wire: httpx.AsyncBaseTransport, seen: Checkpoint | None
+        self,
+        epochs: Epochs,
+        wire: httpx.AsyncBaseTransport,
+        seen: Checkpoint | None,
+        discard_expired: Callable[[Checkpoint], bool] | None = None,
     ) -> None:
         require(
             seen is None or _may_be_of(epochs, seen.origin),
@@ -36,6 +44,7 @@ class History:
         self.largest = seen
         self._wire = wire
         self._epochs = epochs
+        self._discard_expired = discard_expired
 
     async def admit(
         self, call: Call, new: Checkpoint, servers: Sequence[str], deadline: float
@@ -59,11 +68,32 @@ class History:
         race = Race(lambda server: self._path(server, seen, new))
         if await race.run(servers, PATIENCE, deadline):
             return
-        denials = sum(isinstance(failure, Behind | Refused) for failure in race.failures.values())
-        policy = self._epochs.current
-        if denials > len(policy.cosigners) - policy.quorum:
+        policy, failures = self._epochs.current, race.failures.values()
+        tolerated = len(policy.cosigners) - policy.quorum
+        pruned = sum(isinstance(failure, Pruned) for failure in failures)
+        denials = sum(isinstance(failure, Behind | Refused) for failure in failures) - pruned
+        # Once a correct gateway has pruned the path, denials say nothing: a lagging one denies too.
+        if pruned > tolerated or pruned == len(servers):
+            self._expire(call, seen, new, race.failures)
+            return
+        if denials > tolerated:
             raise Forked(_fork(seen, new), call.key, race.failures)
         raise call.unanswered("no gateway proved that the log is consistent", race.failures)
+
+    def _expire(
+        self, call: Call, seen: Checkpoint, new: Checkpoint, failures: Mapping[str, Exception]
+    ) -> None:
+        """Raises, unless the caller lets `new` replace `seen` without a path."""
+        if new.size < seen.size:
+            raise call.unanswered("the response is too old to be compared", failures)
+        if not (self._discard_expired and self._discard_expired(seen) is True):
+            message = (
+                "E_CHECKPOINT_EXPIRED: the gateways have pruned the hashes for the checkpoint of "
+                f"size {seen.size}, so a fork since then cannot be ruled out; if it is old enough "
+                "for that, create the client without it, and send the request again with "
+                f"Idempotency-Key: {call.key}"
+            )
+            raise CheckpointExpired(message, call.key, failures)
 
     async def _path(self, server: str, seen: Checkpoint, new: Checkpoint) -> list[bytes]:
         first, second = sorted((seen.size, new.size))
@@ -71,6 +101,8 @@ class History:
         response = await page(self._wire, server, target, MAX_PATH_BYTES)
         if response.status == 404:
             raise Behind(f"its log has fewer than {second} entries")
+        if response.status == 410:
+            raise Pruned(f"it has pruned the hashes for {first} entries")
         if response.status != 200:
             raise Unavailable(f"{target} returned {response.status}")
         with suppress(ValueError):

@@ -54,6 +54,8 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         identity: Signs every request. The service must have `http.clientSignatures` on.
         unordered_reads: Asks for GET and HEAD requests to be answered without ordering, unless they
             are signed or have your own key. Such a response is as current, but is in no log.
+        discard_expired: Called with the checkpoint if the gateways have pruned its hashes. `True`
+            discards it; otherwise the call raises `CheckpointExpired`.
     """
 
     def __init__(
@@ -67,6 +69,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         epochs: Epochs | None = None,
         identity: Ed25519PrivateKey | None = None,
         unordered_reads: bool = False,
+        discard_expired: Callable[[Checkpoint], bool] | None = None,
     ) -> None:
         self._gateways = Gateways(servers)
         self._epochs = epochs or Epochs(policy)
@@ -75,7 +78,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         self._deadline = deadline
         self._unordered_reads = unordered_reads
         self._wire = wire or httpx.AsyncHTTPTransport(limits=LIMITS)
-        self._history = History(self._epochs, self._wire, seen)
+        self._history = History(self._epochs, self._wire, seen, discard_expired)
         self._agreed_time = AgreedTime(self._epochs, self._wire)
 
     @property

@@ -34,7 +34,14 @@ fn every_error_name_is_in_the_specification() {
 #[test]
 fn every_error_code_is_listed_once() {
     let mut expected = codes_in_source();
-    expected.extend(["E_POLICY", "E_KEY_TAKEN", "E_EPOCH", "E_RECOVERED"].map(str::to_owned));
+    let of_clients = [
+        "E_POLICY",
+        "E_KEY_TAKEN",
+        "E_EPOCH",
+        "E_RECOVERED",
+        "E_CHECKPOINT_EXPIRED",
+    ];
+    expected.extend(of_clients.map(str::to_owned));
     let mut listed: Vec<&str> = ERROR_CODES.iter().map(|it| it.code).collect();
     listed.sort_unstable();
     assert_eq!(listed, Vec::from_iter(expected));

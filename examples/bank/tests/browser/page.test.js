@@ -215,6 +215,20 @@ async function refusesChanges(t, { a }) {
   await owner.sees('#problem', 'history contradicts')
 }
 
+async function outlivesItsCheckpoint(t, { a }) {
+  const owner = await Owner.visit(t, browser, a.servers[1])
+  const address = await owner.address()
+  const readPin = async () => (await (await import('/page/storage.js')).Storage.open()).get('pin')
+  await owner.page.goto(`${a.servers[1]}/page/style.css`)
+  const [, size] = (await owner.page.evaluate(readPin)).checkpoint.split('\n')
+  const headers = { 'access-control-allow-origin': '*' }
+  await owner.page.route(`**/consistency/${size}/*`, (it) => it.fulfill({ status: 410, headers }))
+  await owner.page.goto(a.servers[1])
+  await owner.sees('#problem', 'no longer keeps its history')
+  await owner.press('Continue from today’s history')
+  assert.equal(await owner.address(), address)
+}
+
 async function pinsThePolicy(t, { a }) {
   const owner = await Owner.visit(t, browser, a.servers[1])
   const address = await owner.address()
@@ -247,6 +261,7 @@ test('the page', { timeout: 1_800_000 }, async (t) => {
     await scene('shows older orders, and all pending ones', listsOlderOrders)
     await scene('says why it cannot work, and recovers', explainsFailures)
     await scene('refuses another policy or history until told to trust it', refusesChanges)
+    await scene('gives up an expired checkpoint when told to', outlivesItsCheckpoint)
   }
   await scene('keeps its key, pins the policy and follows epochs', pinsThePolicy)
 })
