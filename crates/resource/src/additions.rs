@@ -54,7 +54,7 @@ pub enum History {
 pub struct Archive {
     /// An existing claim that all replicas can mount, usually with `ReadWriteMany`. Replica I writes
     /// to its subdirectory `NAME-I`. `byz run` uses `--archive`, or `archive` in its data directory.
-    #[schemars(extend("format" = "domain"))]
+    #[schemars(extend("format" = "claim"))]
     pub claim_name: String,
 }
 

@@ -44,6 +44,14 @@ static FORMATS: &[Format] = &[
         next_step: "write an address such as `wallet-2.bank.example:15081`",
     },
     Format {
+        name: "claim",
+        longest: 253,
+        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
+        except: None,
+        why: "it is not the name of a PersistentVolumeClaim",
+        next_step: "write a name such as `wallet-archive`",
+    },
+    Format {
         name: "directory",
         longest: 1024,
         pattern: "^(/[!-.0-~]+)+$",
