@@ -22,6 +22,7 @@ spec:
       appliedPath: /byzantine/applied
       snapshotPath: /byzantine/snapshot
       mountPath: /data
+  storage: {ledger: {history: Bounded}}
   http:
     clientSignatures: true
     maxBodyBytes: 8388608

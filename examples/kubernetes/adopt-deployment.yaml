@@ -10,3 +10,4 @@ spec:
     state:
       type: Directory
       path: /data
+  storage: {ledger: {history: Bounded}}

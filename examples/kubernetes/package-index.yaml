@@ -23,5 +23,6 @@ spec:
       type: Directory
       path: /data
   storage:
+    ledger: {history: Bounded}
     # Room for the packages, and for the two copies that restores may set aside.
     app: {size: 15Gi}

@@ -8,6 +8,8 @@ metadata:
     # Only `byz run` uses this. It sets PORT, and looks for the program next to byz, then in PATH.
     byzantine.dev/local-command: "wallet --data {data}"
 spec:
+  # With history: Bounded, old entries are pruned, so the ledger does not fill its volume.
+  storage: {ledger: {history: Bounded}}
   app:
     image: registry.invalid/byzantine/wallet:dev
     port: 8080

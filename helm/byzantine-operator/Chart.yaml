@@ -30,4 +30,5 @@ annotations:
       spec:
         app:
           image: registry.invalid/byzantine/wallet:dev
-          state: {type: Durable, appliedPath: /byzantine/applied, mountPath: /data}
+          state: {type: Durable, appliedPath: /byzantine/applied, snapshotPath: /byzantine/snapshot, mountPath: /data}
+        storage: {ledger: {history: Bounded}}

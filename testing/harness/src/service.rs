@@ -95,10 +95,15 @@ impl Launch {
         }
     }
 
-    /// The wallet with more lines below `spec`, each indented by two spaces.
+    /// The wallet with more lines below `spec`, each indented by two spaces. They may set `storage`,
+    /// so the example's bounded history is left out.
     pub fn wallet_with(spec: &str) -> Self {
         let manifest = std::fs::read_to_string(wallet_manifest());
         let manifest = manifest.expect("the wallet has a manifest");
+        let lines = manifest.split_inclusive('\n');
+        let manifest: String = lines
+            .filter(|it| !it.contains("history: Bounded"))
+            .collect();
         Self {
             options: Vec::new(),
             manifest: Some(format!("{manifest}{spec}\n")),
