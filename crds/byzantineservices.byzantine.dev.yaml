@@ -1195,8 +1195,8 @@ spec:
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
-                            - message: it is not a lower-case DNS name; write a DNS name such as `cluster.local` or `bank.example`
-                              rule: self.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?([.][a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$')
+                            - message: it is not the name of a PersistentVolumeClaim; write a name such as `wallet-archive`
+                              rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                         required:
                         - claimName
                         type: object
@@ -1953,8 +1953,8 @@ spec:
               conditions:
                 description: |-
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
-                  `RepliesAgree` and `FaultsIndependent`, and `DirectoriesAgree` with `Directory` state.
-                  `Reconciling` and `Stalled` are present only while they are true.
+                  `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, and `DirectoriesAgree` with
+                  `Directory` state. `Reconciling` and `Stalled` are present only while they are true.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

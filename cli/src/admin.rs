@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use byzantine_status::{Status, SuccessorStatus};
 use http::Uri;
+use serde::de::DeserializeOwned;
 
 use crate::http_client::{HttpClient, document};
 
 /// Asks all at the same time; `None` where nothing readable came in time.
-pub(crate) async fn ask(
+pub(crate) async fn ask<T: DeserializeOwned + Send + 'static>(
     client: &HttpClient,
     addresses: &[Uri],
     timeout: Duration,
-) -> Vec<Option<Status>> {
+) -> Vec<Option<T>> {
     let asked: Vec<_> = addresses
         .iter()
         .map(|address| {

@@ -3,6 +3,7 @@
 mod configuration;
 mod convictions;
 mod kubernetes;
+mod ledgers;
 mod table;
 mod verdict;
 
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_status::{EXCERPTS_FILE, Status};
+use byzantine_status::{EXCERPTS_FILE, LedgerStatus, Status};
 use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
@@ -74,13 +75,14 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     let addresses = addresses(&arguments, directory.as_deref())?;
     let client = HttpClient::of(addresses.iter())?;
     loop {
-        let mut statuses = ask(&client, &addresses, ANSWER_TIMEOUT).await;
+        let answers = ask(&client, &addresses, ANSWER_TIMEOUT).await;
+        let (mut statuses, ledgers) = ledgers::split(answers);
         if let Some(directory) = &directory {
             drop_foreign(directory, &mut statuses);
             add_excerpts(directory, &mut statuses);
         }
         let convictions = convictions::of(&statuses, directory.as_deref());
-        show(&arguments, &addresses, &statuses, &convictions)?;
+        show(&arguments, &addresses, &statuses, &ledgers, &convictions)?;
         if !arguments.watch {
             return Ok(Verdict::of(&statuses).exit_code());
         }
@@ -96,7 +98,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
         let convictions = convictions::of(statuses, None);
         let stale = resource::stale_for(survey.checked_at.as_deref());
         if arguments.output == OutputFormat::Json {
-            let mut document = as_json(pods, statuses, &convictions);
+            let mut document = as_json(pods, statuses, &survey.ledgers, &convictions);
             document["conditions"] = json!(survey.conditions);
             document["checkedAt"] = json!(survey.checked_at);
             document["stale"] = json!(stale.is_some());
@@ -108,6 +110,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
                     .iter()
                     .any(resource::Condition::is_quorum_lost);
             print_table(arguments, pods, statuses, &convictions, is_lost);
+            ledgers::print(statuses, &survey.ledgers);
             let conditions = survey.conditions.iter();
             let lines: Vec<_> = conditions.filter_map(resource::Condition::line).collect();
             if !lines.is_empty() {
@@ -167,6 +170,7 @@ fn show(
     arguments: &StatusArguments,
     addresses: &[Uri],
     statuses: &[Option<Status>],
+    ledgers: &[Option<LedgerStatus>],
     convictions: &[Conviction],
 ) -> Result<(), CliError> {
     if statuses.iter().all(Option::is_none) && !arguments.watch {
@@ -176,10 +180,11 @@ fn show(
         });
     }
     if arguments.output == OutputFormat::Json {
-        output::print_json(&as_json(addresses, statuses, convictions));
+        output::print_json(&as_json(addresses, statuses, ledgers, convictions));
         return Ok(());
     }
     print_table(arguments, addresses, statuses, convictions, false);
+    ledgers::print(statuses, ledgers);
     Ok(())
 }
 
@@ -226,6 +231,7 @@ fn shell_word(word: &str) -> String {
 fn as_json(
     addresses: &[impl Display],
     statuses: &[Option<Status>],
+    ledgers: &[Option<LedgerStatus>],
     convictions: &[Conviction],
 ) -> Value {
     let tolerated = statuses
@@ -235,8 +241,14 @@ fn as_json(
         .map_or(0, |status| status.fault_tolerance);
     let replicas: Vec<Value> = addresses
         .iter()
-        .zip(statuses)
-        .map(|(address, status)| json!({"admin": address.to_string(), "status": status}))
+        .zip(statuses.iter().zip(ledgers))
+        .map(|(address, (status, ledger))| {
+            let mut replica = json!({"admin": address.to_string(), "status": status});
+            if let (Some(_), Some(ledger)) = (status, ledger) {
+                replica["status"]["ledger"] = json!(ledger);
+            }
+            replica
+        })
         .collect();
     json!({
         "state": Verdict::of(statuses), "faultsLeft": faults_left(statuses, tolerated),

@@ -384,6 +384,32 @@ tests:
               description: They are corrupt or missing, and no other replica has replaced them.
               runbook_url: https://byzantine.dev/docs/runbook#byzantinebodiesdamaged
 
+  - name: one ledger fills soon and one in months, and one archive keeps failing
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_ledger_full_in_seconds{namespace="n", pod="w-0-0"}', values: 900000-60x120}
+      - {series: 'byzantine_ledger_full_in_seconds{namespace="n", pod="w-1-0"}', values: 9000000-60x120}
+      - {series: 'byzantine_ledger_not_pruning{namespace="n", pod="w-0-0", reason="ArchiveFailing"}', values: 1x120}
+      - {series: 'byzantine_ledger_not_pruning{namespace="n", pod="w-1-0", reason="ArchiveFailing"}', values: 0x110 1x9}
+      - {series: 'byzantine_ledger_not_pruning{namespace="n", pod="w-1-0", reason="HistoryKept"}', values: 1x120}
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: ByzantineLedgerWillFill
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, pod: w-0-0}
+            exp_annotations:
+              summary: 'The ledger volume of n/w-0-0 will be full within two weeks'
+              description: The condition LedgerBounded says whether the ledger prunes, and why not.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantineledgerwillfill
+      - eval_time: 2h
+        alertname: ByzantineArchiveFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, pod: w-0-0, reason: ArchiveFailing}
+            exp_annotations:
+              summary: 'n/w-0-0 cannot write its archive'
+              description: Its ledger prunes nothing meanwhile, and grows.
+              runbook_url: https://byzantine.dev/docs/runbook#byzantinearchivefailing
+
   - name: a backup stops the service for ten minutes, and its replicas need three to start
     interval: 1m
     input_series:

@@ -19,6 +19,7 @@ mod losses;
 mod members;
 mod notes;
 mod progress;
+mod pruning;
 mod readiness;
 mod reconfiguration;
 mod remote;
@@ -49,6 +50,7 @@ pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};
 pub use notes::{notes, shortened};
+pub(crate) use pruning::add_pruning;
 pub use stalled::after;
 
 /// Everything that the conditions are made from.

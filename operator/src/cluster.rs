@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use byzantine_determinism::Secret;
+use byzantine_status::LedgerStatus;
 use futures_util::TryFutureExt as _;
 use futures_util::future::{join_all, try_join_all};
 use jiff::Timestamp;
@@ -31,9 +32,8 @@ use crate::observed::{Objects, Observed};
 use crate::pod::PodView;
 use crate::reconcile::Target;
 use crate::render;
-use crate::report::Report;
 use crate::settings::Settings;
-use crate::sidecars::Sidecars;
+use crate::sidecars::{Answer, Sidecars};
 
 pub use listings::Listings;
 
@@ -49,6 +49,15 @@ pub struct Cluster {
     sidecars: Sidecars,
     listings: Listings,
     zones: Mutex<BTreeMap<String, String>>,
+}
+
+/// A service as it was found.
+pub(crate) struct Examined {
+    pub(crate) observed: Observed,
+    /// Whether its status is to be confirmed.
+    pub(crate) is_due: bool,
+    /// What each sidecar says of its ledger.
+    pub(crate) ledgers: BTreeMap<u32, LedgerStatus>,
 }
 
 impl Cluster {
@@ -78,16 +87,16 @@ impl Cluster {
         settings: Settings,
     ) -> Result<Option<Observed>, OperatorError> {
         let found = self.examine(namespace, name, settings).await?;
-        Ok(found.map(|(observed, _)| observed))
+        Ok(found.map(|it| it.observed))
     }
 
-    /// The same, and whether its status is to be confirmed.
+    /// The same, with what no plan depends on.
     pub(crate) async fn examine(
         &self,
         namespace: &str,
         name: &str,
         settings: Settings,
-    ) -> Result<Option<(Observed, bool)>, OperatorError> {
+    ) -> Result<Option<Examined>, OperatorError> {
         let service = self.services(namespace).get_opt(name).await;
         let service = service.map_err(|source| failed(format!("read {name}"), source))?;
         let Some(service) = service else {
@@ -108,9 +117,17 @@ impl Cluster {
         };
         self.add_references(&mut observed).await?;
         let pods = observed.pods();
-        observed.reports = self.reports(&pods).await;
+        let mut ledgers = BTreeMap::new();
+        for (ordinal, answer) in self.answers(&pods).await {
+            observed.reports.insert(ordinal, answer.report);
+            ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
+        }
         observed.zones = self.zones(&pods).await;
-        Ok(Some((observed, is_due)))
+        Ok(Some(Examined {
+            observed,
+            is_due,
+            ledgers,
+        }))
     }
 
     fn services(&self, namespace: &str) -> Api<DynamicObject> {
@@ -164,14 +181,14 @@ impl Cluster {
         Api::namespaced_with(self.client.clone(), namespace, &kind.resource())
     }
 
-    async fn reports(&self, pods: &BTreeMap<u32, PodView>) -> BTreeMap<u32, Report> {
+    async fn answers(&self, pods: &BTreeMap<u32, PodView>) -> BTreeMap<u32, Answer> {
         let asked = pods.iter().filter_map(|(ordinal, pod)| {
             let address = pod.address.as_ref().filter(|_| !pod.going)?;
-            Some(async move { (*ordinal, self.sidecars.report(address).await) })
+            Some(async move { (*ordinal, self.sidecars.answer(address).await) })
         });
         let answers = join_all(asked).await.into_iter();
         answers
-            .filter_map(|(ordinal, report)| Some((ordinal, report?)))
+            .filter_map(|(ordinal, answer)| Some((ordinal, answer?)))
             .collect()
     }
 

@@ -258,11 +258,15 @@ async fn observe_and_plan(
     name: &str,
     context: &Context,
 ) -> Result<Option<(Plan, Option<i64>)>, OperatorError> {
-    let observed = context.cluster.examine(namespace, name, context.settings());
-    Ok(observed.await?.map(|(observed, is_due)| {
-        let figures = ServiceFigures::of(&observed);
+    let examined = context.cluster.examine(namespace, name, context.settings());
+    Ok(examined.await?.map(|found| {
+        let figures = ServiceFigures::of(&found.observed);
         context.metrics.set_service(namespace, name, figures);
-        (plan(&observed), is_due.then_some(observed.now))
+        let mut plan = plan(&found.observed);
+        if let Some(statement) = &mut plan.statement {
+            assess::add_pruning(statement, &found.ledgers);
+        }
+        (plan, found.is_due.then_some(found.observed.now))
     }))
 }
 

@@ -8,10 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use byzantine_status::LedgerStatus;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use serde::Deserialize;
 
 use crate::names;
 use crate::report::{MAX_REPORT_BYTES, Report};
@@ -31,6 +33,18 @@ pub struct Sidecars {
     client: Client<HttpConnector, Empty<Bytes>>,
     port: u16,
     silent: Arc<Mutex<HashSet<String>>>,
+}
+
+/// All that a sidecar says.
+pub(crate) struct Answer {
+    pub(crate) report: Report,
+    pub(crate) ledger: Option<LedgerStatus>,
+}
+
+/// The members of `/status` that the released [`Report`] lacks.
+#[derive(Deserialize)]
+struct Later {
+    ledger: Option<LedgerStatus>,
 }
 
 impl Default for Sidecars {
@@ -53,6 +67,11 @@ impl Sidecars {
     /// What the sidecar at that address says; nothing, if it does not answer in time or makes no
     /// sense.
     pub async fn report(&self, address: &str) -> Option<Report> {
+        Some(self.answer(address).await?.report)
+    }
+
+    /// The same, with what it says of its ledger.
+    pub(crate) async fn answer(&self, address: &str) -> Option<Answer> {
         if !self.silent().contains(address) {
             return self.read_and_remember(address).await;
         }
@@ -64,7 +83,7 @@ impl Sidecars {
             .ok()?
     }
 
-    async fn read_and_remember(&self, address: &str) -> Option<Report> {
+    async fn read_and_remember(&self, address: &str) -> Option<Answer> {
         let began = Instant::now();
         let report = self.read(address).await;
         let mut silent = self.silent();
@@ -83,7 +102,7 @@ impl Sidecars {
         self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn read(&self, address: &str) -> Option<Report> {
+    async fn read(&self, address: &str) -> Option<Answer> {
         let status = self.page(address, "status").await?;
         let mut report: Report = serde_json::from_slice(&status).ok()?;
         if let Some(configuration) = &mut report.configuration {
@@ -91,7 +110,9 @@ impl Sidecars {
             let text = text.and_then(|it| String::from_utf8(it.into()).ok());
             configuration.text = text.unwrap_or_default();
         }
-        Some(report)
+        let later = serde_json::from_slice::<Later>(&status).ok();
+        let ledger = later.and_then(|it| it.ledger);
+        Some(Answer { report, ledger })
     }
 
     async fn page(&self, address: &str, page: &str) -> Option<Bytes> {
@@ -137,7 +158,7 @@ mod tests {
             while let Ok((mut stream, _)) = listener.accept().await {
                 let _ = stream.read(&mut [0; 1024]).await;
                 let _ = stream
-                    .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}")
+                    .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 24\r\n\r\n{\"ledger\":{\"horizon\":7}}")
                     .await;
             }
         });
@@ -145,5 +166,7 @@ mod tests {
         tokio::time::timeout(Duration::from_mins(1), heard)
             .await
             .unwrap();
+        let answer = sidecars.answer("127.0.0.1").await.unwrap();
+        assert_eq!(answer.ledger.unwrap().horizon, 7);
     }
 }

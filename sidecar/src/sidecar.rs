@@ -53,6 +53,7 @@ use crate::storage::blobs::BlobStore;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
 use crate::storage::disk_space::{DiskMonitor, FreeSpace};
+use crate::storage::growth::Growth;
 use crate::storage::inputs_record;
 use crate::storage::keystore::Keystore;
 use crate::storage::ledger::Ledger;
@@ -194,6 +195,7 @@ struct Stores {
     ledger: Arc<Ledger>,
     blobs: Arc<BlobStore>,
     disk: Arc<DiskMonitor>,
+    growth: Arc<Growth>,
     app_volume: Arc<AppVolume>,
     versions: Arc<Versions>,
     /// Those of this sidecar's app version.
@@ -486,6 +488,7 @@ impl Stores {
         let versions = Arc::new(Versions::new(config));
         let blobs = BlobStore::open(path.clone(), in_ledger);
         Ok(Self {
+            growth: Arc::new(Growth::open(&config.data)),
             app_volume: Arc::new(AppVolume::of(config)),
             blobs: Arc::new(blobs.map_err(|source| SidecarError::DataDirectory { path, source })?),
             snapshots: versions.snapshots(config.app.label())?,

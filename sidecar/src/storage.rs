@@ -9,6 +9,7 @@ pub mod directory;
 pub mod directory_snapshots;
 pub mod disk_space;
 pub(crate) mod evidence;
+pub(crate) mod growth;
 pub(crate) mod inputs_record;
 pub mod keystore;
 pub mod ledger;

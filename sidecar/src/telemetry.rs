@@ -21,7 +21,7 @@ use crate::runtime::tasks::lock;
 use crate::telemetry::status::{Counters, Divergence, EvidenceStatus, Observation};
 
 pub use metrics::Metrics;
-pub(crate) use metrics::{PHASES, integer};
+pub(crate) use metrics::{FORECAST_SECONDS, PHASES, integer};
 pub use observations::Sighting;
 
 /// Everything one replica tells about itself and others.

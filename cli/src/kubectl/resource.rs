@@ -55,7 +55,8 @@ impl Condition {
             reason,
             message,
         } = self;
-        let is_notable = kind == "Ready" || message.contains("Next: ");
+        // The replicas' own reports of their ledgers are printed already.
+        let is_notable = kind == "Ready" || (message.contains("Next: ") && kind != "LedgerBounded");
         is_notable.then(|| format!("{kind}={status} {reason}: {message}").replace('\n', " "))
     }
 }

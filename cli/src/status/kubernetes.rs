@@ -1,6 +1,6 @@
 //! The status of a service on Kubernetes, fetched through `kubectl`.
 
-use byzantine_status::Status;
+use byzantine_status::{LedgerStatus, Status, WholeStatus};
 use clap::Args;
 
 use crate::error::CliError;
@@ -26,6 +26,7 @@ pub(super) struct Survey {
     /// Each replica's pod, and why it could not be asked.
     pub(super) pods: Vec<String>,
     pub(super) statuses: Vec<Option<Status>>,
+    pub(super) ledgers: Vec<Option<LedgerStatus>>,
 }
 
 impl Target {
@@ -49,16 +50,18 @@ impl Target {
             pods.push(pod);
             statuses.push(status);
         }
+        let (statuses, ledgers) = super::ledgers::split(statuses);
         Ok(Survey {
             conditions: resource.conditions,
             checked_at: resource.checked_at,
             pods,
             statuses,
+            ledgers,
         })
     }
 }
 
-async fn ask(kubectl: Kubectl, pod: Option<String>) -> (String, Option<Status>) {
+async fn ask(kubectl: Kubectl, pod: Option<String>) -> (String, Option<WholeStatus>) {
     let Some(pod) = pod else {
         return ("a replica without a pod in this cluster".to_owned(), None);
     };

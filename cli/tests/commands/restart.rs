@@ -105,6 +105,45 @@ fn history_and_its_archive_last_until_they_are_changed() {
 }
 
 #[test]
+fn a_restarted_service_says_why_it_does_not_prune_and_when_its_disk_is_full() {
+    let (project, port) = (Project::new(), free_ports());
+    let options = format!("--port {port} --faults 0 --state none");
+    let status = |more: &str| {
+        let (code, printed) = project.byz(&format!("status --data ../data{more}"));
+        assert_eq!(code, 0, "{printed}");
+        printed
+    };
+    let first = project.run(&format!("{options} {APP}"));
+    for words in [
+        "the history is Keep",
+        "not been measured",
+        "--history bounded",
+    ] {
+        assert!(status("").contains(words), "{}", status(""));
+    }
+    drop(first);
+
+    // Half an hour in which the use grew by a petabyte every ten minutes.
+    project.write(
+        "data/replica-0/ledger/growth.json",
+        &json!([0, 1_u64 << 50, 2_u64 << 50, 3_u64 << 50]).to_string(),
+    );
+    let second = project.run(&format!("{options} {APP}"));
+    assert!(status("").contains("full within a day"), "{}", status(""));
+    drop(second);
+
+    let _third = project.run(&format!("{options} --history bounded {APP}"));
+    let document: Value = serde_json::from_str(&status(" --output json")).unwrap();
+    let ledger = &document["replicas"][0]["status"]["ledger"];
+    assert_eq!(ledger["growthBytesPerDay"], 144_u64 << 50);
+    assert_eq!(
+        [&ledger["notPruning"], &ledger["horizon"]],
+        [&Value::Null, &json!(0)]
+    );
+    assert!(status("").contains("old entries are pruned"));
+}
+
+#[test]
 fn the_service_of_a_manifest_takes_nothing_from_its_record() {
     for fields in [
         "app: {image: local, env: [{name: MODE, value: live}]}",

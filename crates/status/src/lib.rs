@@ -7,6 +7,7 @@ mod backup;
 mod configuration;
 mod directory;
 mod evidence;
+mod ledger;
 mod version;
 mod void;
 
@@ -18,6 +19,7 @@ pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
+pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use version::{AppVersionStatus, VersionPhase};
 pub use void::{BlockingRequest, VoidStatus};
 
@@ -28,6 +30,18 @@ pub const EXCERPTS_FILE: &str = "divergences.json";
 pub type Fingerprint = BTreeMap<String, String>;
 
 /// The whole answer of `/status`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WholeStatus {
+    /// The members that have a place in the released type.
+    #[serde(flatten)]
+    pub status: Status,
+    /// Its ledger; absent while the replica is not a member, and on earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<LedgerStatus>,
+}
+
+/// The answer of `/status`, without the later members of [`WholeStatus`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {

@@ -226,6 +226,26 @@ groups:
           description: >-
             Requests are rejected, or will be soon. Enlarge the volume.
           runbook_url: https://byzantine.dev/docs/runbook#byzantinevolumenearlyfull
+      - alert: ByzantineLedgerWillFill
+        expr: |
+          byzantine_ledger_full_in_seconds < 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The ledger volume of {{ $labels.namespace }}/{{ $labels.pod }} will be full within two weeks'
+          description: >-
+            The condition LedgerBounded says whether the ledger prunes, and why not.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantineledgerwillfill
+      - alert: ByzantineArchiveFailing
+        expr: |
+          byzantine_ledger_not_pruning{reason="ArchiveFailing"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.namespace }}/{{ $labels.pod }} cannot write its archive'
+          description: >-
+            Its ledger prunes nothing meanwhile, and grows.
+          runbook_url: https://byzantine.dev/docs/runbook#byzantinearchivefailing
       - alert: ByzantineBodiesDamaged
         expr: |
           byzantine_damaged_bodies > 0

@@ -28,6 +28,9 @@ const CALM: &[Reason] = &[
     Reason::Adopting,
     Reason::Releasing,
     Reason::Released,
+    Reason::HistoryKept,
+    Reason::NoSnapshots,
+    Reason::PruningPending,
 ];
 
 /// An Event for each condition that changed its reason, each conviction, and each pod that has to go.

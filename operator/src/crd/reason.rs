@@ -150,4 +150,14 @@ reasons! {
     Released,
     /// The Deployment's volume cannot be read or written.
     CopyFailed,
+    /// The ledgers prune old entries.
+    Pruning,
+    /// The service keeps its whole history.
+    HistoryKept,
+    /// The app has no snapshots, so a replay needs every request.
+    NoSnapshots,
+    /// Pruning waits for a verified snapshot, or for the end of a switch.
+    PruningPending,
+    /// A replica cannot write its archive.
+    ArchiveFailing,
 }

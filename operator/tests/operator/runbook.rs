@@ -20,6 +20,7 @@ const CONDITIONS: &[&str] = &[
     "RepliesAgree",
     "DirectoriesAgree",
     "FaultsIndependent",
+    "LedgerBounded",
 ];
 
 fn runbook() -> String {

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_proof::Chain;
+use byzantine_status::{LedgerStatus, WholeStatus};
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, plain, serve};
-use super::{Admin, launcher, voids};
+use super::{Admin, LedgerReporter, launcher, voids};
 use crate::peers::Releases;
 use crate::storage::version_settings::{VersionSettings, how_to_confirm};
 use crate::submission::voids::VoidView;
@@ -24,6 +25,7 @@ const ENDPOINT_REMOVAL: Duration = Duration::from_secs(1);
 /// The pages of one configuration.
 pub(crate) struct ConfiguredAdmin {
     pub(crate) admin: Admin,
+    pub(crate) ledger: LedgerReporter,
     pub(crate) chain: Chain,
     pub(crate) member: bool,
     /// Whether the replica runs behind a Kubernetes Service.
@@ -47,6 +49,11 @@ impl ConfiguredAdmin {
     fn awaits_endpoint_removal(&self) -> bool {
         let (ready, _) = self.admin.reporter.readiness(&self.admin.snapshot.borrow());
         self.in_pod && ready && self.chain.current().switch().is_none()
+    }
+
+    fn ledger(&self) -> LedgerStatus {
+        let reporter = &self.admin.reporter;
+        self.ledger.status(&reporter.ledger, &reporter.snapshots)
     }
 
     fn voids(&self) -> Page {
@@ -99,7 +106,9 @@ impl ConfiguredAdmin {
         status
             .reasons
             .extend(self.app_page.as_deref().and_then(launcher::warning));
-        json(&status)
+        let mut whole = WholeStatus::default();
+        (whole.status, whole.ledger) = (status, Some(self.ledger()));
+        json(&whole)
     }
 }
 
@@ -108,6 +117,11 @@ impl Pages for watch::Receiver<Arc<ConfiguredAdmin>> {
         let current = Arc::clone(&self.borrow());
         match path {
             "/status" => Some(current.status()),
+            "/metrics" => {
+                let metrics = current.admin.telemetry.metrics();
+                metrics.set_ledger(&current.ledger());
+                current.admin.page(path).await
+            }
             "/voids" => Some(current.voids()),
             "/configuration" => Some(plain(StatusCode::OK, current.chain.current().to_text())),
             "/wait-for-drain" if current.awaits_endpoint_removal() => {

@@ -15,7 +15,7 @@ use super::successor::{later_chain, watch_successor};
 use super::vote_recovery::Memory;
 use super::voting::Voting;
 use super::{Foundation, Shared};
-use crate::admin::{Admin, ConfiguredAdmin, Excerpts, Reporter};
+use crate::admin::{Admin, ConfiguredAdmin, Excerpts, LedgerReporter, Reporter};
 use crate::config::Behavior;
 use crate::config::limits::buffered_bytes;
 use crate::driver::{self, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts};
@@ -427,6 +427,7 @@ impl Seat<'_> {
                 telemetry: Arc::clone(&stores.telemetry),
                 snapshot: shared.snapshot.subscribe(),
             },
+            ledger: LedgerReporter::new(config, self.replays(), Arc::clone(&stores.growth)),
             chain: self.chain.clone(),
             member: self.member,
             in_pod: config.enrolment.is_some(),

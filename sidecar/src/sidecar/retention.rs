@@ -31,7 +31,7 @@ impl Seat<'_> {
         kept.max(self.key_retention())
     }
 
-    fn replays(&self) -> Replays {
+    pub(super) fn replays(&self) -> Replays {
         let (app, version) = (&self.foundation.config.app, &self.foundation.version);
         let first_bodies = self.foundation.stores.ledger.first_bodies();
         match (app.state.kind, &app.state.snapshot_path) {

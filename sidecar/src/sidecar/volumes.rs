@@ -1,7 +1,8 @@
 //! Exports the state of the replica's volumes, as metrics and for its status.
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use super::Stores;
 use crate::storage::app_volume::AppVolume;
@@ -16,6 +17,13 @@ pub(super) async fn export(stores: Stores, data: PathBuf) {
         let (metrics, disk) = (stores.telemetry.metrics(), Space::of(&data));
         let free = disk.free.saturating_add(stores.ledger.spare());
         metrics.set_volume("ledger", [disk.total, free, disk.low()]);
+        if stores
+            .growth
+            .observe(Instant::now(), disk.total.saturating_sub(free))
+        {
+            let growth = Arc::clone(&stores.growth);
+            tokio::task::spawn_blocking(move || growth.save());
+        }
         if let Some(app) = stores.app_volume.space() {
             metrics.set_volume("app", [app.total, app.free, AppVolume::reserve(app)]);
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use byzantine_consensus::{Fallback, Reason, Rejection};
 use byzantine_proof::{Configuration, Membership, ReplicaId};
+use byzantine_status::{LedgerStatus, PruningObstacle};
 use prometheus::{
     Encoder as _, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
     IntGaugeVec, Opts, Registry, TextEncoder,
@@ -32,6 +33,19 @@ const QUEUES: [&str; 3] = ["waiting", "in_flight", "executions"];
 
 /// The outcome of an unordered read that was not ordered after all.
 const SERVED: &str = "served";
+
+/// How far ahead a full volume is forecast: ten years.
+pub(crate) const FORECAST_SECONDS: u64 = 3650 * 86_400;
+
+/// The reasons of `byzantine_ledger_not_pruning`.
+const OBSTACLES: [PruningObstacle; 6] = [
+    PruningObstacle::ArchiveFailing,
+    PruningObstacle::NoSnapshots,
+    PruningObstacle::PublicLedger,
+    PruningObstacle::HistoryKept,
+    PruningObstacle::AwaitingSwitch,
+    PruningObstacle::AwaitingSnapshot,
+];
 
 /// All metrics of a replica.
 pub struct Metrics {
@@ -66,6 +80,10 @@ pub struct Metrics {
     pub(crate) queue_depth: IntGaugeVec,
     volumes: [IntGaugeVec; 3],
     pub(crate) damaged_bodies: IntGauge,
+    ledger_horizon: IntGauge,
+    ledger_oldest_provable: IntGauge,
+    ledger_not_pruning: IntGaugeVec,
+    ledger_full_in: IntGauge,
 }
 
 impl Metrics {
@@ -192,9 +210,14 @@ impl Metrics {
                 make.gauges("volume_reserve_bytes", "The free space below which requests are rejected, by volume.", "volume")?,
             ],
             damaged_bodies: make.gauge("damaged_bodies", "Large bodies that are corrupt or missing, and not replaced yet.")?,
+            ledger_horizon: make.gauge("ledger_horizon_sequence", "The last sequence whose entry was pruned, or 0.")?,
+            ledger_oldest_provable: make.gauge("ledger_oldest_provable_size", "The size of the smallest checkpoint for which this replica gives consistency proofs.")?,
+            ledger_not_pruning: make.gauges("ledger_not_pruning", "1 while the ledger prunes no entries, by reason.", "reason")?,
+            ledger_full_in: make.gauge("ledger_full_in_seconds", "Time until the ledger's volume is full at the measured growth; ten years if that is not in sight.")?,
             registry: make.0,
         };
         metrics.begin(membership);
+        metrics.set_ledger(&LedgerStatus::default());
         Ok(metrics)
     }
 
@@ -286,6 +309,21 @@ impl Metrics {
     pub(crate) fn set_volume(&self, volume: &str, bytes: [u64; 3]) {
         for (gauge, bytes) in self.volumes.iter().zip(bytes) {
             gauge.with_label_values(&[volume]).set(integer(bytes));
+        }
+    }
+
+    pub(crate) fn set_ledger(&self, status: &LedgerStatus) {
+        self.ledger_horizon.set(integer(status.horizon));
+        self.ledger_oldest_provable
+            .set(integer(status.oldest_provable_size));
+        let seconds = status.full_in_seconds.unwrap_or(FORECAST_SECONDS);
+        self.ledger_full_in.set(integer(seconds));
+        let current = status.not_pruning.as_ref().map(|it| it.reason);
+        for obstacle in OBSTACLES {
+            let series = self
+                .ledger_not_pruning
+                .with_label_values(&[&format!("{obstacle:?}")]);
+            series.set((current == Some(obstacle)).into());
         }
     }
 

@@ -1,0 +1,43 @@
+//! Whether the replicas' ledgers prune, and when their volumes will be full.
+
+use std::collections::BTreeMap;
+
+use byzantine_status::{LedgerStatus, Status, WholeStatus};
+
+use super::table::named;
+use crate::output;
+
+/// Each replica's status, and what it says of its ledger.
+pub(super) fn split(
+    answers: Vec<Option<WholeStatus>>,
+) -> (Vec<Option<Status>>, Vec<Option<LedgerStatus>>) {
+    let parts = |it: WholeStatus| (Some(it.status), it.ledger);
+    let answers = answers.into_iter();
+    answers.map(|it| it.map_or((None, None), parts)).unzip()
+}
+
+pub(super) fn print(statuses: &[Option<Status>], ledgers: &[Option<LedgerStatus>]) {
+    let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (status, ledger) in statuses.iter().zip(ledgers) {
+        if let (Some(status), Some(ledger)) = (status, ledger) {
+            let replicas = found.entry(text(ledger)).or_default();
+            replicas.push(status.replica.to_string());
+        }
+    }
+    let line = |(text, replicas): (String, Vec<String>)| format!("{}: {text}", named(&replicas));
+    let lines: Vec<String> = found.into_iter().map(line).collect();
+    if !lines.is_empty() {
+        output::print(format!("ledgers:\n{}", output::list(&lines)));
+    }
+}
+
+fn text(ledger: &LedgerStatus) -> String {
+    let forecast = ledger.forecast();
+    match &ledger.not_pruning {
+        None => format!("old entries are pruned; {forecast}"),
+        Some(obstacle) => format!(
+            "no entries are pruned: {}\n    {forecast}\n    next: {}",
+            obstacle.cause, obstacle.next_step
+        ),
+    }
+}
