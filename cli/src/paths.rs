@@ -23,7 +23,7 @@ pub(crate) const NEXT_VERSION_FILE: &str = "versions/next.json";
 /// The additions to the spec, and `--archive`, of the last run; absent if no run had any.
 pub(crate) const LAST_RUN_FILE: &str = "options.json";
 
-/// In the directory of `--archive`: which service writes there.
+/// Marks the directory of `--archive`.
 pub(crate) const ARCHIVE_MARK: &str = "BYZANTINE-ARCHIVE";
 
 /// `DIR/replica-I`.

@@ -118,7 +118,7 @@ impl Claim {
             requested_size: None,
         });
         record.port = plan.port;
-        super::archive::mark(plan, record.created)?;
+        super::archive::mark(plan)?;
         let scan = creation::record(&plan.service, &plan.project, &path)?;
         record.write(&path)?;
         super::additions::LastRun::write(&path, plan.service.additions(), plan.archive.as_deref())?;

@@ -88,7 +88,6 @@ fn history_and_its_archive_last_until_they_are_changed() {
     );
 
     for (options, words) in [
-        ("--fresh --history bounded --archive old", "another service"),
         ("--archive .", "other files"),
         ("--history keep --archive old", "--history bounded"),
         (
