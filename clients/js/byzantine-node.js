@@ -43,8 +43,9 @@ function read(file) {
  * @param {string} text
  */
 function store(file, text) {
-  const lastOrigin = text.match(/\n\n[!-~]+\n/g)?.at(-1) ?? ''
-  if (read(file).includes(lastOrigin)) return
+  // Not its origin: a recovery record may have the checkpoint of the proof before it.
+  const lastExtra = text.match(/\nextra .+/g)?.at(-1) ?? ''
+  if (read(file).includes(lastExtra)) return
   const temporary = `${file}.${crypto.randomUUID()}`
   try {
     writeFileSync(temporary, text, { flag: 'wx', flush: true })

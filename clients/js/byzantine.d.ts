@@ -31,16 +31,19 @@ export function verifyRead(
   conditions: Conditions,
 ): Promise<Certified>
 
-/** A trusted policy, and the policies that verified reconfiguration proofs derive from it. */
+/**
+ * A trusted policy, and the policies that verified reconfiguration proofs derive from it. A recovery
+ * record is followed only if the trusted policy has the line `# accept-recovery DIGEST`.
+ */
 export class Epochs {
   constructor(policy: Policy)
   /** The policy of the latest known epoch. */
   readonly current: Policy
   /** The verified proofs, in the format of an epochs file. */
   readonly text: string
-  /** Verifies the proofs of an epochs file. Rejects with `E_EPOCH`. */
+  /** Verifies the proofs of an epochs file. Rejects with `E_EPOCH` or `E_RECOVERED`. */
   load(file: string): Promise<void>
-  /** Enters the next epoch by the proof that ends the current one. Rejects with `E_EPOCH`. */
+  /** Enters the next epoch by the proof that ends the current one. Rejects like `load`. */
   extend(proof: string): Promise<void>
   /** Fetches and verifies the proofs up to the epoch of an origin. */
   follow(origin: string, source: EpochSource): Promise<void>
@@ -251,6 +254,7 @@ export type VerificationCode =
   | 'E_STALE'
   | 'E_ROLLBACK'
   | 'E_EPOCH'
+  | 'E_RECOVERED'
 
 /** Explained in README.md. */
 export type ClientCode =

@@ -636,6 +636,7 @@ async function isCosigned(key, bytes, checkpoint) {
 // Decoding of a policy as editors, Git and Windows save it (§4).
 
 const MAX_POLICY_BYTES = 64 * 1024
+const ACCEPTANCE = /^# accept-recovery ([0-9a-f]{64})$/
 const PASS_CONTENTS = "Pass the policy's text as a string, or the file's contents as bytes"
 
 /**
@@ -653,11 +654,12 @@ function demandOfPolicy(
 }
 
 /**
- * Returns the lines that are neither blank nor comments, with single spaces between their words.
+ * Returns the lines that are neither blank nor comments, with single spaces between their words,
+ * and the digests of the recoveries that the comments accept.
  * @param {unknown} input
- * @returns {string[]}
+ * @returns {{ statements: string[], recoveries: string[] }}
  */
-function statementsOf(input) {
+function readPolicy(input) {
   demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
   const text = ArrayBuffer.isView(input) ? decodePolicy(input) : input
   demandOfPolicy(typeof text === 'string', 'is not a string', PASS_CONTENTS)
@@ -665,10 +667,11 @@ function statementsOf(input) {
   demandOfPolicy(!text.includes('\0'), 'has NUL bytes and is probably UTF-16', 'Save it as UTF-8')
   const content = text.replace(/^\ufeff/, '')
   demandOfPolicy(/[^ \t\n\f\r]/.test(content), 'is empty')
-  const statements = content.split(/\r\n?|\n/).flatMap(statementIn)
+  const lines = content.split(/\r\n?|\n/).map((line) => trim(line).replace(/[ \t]+/g, ' '))
+  const statements = lines.flatMap(statementIn)
   const mayBePath = !/[\r\n]|^(log |#)/.test(content)
   demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
-  return statements
+  return { statements, recoveries: lines.flatMap((line) => ACCEPTANCE.exec(line)?.[1] ?? []) }
 }
 
 /**
@@ -687,12 +690,11 @@ function decodePolicy(view) {
 }
 
 /**
- * @param {string} line
+ * @param {string} statement
  * @param {number} index
  * @returns {string[]} One statement, or none.
  */
-function statementIn(line, index) {
-  const statement = trim(line).replace(/[ \t]+/g, ' ')
+function statementIn(statement, index) {
   if (!statement || statement.startsWith('#')) return []
   const foreign = /\P{ASCII}/u.exec(statement)?.[0].codePointAt(0)
   const name = `U+${foreign?.toString(16).toUpperCase().padStart(4, '0')}`
@@ -720,6 +722,7 @@ function statementIn(line, index) {
  * @property {VerifierKey} log
  * @property {VerifierKey[]} replicas
  * @property {number} quorum
+ * @property {string[]} [recoveries] The digests that its text accepts. A derived policy has none.
  */
 
 const POLICY = grammar(
@@ -734,7 +737,8 @@ const POLICY = grammar(
  * @returns {Promise<ParsedPolicy>}
  */
 async function parsePolicy(text) {
-  const parts = POLICY.exec(textOf(statementsOf(text)))?.groups
+  const { statements, recoveries } = readPolicy(text)
+  const parts = POLICY.exec(textOf(statements))?.groups
   demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
   const { origin, witnesses } = parts
   const log = await logKey(origin)
@@ -742,7 +746,8 @@ async function parsePolicy(text) {
   const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
   const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
   demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
-  return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
+  const quorum = quorumOf(parts, replicas)
+  return { origin, service: origin.split('/')[0], log, replicas, quorum, recoveries }
 }
 
 /** @type {(origin: string) => Promise<VerifierKey>} */
@@ -830,6 +835,38 @@ async function policyOfMembership(text) {
   return { origin, service, log: await logKey(origin), replicas, quorum }
 }
 
+// ---- src/epochs/recovery.js ----
+// The recovery record, which a policy must accept (§15).
+
+const RECOVERED = new RegExp(`^recovered (${ORIGIN}) (${DECIMAL})(?: ${DIGEST}){1,32}$`)
+
+/**
+ * The origin of the epoch that lost its quorum, if the proof is a recovery record.
+ * @param {Proof} proof
+ * @returns {string | undefined}
+ */
+function recoveredOrigin({ block }) {
+  const line = block.split('\n').find((it, i) => i > 0 && it.startsWith('recovered '))
+  if (line === undefined) return undefined
+  const [, origin, size] = RECOVERED.exec(line) ?? []
+  demandForm(origin && fits63Bits(size), 'line `recovered`')
+  return origin
+}
+
+/**
+ * Anybody can make a record, so the message does not have its digest.
+ * @param {Proof} record
+ * @param {string} origin
+ * @param {string[]} accepted
+ */
+async function demandAccepted({ block }, origin, accepted) {
+  const message =
+    `a record says that ${origin} lost its quorum and was recovered, and the policy does not ` +
+    'accept that. Anybody can claim this. Ask the operator, not a gateway, for the digest of the ' +
+    'recovery, and add the line `# accept-recovery DIGEST` to the policy'
+  demand(accepted.includes(hex(await sha256(toUtf8(block)))), 'E_RECOVERED', message)
+}
+
 // ---- src/epochs/reconfiguration.js ----
 // The proof that ends an epoch (§15).
 
@@ -858,16 +895,46 @@ function epochOf(service, origin) {
 }
 
 /**
+ * The origin of the epoch that a proof claims to end.
+ * @param {string} text
+ * @returns {string}
+ */
+function endedOrigin(text) {
+  const proof = parseProof(text)
+  return recoveredOrigin(proof) ?? proof.checkpoint.origin
+}
+
+/**
  * Returns the policy of the next epoch, if the proof ends that of `policy`.
  * @param {ParsedPolicy} policy
  * @param {string} text
+ * @param {string[]} accepted The digests of the recovery records that may be followed.
  * @returns {Promise<ParsedPolicy>}
  */
-async function nextPolicy(policy, text) {
+async function nextPolicy(policy, text, accepted) {
   demand(toUtf8(text).length <= MAX_RECONFIGURATION_BYTES, 'E_PROOF_FORMAT', 'it exceeds 64 KiB')
   const proof = parseProof(text)
   const leaf = BATCH_LEAF.exec(proof.leaf)?.groups
   demand(leaf && fits63Bits(leaf.sequence), 'E_LEAF', 'its leaf is not a batch leaf')
+  const recovered = recoveredOrigin(proof)
+  if (recovered === undefined) {
+    await checkOrdered(policy, proof, leaf)
+    return listedPolicy(policy, proof)
+  }
+  // The digest does not cover the note, whose origin could be the line that splits an epochs file.
+  const isOwn = epochOf(policy.service, proof.checkpoint.origin) !== undefined
+  demand(isOwn && recovered === policy.origin, 'E_ORIGIN', 'it is the record of another epoch')
+  const next = await listedPolicy(policy, proof)
+  await demandAccepted(proof, recovered, accepted)
+  return next
+}
+
+/**
+ * @param {ParsedPolicy} policy
+ * @param {Proof} proof
+ * @param {Record<string, string>} leaf
+ */
+async function checkOrdered(policy, proof, leaf) {
   // Unlike the proof of a response, it may have more than k cosignatures.
   const quorum = Math.max(policy.quorum, proof.signatures.length - 1)
   await checkSignatures({ ...policy, quorum }, proof)
@@ -875,6 +942,15 @@ async function nextPolicy(policy, text) {
   demand(proof.index + 1n === proof.checkpoint.size, 'E_INCLUSION', 'its leaf is not the last one')
   const ordered = leaf.batch === (await batchDigest(BigInt(leaf.sequence), proof.block))
   demand(ordered, 'E_LEAF', 'its leaf does not order the configuration that it contains')
+}
+
+/**
+ * The policy of the proof's membership, which must be the epoch after `policy`.
+ * @param {ParsedPolicy} policy
+ * @param {Proof} proof
+ * @returns {Promise<ParsedPolicy>}
+ */
+async function listedPolicy(policy, proof) {
   const membership = /\n(byzantine-membership\/v1\n.*)/s.exec(proof.block)?.[1] ?? ''
   const next = await policyOfMembership(membership)
   const [before, after] = [policy, next].map(({ origin }) => epochOf(policy.service, origin))
@@ -956,7 +1032,7 @@ class Epochs {
     for (const proof of text.split(/(?<=\n)(?=c2sp\.org\/tlog-proof@v1\n)/).filter(Boolean)) {
       started ||= await checked(
         this.current,
-        async () => parseProof(proof).checkpoint.origin === this.current.origin,
+        async () => endedOrigin(proof) === this.current.origin,
       )
       if (started) await this.extend(proof)
     }
@@ -1014,7 +1090,8 @@ class Epochs {
    * @param {string} proof
    */
   async #extend(policy, proof) {
-    const next = await checked(policy, () => nextPolicy(policy, proof))
+    const [{ recoveries = [] }] = this.#policies
+    const next = await checked(policy, () => nextPolicy(policy, proof, recoveries))
     // Another call may have been faster.
     if (policy !== this.current) return
     const bytes = this.#bytes + toUtf8(proof).length
@@ -1026,7 +1103,7 @@ class Epochs {
 }
 
 /**
- * Reports any failed check of the proof that ends an epoch as `E_EPOCH`.
+ * Reports any failed check of the proof that ends an epoch as `E_EPOCH`, except the acceptance.
  * @template T
  * @param {Policy} policy
  * @param {() => Promise<T>} check
@@ -1036,7 +1113,7 @@ async function checked({ origin }, check) {
   try {
     return await check()
   } catch (cause) {
-    if (!(cause instanceof ByzantineError)) throw cause
+    if (!(cause instanceof ByzantineError) || cause.code === 'E_RECOVERED') throw cause
     const message = `the proof of the end of ${origin} is invalid (${cause.message})`
     throw new ByzantineError('E_EPOCH', message, { cause })
   }

@@ -5,6 +5,7 @@ import { demand } from './errors.js'
 import { trim } from './grammar.js'
 
 const MAX_POLICY_BYTES = 64 * 1024
+const ACCEPTANCE = /^# accept-recovery ([0-9a-f]{64})$/
 const PASS_CONTENTS = "Pass the policy's text as a string, or the file's contents as bytes"
 
 /**
@@ -22,11 +23,12 @@ export function demandOfPolicy(
 }
 
 /**
- * Returns the lines that are neither blank nor comments, with single spaces between their words.
+ * Returns the lines that are neither blank nor comments, with single spaces between their words,
+ * and the digests of the recoveries that the comments accept.
  * @param {unknown} input
- * @returns {string[]}
+ * @returns {{ statements: string[], recoveries: string[] }}
  */
-export function statementsOf(input) {
+export function readPolicy(input) {
   demandOfPolicy(input != null, 'is missing', PASS_CONTENTS)
   const text = ArrayBuffer.isView(input) ? decodePolicy(input) : input
   demandOfPolicy(typeof text === 'string', 'is not a string', PASS_CONTENTS)
@@ -34,10 +36,11 @@ export function statementsOf(input) {
   demandOfPolicy(!text.includes('\0'), 'has NUL bytes and is probably UTF-16', 'Save it as UTF-8')
   const content = text.replace(/^\ufeff/, '')
   demandOfPolicy(/[^ \t\n\f\r]/.test(content), 'is empty')
-  const statements = content.split(/\r\n?|\n/).flatMap(statementIn)
+  const lines = content.split(/\r\n?|\n/).map((line) => trim(line).replace(/[ \t]+/g, ' '))
+  const statements = lines.flatMap(statementIn)
   const mayBePath = !/[\r\n]|^(log |#)/.test(content)
   demandOfPolicy(!mayBePath, 'is a single line, perhaps a path', PASS_CONTENTS)
-  return statements
+  return { statements, recoveries: lines.flatMap((line) => ACCEPTANCE.exec(line)?.[1] ?? []) }
 }
 
 /**
@@ -56,12 +59,11 @@ function decodePolicy(view) {
 }
 
 /**
- * @param {string} line
+ * @param {string} statement
  * @param {number} index
  * @returns {string[]} One statement, or none.
  */
-function statementIn(line, index) {
-  const statement = trim(line).replace(/[ \t]+/g, ' ')
+function statementIn(statement, index) {
   if (!statement || statement.startsWith('#')) return []
   const foreign = /\P{ASCII}/u.exec(statement)?.[0].codePointAt(0)
   const name = `U+${foreign?.toString(16).toUpperCase().padStart(4, '0')}`

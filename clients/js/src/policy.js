@@ -3,7 +3,7 @@
 import { fromBase64, hex } from './bytes.js'
 import { importKey, isOnCurve, isStrong, publicKeyOf, sha256 } from './crypto.js'
 import { grammar, linesOf, ORIGIN, textOf } from './grammar.js'
-import { demandOfPolicy, statementsOf } from './policy-text.js'
+import { demandOfPolicy, readPolicy } from './policy-text.js'
 
 /**
  * @typedef {object} VerifierKey
@@ -22,6 +22,7 @@ import { demandOfPolicy, statementsOf } from './policy-text.js'
  * @property {VerifierKey} log
  * @property {VerifierKey[]} replicas
  * @property {number} quorum
+ * @property {string[]} [recoveries] The digests that its text accepts. A derived policy has none.
  */
 
 const POLICY = grammar(
@@ -36,7 +37,8 @@ const POLICY = grammar(
  * @returns {Promise<ParsedPolicy>}
  */
 export async function parsePolicy(text) {
-  const parts = POLICY.exec(textOf(statementsOf(text)))?.groups
+  const { statements, recoveries } = readPolicy(text)
+  const parts = POLICY.exec(textOf(statements))?.groups
   demandOfPolicy(parts, 'does not consist of a log, witnesses, a group and a quorum')
   const { origin, witnesses } = parts
   const log = await logKey(origin)
@@ -44,7 +46,8 @@ export async function parsePolicy(text) {
   const replicas = await Promise.all(linesOf(witnesses).map((line, i) => witness(origin, line, i)))
   const distinct = new Set(replicas.map(({ publicKey }) => publicKey))
   demandOfPolicy(distinct.size === replicas.length, 'has the same key for two replicas')
-  return { origin, service: origin.split('/')[0], log, replicas, quorum: quorumOf(parts, replicas) }
+  const quorum = quorumOf(parts, replicas)
+  return { origin, service: origin.split('/')[0], log, replicas, quorum, recoveries }
 }
 
 /** @type {(origin: string) => Promise<VerifierKey>} */

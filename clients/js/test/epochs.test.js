@@ -35,6 +35,7 @@ function directory(t) {
 for (const [name, least, method, member] of [
   ['proofs.json', 30, 'extend', 'proof'],
   ['files.json', 10, 'load', 'epochs'],
+  ['recoveries.json', 19, 'load', 'epochs'],
 ]) {
   test(`the vectors in ${name} lead to their policy, or are refused`, async () => {
     const vectors = JSON.parse(read(`epochs/${name}`))
@@ -43,7 +44,7 @@ for (const [name, least, method, member] of [
     for (const { about, policy, expect, [member]: input } of vectors) {
       const epochs = new Epochs(await parsePolicy(policy))
       const following = epochs[method](input)
-      if (expect === 'E_EPOCH') {
+      if (expect.startsWith('E_')) {
         const refused = (error) => error instanceof ByzantineError && error.code === expect
         await assert.rejects(following, refused, about)
       } else {

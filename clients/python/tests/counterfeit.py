@@ -21,19 +21,23 @@ class Log:
 
     def rotate_keys(self) -> None:
         """Ends the epoch, and keeps the proof."""
-        epoch, service = len(self.ends) + 1, POLICY.service
-        keys = [[public(epoch, use, i) for use in ("vote", "cosigner", "link")] for i in range(4)]
-        membership = f"byzantine-membership/v1\nservice {service}\nepoch {epoch}\n"
-        membership += "faults 1\nquorum 3\n" + "".join(
-            f"replica {i} {' '.join(map(to_base64, own))}\n" for i, own in enumerate(keys)
-        )
+        membership = membership_of(len(self.ends) + 1)
         text = "byzantine-configuration/v1\n" + membership
-        leaf = (
-            f"byzantine-batch/v1\nservice {service}\nseq 1\ntime 0\n"
-            f"batch {to_base64(_batch_digest(1, text))}\ncount 0 0\ncalls 0\nresolved -\n"
-        )
-        self.ends.append(self._append(leaf, text))
+        self.ends.append(self._append(batch_leaf(text), text))
         self.policy = _policy_of(membership)
+
+    def recover(self, certificate: str | None = None) -> str:
+        """Begins the next epoch at this tree, and returns the policy's line that accepts that.
+
+        The record has the checkpoint of the proof `certificate`, if that is given.
+        """
+        membership = membership_of(len(self.ends) + 1)
+        line = f"recovered {self.policy.origin} {len(self.hashes)} {to_base64(root(self.hashes))}"
+        text = f"byzantine-configuration/v1\n{line}\n{membership}"
+        head, note = self._proof(batch_leaf(""), text).split("\n\n", 1)
+        self.ends.append(head + "\n\n" + (certificate.split("\n\n", 1)[1] if certificate else note))
+        self.policy = _policy_of(membership)
+        return f"# accept-recovery {sha256(text).hex()}\n"
 
     async def serve(self, request, kind="app", status=200, fields=()):
         """What an honest gateway of this log answers."""
@@ -74,12 +78,30 @@ class Log:
 
     def _append(self, leaf, block):
         self.hashes.append(sha256("\0" + leaf))
+        return self._proof(leaf, block)
+
+    def _proof(self, leaf, block):
         extra, size = to_base64(f"{leaf}\n{block}".encode()), len(self.hashes)
         note = signed(
             Checkpoint(self.policy.origin, size, root(self.hashes)), self.policy, len(self.ends)
         )
         path = listed(inclusion_of_last(self.hashes))
         return f"c2sp.org/tlog-proof@v1\nextra {extra}\nindex {size - 1}\n{path}\n{note}"
+
+
+def membership_of(epoch: int) -> str:
+    keys = [[public(epoch, use, i) for use in ("vote", "cosigner", "link")] for i in range(4)]
+    head = f"byzantine-membership/v1\nservice {POLICY.service}\nepoch {epoch}\nfaults 1\nquorum 3\n"
+    return head + "".join(
+        f"replica {i} {' '.join(map(to_base64, own))}\n" for i, own in enumerate(keys)
+    )
+
+
+def batch_leaf(configuration: str) -> str:
+    return (
+        f"byzantine-batch/v1\nservice {POLICY.service}\nseq 1\ntime 0\n"
+        f"batch {to_base64(_batch_digest(1, configuration))}\ncount 0 0\ncalls 0\nresolved -\n"
+    )
 
 
 def leaf_and_block(request, kind, status, fields):

@@ -23,7 +23,11 @@ def read(name: str) -> str:
 
 @pytest.mark.parametrize(
     ("name", "least", "method", "member"),
-    [("proofs.json", 30, Epochs.extend, "proof"), ("files.json", 10, Epochs.load, "epochs")],
+    [
+        ("proofs.json", 30, Epochs.extend, "proof"),
+        ("files.json", 10, Epochs.load, "epochs"),
+        ("recoveries.json", 19, Epochs.load, "epochs"),
+    ],
 )
 def test_the_vectors_lead_to_their_policy_or_are_refused(name, least, method, member) -> None:
     vectors = json.loads(read(name))
@@ -35,7 +39,7 @@ def test_the_vectors_lead_to_their_policy_or_are_refused(name, least, method, me
         except VerificationError as error:
             assert error.code == vector["expect"], vector["about"]
         else:
-            assert vector["expect"] != "E_EPOCH", vector["about"]
+            assert not vector["expect"].startswith("E_"), vector["about"]
             assert epochs.current == Policy.parse(vector["expect"]), vector["about"]
 
 

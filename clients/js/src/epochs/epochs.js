@@ -4,7 +4,7 @@ import { fromUtf8, toUtf8 } from '../bytes.js'
 import { ByzantineError, demand } from '../errors.js'
 import { exchange } from '../exchange.js'
 import { parseProof, proofIn, WELL_KNOWN } from '../proof.js'
-import { epochOf, MAX_RECONFIGURATION_BYTES, nextPolicy } from './reconfiguration.js'
+import { endedOrigin, epochOf, MAX_RECONFIGURATION_BYTES, nextPolicy } from './reconfiguration.js'
 
 /** @import { EpochSource, Policy, Received } from '../../byzantine.js' */
 /** @import { ParsedPolicy } from '../policy.js' */
@@ -56,7 +56,7 @@ export class Epochs {
     for (const proof of text.split(/(?<=\n)(?=c2sp\.org\/tlog-proof@v1\n)/).filter(Boolean)) {
       started ||= await checked(
         this.current,
-        async () => parseProof(proof).checkpoint.origin === this.current.origin,
+        async () => endedOrigin(proof) === this.current.origin,
       )
       if (started) await this.extend(proof)
     }
@@ -114,7 +114,8 @@ export class Epochs {
    * @param {string} proof
    */
   async #extend(policy, proof) {
-    const next = await checked(policy, () => nextPolicy(policy, proof))
+    const [{ recoveries = [] }] = this.#policies
+    const next = await checked(policy, () => nextPolicy(policy, proof, recoveries))
     // Another call may have been faster.
     if (policy !== this.current) return
     const bytes = this.#bytes + toUtf8(proof).length
@@ -126,7 +127,7 @@ export class Epochs {
 }
 
 /**
- * Reports any failed check of the proof that ends an epoch as `E_EPOCH`.
+ * Reports any failed check of the proof that ends an epoch as `E_EPOCH`, except the acceptance.
  * @template T
  * @param {Policy} policy
  * @param {() => Promise<T>} check
@@ -136,7 +137,7 @@ async function checked({ origin }, check) {
   try {
     return await check()
   } catch (cause) {
-    if (!(cause instanceof ByzantineError)) throw cause
+    if (!(cause instanceof ByzantineError) || cause.code === 'E_RECOVERED') throw cause
     const message = `the proof of the end of ${origin} is invalid (${cause.message})`
     throw new ByzantineError('E_EPOCH', message, { cause })
   }

@@ -100,13 +100,37 @@ function proofOfLast(log, extra) {
   return `${head}${pathText(pathOfLast(log))}\n${signedCheckpoint(log)}`
 }
 
-/** Ends the log's epoch, rotates all keys, and returns the proof. */
-export function rotateKeys(log) {
-  const epoch = (log.epoch ?? 0) + 1
-  const keysOf = (i) => ['v', 'r', 'l'].map((use) => base64(keyPair(`${use}${i} ${epoch}`).point))
+function membershipOf(epoch, salt = '') {
+  const keysOf = (i) =>
+    ['v', 'r', 'l'].map((use) => base64(keyPair(`${use}${i} ${epoch}${salt}`).point))
   const members = range(4).map((i) => `replica ${i} ${keysOf(i).join(' ')}`)
   const head = [`service ${SERVICE}`, `epoch ${epoch}`, 'faults 1', 'quorum 3']
-  const membership = text('byzantine-membership/v1', ...head, ...members)
+  return text('byzantine-membership/v1', ...head, ...members)
+}
+
+function enter(log, epoch) {
+  const origin = `${SERVICE}/${epoch}-${sha256(membershipOf(epoch)).toString('hex', 0, 8)}`
+  Object.assign(log, { epoch, origin })
+}
+
+const batchLeaf = (batch) =>
+  text('byzantine-batch/v1', `service ${SERVICE}`, 'seq 1', 'time 0', `batch ${base64(batch)}`) +
+  text('count 0 0', 'calls 0', 'resolved -')
+
+/** Begins the next epoch at the log's tree. `signing` is the log whose checkpoint the record has. */
+export function recover(log, signing = log) {
+  const { origin = ORIGIN, epoch = 0 } = log
+  const line = `recovered ${origin} ${log.length} ${base64(root(log))}`
+  const configuration = text('byzantine-configuration/v1', line) + membershipOf(epoch + 1)
+  const record = proofOfLast(signing, base64(batchLeaf(sha256('')), '\n', configuration))
+  enter(log, epoch + 1)
+  return { record, digest: sha256(configuration).toString('hex') }
+}
+
+/** Ends the log's epoch, rotates all keys, and returns the proof. A `salt` gives other keys. */
+export function rotateKeys(log, salt) {
+  const epoch = (log.epoch ?? 0) + 1
+  const membership = membershipOf(epoch, salt)
   const configuration = `byzantine-configuration/v1\n${membership}`
   const number = (value, length) => Buffer.from(value.toString(16).padStart(2 * length, '0'), 'hex')
   const batch = bytes(
@@ -116,21 +140,10 @@ export function rotateKeys(log) {
     configuration,
   )
   const ordered = sha256(number(20, 8), 'byzantine-ordered/v2', number(batch.length, 8), batch)
-  const counts = ['count 0 0', 'calls 0', 'resolved -']
-  const leaf = text(
-    'byzantine-batch/v1',
-    head[0],
-    'seq 1',
-    'time 0',
-    `batch ${base64(ordered)}`,
-    ...counts,
-  )
+  const leaf = batchLeaf(ordered)
   log.push(sha256([0], leaf))
   const proof = proofOfLast(log, base64(leaf, '\n', configuration))
-  Object.assign(log, {
-    epoch,
-    origin: `${SERVICE}/${epoch}-${sha256(membership).toString('hex', 0, 8)}`,
-  })
+  enter(log, epoch)
   return proof
 }
 

@@ -10,6 +10,7 @@ import {
   consistency,
   policyWith,
   PUBLIC_KEYS,
+  recover,
   requestDigests,
   rotateKeys,
 } from './notary.js'
@@ -60,6 +61,13 @@ export class Puppets {
 
   reconfigure() {
     this.ends.push(rotateKeys(this.log))
+  }
+
+  /** Returns the line of a policy that accepts the recovery. */
+  recover(signing) {
+    const { record, digest } = recover(this.log, signing)
+    this.ends.push(record)
+    return `# accept-recovery ${digest}\n`
   }
 
   honest(request) {

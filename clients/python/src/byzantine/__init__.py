@@ -14,6 +14,7 @@ from ._errors import (
     Forked,
     KeyTaken,
     NoAnswer,
+    Recovered,
     RequestRefused,
     VerificationError,
 )
@@ -45,6 +46,7 @@ __all__ = [
     "Policy",
     "Receipt",
     "ReceivedResponse",
+    "Recovered",
     "RequestRefused",
     "Transport",
     "VerificationError",

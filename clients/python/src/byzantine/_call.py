@@ -7,11 +7,12 @@ from dataclasses import dataclass
 
 import httpx
 
-from ._errors import KeyTaken, NoAnswer, RequestRefused, VerificationError
+from ._errors import KeyTaken, NoAnswer, Recovered, RequestRefused, VerificationError
 from ._gateways import Lie
 from ._policy import Policy
 from ._race import Refused, Unavailable
 from ._read import READ_FIELD, SAFE_METHODS, asks_for_read, has_read_proof
+from ._recovery import REMEDY
 from ._redirect import headers_of
 from ._refusal import STATUSES, Refusal
 from ._request import OwnRequest, parse_key, quote_key
@@ -108,6 +109,14 @@ class Call:
     def unanswered(self, why: str, failures: Mapping[str, Exception]) -> NoAnswer:
         advice = f"send it again with Idempotency-Key: {self.key}, so that it runs at most once"
         return NoAnswer(f"{why}; the request may have run: {advice}", self.key, failures)
+
+    def recovered(self, failures: Mapping[str, Exception]) -> Recovered:
+        message = (
+            "E_RECOVERED: the gateways claim that the service lost its quorum and was recovered "
+            f"(not verified); {REMEDY}; the request may have run: send it again with "
+            f"Idempotency-Key: {self.key}"
+        )
+        return Recovered(message, self.key, failures)
 
     def refused(self, refusal: Refusal, failures: Mapping[str, Exception]) -> RequestRefused:
         message = f"the gateways refused the request with {refusal.status} (not verified)"

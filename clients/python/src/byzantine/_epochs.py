@@ -13,10 +13,10 @@ import httpx
 from ._epochs_file import MAX_EPOCHS_BYTES, EpochsFile
 from ._errors import NoAnswer, VerificationError
 from ._policy import Policy
-from ._proof import Proof
 from ._race import Refused, Unavailable
 from ._read import has_only_read_proof
-from ._reconfiguration import MAX_RECONFIGURATION_BYTES, epoch_of, next_policy
+from ._reconfiguration import MAX_RECONFIGURATION_BYTES, ended_origin, epoch_of, next_policy
+from ._recovery import is_unaccepted
 from ._response import ReceivedResponse
 from ._text import require
 from ._verify import claimed_origin
@@ -35,11 +35,13 @@ class Epochs:
 
     The proofs are stored in `path`, and verified again when they are read. The default is
     `<policy>.epochs` if the policy was read from a file, and otherwise memory only. `str` gives
-    the file's text. An invalid proof raises a `VerificationError` with the code `E_EPOCH`.
+    the file's text. An invalid proof raises a `VerificationError` with the code `E_EPOCH`, and
+    a recovery record that the policy does not accept, one with `E_RECOVERED`.
     """
 
     def __init__(self, policy: Policy, path: str | PathLike[str] | None = None) -> None:
         self._policies = [policy]
+        self._accepted = policy.accepted_recoveries
         self._proofs: list[str] = []
         self._bytes = 0
         self._lock = threading.Lock()
@@ -72,7 +74,7 @@ class Epochs:
         proofs = re.split(BOUNDARY, text.removeprefix("\ufeff").replace("\r\n", "\n"))
         for proof in filter(None, proofs):
             with _checking(self.current):
-                started |= Proof.parse(proof).note.checkpoint.origin == self.current.origin
+                started |= ended_origin(proof) == self.current.origin
             if started:
                 self.extend(proof)
 
@@ -146,7 +148,7 @@ class Epochs:
         finally:
             if self._file and self.current is not before:
                 with self._lock:
-                    self._file.write(str(self), self._policies[-2].origin)
+                    self._file.write(str(self), self._proofs[-1])
 
     def _missing_before(self, origin: str) -> int | None:
         """The epoch whose end must be proved next, if `origin` is of a later one."""
@@ -156,7 +158,8 @@ class Epochs:
 
     def _extend(self, policy: Policy, proof: str) -> None:
         with _checking(policy), self._lock:
-            following, length = next_policy(policy, proof), self._bytes + len(proof.encode())
+            following = next_policy(policy, proof, self._accepted)
+            length = self._bytes + len(proof.encode())
             # Another call may have been faster.
             if policy is self.current:
                 require(len(self._proofs) < MAX_EPOCHS and length <= MAX_EPOCHS_BYTES, TOO_LONG)
@@ -170,5 +173,7 @@ def _checking(policy: Policy) -> Iterator[None]:
     try:
         yield
     except (ValueError, VerificationError) as error:
+        if is_unaccepted(error):
+            raise
         reason = f"the proof of the end of {policy.origin} is invalid ({error})"
         raise VerificationError("E_EPOCH", reason) from None

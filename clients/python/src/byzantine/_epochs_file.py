@@ -23,10 +23,12 @@ class EpochsFile:
         require(fits, f"{self.path} is not an epochs file of at most 64 MiB; check the path")
         return self.path.read_bytes().decode(errors="replace")
 
-    def write(self, text: str, last_ended: str) -> None:
-        """Does nothing if another process has stored the end of that origin. Warns only once."""
+    def write(self, text: str, last_proof: str) -> None:
+        """Does nothing if another process has stored the last proof. Warns only once."""
+        # Not its origin: a recovery record may have the checkpoint of the proof before it.
+        extra = last_proof.split("\n")[1]
         try:
-            if f"\n\n{last_ended}\n" not in self.read():
+            if extra not in self.read():
                 self._replace(text)
         except (OSError, ValueError) as error:
             # Not `warnings.warn`, which a filter can turn into an exception.

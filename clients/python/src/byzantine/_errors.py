@@ -43,6 +43,10 @@ class RequestRefused(NoAnswer):
     """The status of the refusal, such as 413."""
 
 
+class Recovered(NoAnswer):
+    """The gateways claim a recovery that the policy does not accept (`E_RECOVERED`)."""
+
+
 class CheckpointExpired(CallError):
     """The gateways have pruned the hashes for the client's checkpoint (`E_CHECKPOINT_EXPIRED`)."""
 

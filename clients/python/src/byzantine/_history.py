@@ -123,6 +123,6 @@ def _may_be_of(epochs: Epochs, origin: str) -> bool:
 def _fork(seen: Checkpoint, new: Checkpoint) -> str:
     return (
         f"E_ROLLBACK: a quorum signed both {str(seen)!r} and {str(new)!r}, which were not proven "
-        "consistent; the service was restored from a backup, or too many replicas are faulty: "
-        "tell its operator"
+        "consistent; the service was recovered or restored from a backup, or too many replicas are "
+        "faulty: tell its operator"
     )

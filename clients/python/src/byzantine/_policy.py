@@ -7,7 +7,7 @@ from typing import Self
 
 from ._errors import failing_as
 from ._keys import VerifierKey
-from ._policy_text import MAX_FILE_BYTES, statements
+from ._policy_text import MAX_FILE_BYTES, read_policy
 from ._text import decimal, match, require
 from ._tree import ORIGIN
 
@@ -24,6 +24,8 @@ class Policy:
     quorum: int
     path: Path | None = field(default=None, compare=False, repr=False)
     """The file that it was read from, beside which `Epochs` stores its proofs."""
+    accepted_recoveries: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
+    """The digests in its comments `# accept-recovery <digest>`."""
 
     @classmethod
     def read(cls, path: str | PathLike[str]) -> Self:
@@ -36,12 +38,15 @@ class Policy:
     def parse(cls, text: str | bytes) -> Self:
         """Reads a tlog-policy, or raises a `VerificationError` with the code `E_POLICY`."""
         with failing_as("E_POLICY"):
-            first, *witnesses, group, last = _statements(text)
+            statements, accepted = read_policy(text)
+            expected = f"expected a log, 1 to {MAX_REPLICAS} witnesses, a group and a quorum"
+            require(1 <= len(statements) - 3 <= MAX_REPLICAS, expected)
+            first, *witnesses, group, last = statements
             log = _log(first)
             keys = tuple(_witness(log.name, i, line) for i, line in enumerate(witnesses))
             require(len({key.public for key in keys}) == len(keys), "duplicate witness key")
             match("quorum q", last, "`quorum q`")
-            return cls(log, keys, _threshold(group, len(keys)))
+            return cls(log, keys, _threshold(group, len(keys)), accepted_recoveries=accepted)
 
     @property
     def origin(self) -> str:
@@ -50,13 +55,6 @@ class Policy:
     @property
     def service(self) -> str:
         return self.origin.partition("/")[0]
-
-
-def _statements(text: str | bytes) -> list[str]:
-    found = statements(text)
-    expected = f"expected a log, 1 to {MAX_REPLICAS} witnesses, a group and a quorum"
-    require(1 <= len(found) - 3 <= MAX_REPLICAS, expected)
-    return found
 
 
 def _log(line: str) -> VerifierKey:

@@ -10,13 +10,18 @@ MAX_POLICY_BYTES = 64 * 1024
 # The same text in UTF-16, with its byte order mark.
 MAX_FILE_BYTES = 2 * MAX_POLICY_BYTES + 2
 
+ACCEPTANCE = re.compile("# accept-recovery ([0-9a-f]{64})")
+
 TOO_LARGE = f"the policy is larger than {MAX_POLICY_BYTES} bytes"
 HAS_NUL = "the policy has NUL bytes and is probably UTF-16; save it as UTF-8"
 PASS_CONTENTS = "pass the policy's text to Policy.parse, or a path to Policy.read"
 
 
-def statements(source: object) -> list[str]:
-    """The lines that are neither blank nor comments, with single spaces between their words."""
+def read_policy(source: object) -> tuple[list[str], frozenset[str]]:
+    """The statements, and the digests of the recoveries that the comments accept.
+
+    A statement is a line that is neither blank nor a comment, with single spaces between its words.
+    """
     text = _decode(bytes(source)) if isinstance(source, bytes | bytearray) else source
     if not isinstance(text, str):
         raise ValueError(f"expected a policy, found {type(text).__name__}; {PASS_CONTENTS}")
@@ -25,11 +30,12 @@ def statements(source: object) -> list[str]:
     text = text.removeprefix("\ufeff")
     empty = "the policy is empty; get it again from whoever operates the service"
     require(text.strip(" \t\n\f\r"), empty)
-    lines = re.split("\r\n?|\n", text)
+    lines = [re.sub("[ \t]+", " ", line).strip(" ") for line in re.split("\r\n?|\n", text)]
     found = [_statement(number, line) for number, line in enumerate(lines, 1)]
     may_be_path = len(lines) == 1 and not text.startswith(("log ", "#"))
     require(not may_be_path, f"the policy is a single line, perhaps a path; {PASS_CONTENTS}")
-    return [statement for statement in found if statement]
+    recoveries = frozenset(it[1] for it in map(ACCEPTANCE.fullmatch, lines) if it)
+    return [statement for statement in found if statement], recoveries
 
 
 def _decode(data: bytes) -> str:
@@ -43,8 +49,7 @@ def _decode(data: bytes) -> str:
         raise ValueError(f"the policy is not valid {encoding}; save it as UTF-8") from None
 
 
-def _statement(number: int, line: str) -> str:
-    statement = re.sub("[ \t]+", " ", line).strip(" ")
+def _statement(number: int, statement: str) -> str:
     if statement.startswith("#"):
         return ""
     if foreign := re.search("[^\0-\x7f]", statement):

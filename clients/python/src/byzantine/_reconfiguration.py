@@ -1,11 +1,13 @@
 """The proof that ends an epoch (§15), and the policy of a membership (§3)."""
 
 import re
+from collections.abc import Collection
 from dataclasses import replace
 
 from ._keys import COSIGNER, VerifierKey, is_valid_key
 from ._policy import MAX_QUORUM, MAX_REPLICAS, Policy
 from ._proof import Proof
+from ._recovery import recovered_origin, require_accepted
 from ._text import MAX_DECIMAL, decimal, digest, lines, match, require, sha256
 
 MAX_RECONFIGURATION_BYTES = 64 * 1024
@@ -31,11 +33,33 @@ def epoch_of(service: str, origin: str) -> int | None:
     return int(found[1]) if found and int(found[1]) <= MAX_DECIMAL else None
 
 
-def next_policy(policy: Policy, text: str) -> Policy:
-    """Raises `ValueError` or `VerificationError` unless the proof ends the epoch of `policy`."""
+def ended_origin(text: str) -> str:
+    """The origin of the epoch that a proof claims to end."""
+    proof = Proof.parse(text)
+    return recovered_origin(proof) or proof.note.checkpoint.origin
+
+
+def next_policy(policy: Policy, text: str, accepted: Collection[str]) -> Policy:
+    """Raises `ValueError` or `VerificationError` unless the proof ends the epoch of `policy`.
+
+    `accepted` has the digests of the recovery records that may be followed.
+    """
     require(len(text.encode()) <= MAX_RECONFIGURATION_BYTES, "it exceeds 64 KiB")
     proof = Proof.parse(text)
-    leaf, checkpoint = match(BATCH_LEAF, proof.leaf, "a batch leaf"), proof.note.checkpoint
+    leaf = match(BATCH_LEAF, proof.leaf, "a batch leaf")
+    if (recovered := recovered_origin(proof)) is None:
+        _check_ordered(policy, proof, leaf)
+        return _listed_policy(policy, proof)
+    # The digest does not cover the note, whose origin could be the line that splits an epochs file.
+    is_own = epoch_of(policy.service, proof.note.checkpoint.origin) is not None
+    require(is_own and recovered == policy.origin, "it is the record of another epoch")
+    following = _listed_policy(policy, proof)
+    require_accepted(proof, recovered, accepted)
+    return following
+
+
+def _check_ordered(policy: Policy, proof: Proof, leaf: re.Match[str]) -> None:
+    checkpoint = proof.note.checkpoint
     # Unlike the proof of a response, it may have more than k cosignatures.
     proof.note.check(replace(policy, quorum=max(policy.quorum, len(proof.note.signatures) - 1)))
     last = proof.index + 1 == checkpoint.size
@@ -43,6 +67,10 @@ def next_policy(policy: Policy, text: str) -> Policy:
     require(included, "its leaf is not the last one of the signed log")
     ordered = digest(leaf["batch"]) == _batch_digest(decimal(leaf["sequence"]), proof.block)
     require(ordered, "its leaf does not order the configuration that it contains")
+
+
+def _listed_policy(policy: Policy, proof: Proof) -> Policy:
+    """The policy of the proof's membership, which must be the epoch after `policy`."""
     following = _policy_of(MEMBERSHIP_START + proof.block.partition("\n" + MEMBERSHIP_START)[2])
     before, after = (epoch_of(policy.service, one.origin) for one in (policy, following))
     follows = before is not None and after == before + 1

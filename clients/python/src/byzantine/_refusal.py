@@ -8,6 +8,7 @@ import httpx
 
 from ._policy import Policy
 from ._race import Refused, Unavailable
+from ._recovery import is_unaccepted
 from ._wire import page
 
 # The statuses with which a gateway, or a proxy in front of it, refuses a request.
@@ -51,6 +52,12 @@ def agreed(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> R
         if count > _faults(policy) or count == servers:
             return next(refusal for refusal in refusals if refusal.status == status)
     return None
+
+
+def is_recovered(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> bool:
+    """Whether more gateways than may be faulty, or all, have sent an unaccepted recovery record."""
+    count = sum(map(is_unaccepted, failures.values()))
+    return count > _faults(policy) or count == servers
 
 
 def is_final(policy: Policy, servers: int, failures: Mapping[str, Exception]) -> bool:

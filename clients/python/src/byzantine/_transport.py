@@ -19,7 +19,7 @@ from ._proof import MAX_PROOF_BYTES, linked_path
 from ._race import Race, Unavailable
 from ._read import SAFE_METHODS
 from ._redirect import headers_of, prepare_next
-from ._refusal import agreed, is_final, size_refusal
+from ._refusal import agreed, is_final, is_recovered, size_refusal
 from ._response import ReceivedResponse
 from ._signing import Signer
 from ._text import require
@@ -74,6 +74,8 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         self._gateways = Gateways(servers)
         self._epochs = epochs or Epochs(policy)
         require(self._epochs.find(policy.origin) == policy, "`epochs` has another policy")
+        lacking = "`epochs` lacks a recovery that the policy accepts; create it from this policy"
+        require(policy.accepted_recoveries <= self._epochs._accepted, lacking)
         self._signer = None if identity is None else Signer(identity, policy.origin)
         self._deadline = deadline
         self._unordered_reads = unordered_reads
@@ -151,6 +153,8 @@ class AsyncTransport(httpx.AsyncBaseTransport):
         if receipt is None:
             if refusal := agreed(self._epochs.current, len(servers), race.failures):
                 raise call.refused(refusal, race.failures)
+            if is_recovered(self._epochs.current, len(servers), race.failures):
+                raise call.recovered(race.failures)
             raise call.unanswered("no gateway sent a verified response", race.failures)
         # Blame waits for a verified answer: under a wrong policy the honest fail, too.
         self._gateways.lies.update(call.suspects)
