@@ -222,4 +222,10 @@ impl Ledger {
             certificate,
         })
     }
+
+    /// The log from `first` to its end, whether or not it still has those entries.
+    pub fn ever_since(&self, first: Sequence) -> Vec<Rc<Settled>> {
+        let (log, sequences) = (self.log.borrow(), (first.0..=self.last().0).map(Sequence));
+        sequences.map_while(|at| log.at(at).cloned()).collect()
+    }
 }

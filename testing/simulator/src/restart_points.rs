@@ -73,7 +73,7 @@ impl RestartPoints {
     }
 
     pub fn follow(&mut self, ledger: &Ledger) {
-        for settled in ledger.since(self.read.next()) {
+        for settled in ledger.ever_since(self.read.next()) {
             self.observe(settled.sequence, settled.time, &calls(&settled));
             self.read = settled.sequence;
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::{eventually, until};
-use byzantine_harness::installed::installed_app;
+use byzantine_harness::installed::{copy, installed_app};
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Load, Service};
@@ -248,24 +248,33 @@ async fn only_a_new_service_without_an_interval_gets_idle_points_by_default() {
 }
 
 /// Sends Django five bursts of 70 writes, each followed by a quiet minute, and returns [`points`] of
-/// each replica. The quiet time is the default.
-async fn django_with_bursts(installation: &Path, state: Value) -> Vec<[u64; 2]> {
+/// each replica. The quiet time is the default. On a busy machine, a minute is extended until the
+/// replicas have `passed` so many points.
+async fn django_with_bursts(installation: &Path, state: Value, passed: [u64; 5]) -> Vec<[u64; 2]> {
     let home = tempfile::tempdir().unwrap();
     let script = format!(
         "{0}/python manage.py migrate && exec {0}/gunicorn --bind 127.0.0.1:$PORT pages.wsgi",
         installation.join("bin").display()
     );
     let [flag, file] = manifest(home.path(), state, "30s");
-    let launch = Launch::command(&["sh", "-c", &script]).in_project(&project("django"));
-    let options = [&flag, &file, "--host", "django.default"];
-    let mut service = launch.with_options(&options).start().await;
-    for burst in 0..5 {
+    let copied = home.path().join("project");
+    copy(&project("django"), &copied).unwrap();
+    let settings = copied.join("pages/settings.py");
+    let text = fs::read_to_string(&settings).unwrap();
+    fs::write(settings, text.replace("django.default", "*")).unwrap();
+    let launch = Launch::command(&["sh", "-c", &script]).in_project(&copied);
+    let mut service = launch.with_options(&[&flag, &file]).start().await;
+    for (burst, passed) in passed.into_iter().enumerate() {
         let note = |it| Call::post("/notes", &json!({"text": "tea"}), format!("{burst}-{it}"));
         let load = Load::start(&service.client(), (0..70).map(note).collect(), 8);
         for (call, response) in load.finish().await {
             assert_eq!(response.status(), 201, "{call:?}");
         }
         tokio::time::sleep(Duration::from_mins(1)).await;
+        for replica in service.replicas() {
+            let seen = async || points(&service, replica).await;
+            until("the point", seen, |it| it.is_some_and(|it| it[0] >= passed)).await;
+        }
     }
     let mut all = Vec::new();
     for replica in service.replicas() {
@@ -283,8 +292,8 @@ async fn no_request_of_a_burst_waits_for_a_restart_of_django() {
     };
     let idle = json!({"restartEvery": 100, "restartAtMost": 1000});
     let (idle, exact) = tokio::join!(
-        django_with_bursts(&installation, idle),
-        django_with_bursts(&installation, json!({"restartEvery": 100})),
+        django_with_bursts(&installation, idle, [0, 1, 1, 2, 2]),
+        django_with_bursts(&installation, json!({"restartEvery": 100}), [0, 1, 2, 2, 3]),
     );
     println!("restart points, and those that a request waited for: {idle:?}; exact: {exact:?}");
     assert_eq!(idle, [[2, 0]; 4]);
