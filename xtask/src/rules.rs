@@ -10,7 +10,7 @@ use crate::command::{files, read, unless_any};
 const PROTOCOL: &str = "docs/protocol.md";
 const PAGES: &str = "docs/protocol.md docs/internals/app-switch.md";
 const SOURCES: &str = "crates/config/src/*.rs crates/consensus/src/*.rs crates/proof/src/*.rs \
-     crates/recovery/src/restarts.rs crates/switch/src/*.rs sidecar/src/*.rs";
+     crates/recovery/src/*.rs crates/switch/src/*.rs sidecar/src/*.rs";
 
 /// Prints each rule with its functions.
 pub(crate) fn run() -> Done {

@@ -5,8 +5,9 @@
 //! [`Rebuild`] orders restores and replays, and a [`RestartSchedule`] places restart points. The sidecar
 //! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 //!
-//! [`key_expiry`] and [`choose_anchor`] decide where a bounded ledger begins.
+//! [`key_expiry`] and an [`AnchorSearch`] decide where a bounded ledger begins.
 
+mod anchors;
 mod catalog;
 mod downloader;
 mod horizon;
@@ -19,6 +20,7 @@ mod schedule;
 mod switch;
 mod voids;
 
+pub use anchors::AnchorSearch;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};

@@ -5,13 +5,12 @@
 //! core rests meanwhile: the ledger moves without it. Where f+1 peers have pruned the entries too, the
 //! ledger continues at an anchor.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use byzantine_consensus::{CheckpointCertificate, Entries, Follower, LedgerState};
 use byzantine_proof::ReplicaId;
-use byzantine_recovery::{choose_anchor, is_pruned_by_peers};
+use byzantine_recovery::{AnchorSearch, is_pruned_by_peers};
 use tokio::sync::oneshot;
 
 use super::{Command, Ended, HorizonCommand, Message, TICK, Transfer};
@@ -27,19 +26,14 @@ pub(super) struct Following {
     asked: Instant,
     /// How many peers in a row have given no entries.
     fruitless: usize,
-    /// The horizon of each peer that has pruned what was asked for, by its place.
-    horizons: BTreeMap<usize, LedgerState>,
+    anchors: AnchorSearch,
+    began: Instant,
 }
 
 impl Following {
-    fn after(end: &LedgerState, source: usize) -> Self {
-        Self {
-            follower: Follower::new(end),
-            source,
-            asked: Instant::now(),
-            fruitless: 0,
-            horizons: BTreeMap::new(),
-        }
+    fn note_failure(&mut self, source: ReplicaId) {
+        self.fruitless += 1;
+        self.anchors.note_failure(source, self.asked.elapsed());
     }
 }
 
@@ -50,7 +44,7 @@ impl Transfer {
         match (&mut self.following, needed) {
             (None, true) => self.begin_following().await,
             (Some(following), true) if following.asked.elapsed() > ASK_TIMEOUT => {
-                following.fruitless += 1;
+                following.note_failure(self.others[following.source]);
                 self.ask_for_entries(1).await
             }
             (Some(_), false) => {
@@ -80,60 +74,94 @@ impl Transfer {
             sequence = end.sequence.0,
             "the other replicas have pruned the next entries; fetching them without bodies"
         );
-        self.following = Some(Following::after(&end, 0));
+        self.following = Some(Following {
+            follower: Follower::new(&end),
+            source: 0,
+            asked: Instant::now(),
+            fruitless: 0,
+            anchors: AnchorSearch::default(),
+            began: Instant::now(),
+        });
         self.ask_for_entries(0).await
     }
 
-    /// Rule 64: notes the horizon of the peer that was asked. Adopts an anchor once f+1 peers have
-    /// shown one, and until then asks the next peer.
+    /// Rule 64: notes a peer's horizon. If the source has pruned the next entries, all peers are
+    /// asked for them.
     pub(super) async fn on_anchor(
         &mut self,
         from: ReplicaId,
         checkpoint: CheckpointCertificate,
     ) -> Result<(), Ended> {
-        let following = self.following.as_mut();
-        let Some(following) = following.filter(|it| self.others[it.source] == from) else {
+        let Some(following) = &mut self.following else {
             return Ok(());
         };
+        let next = following.follower.next();
+        let is_refusal = self.others[following.source] == from && checkpoint.sequence() >= next;
+        if !following.anchors.accept(from) && !is_refusal {
+            return Ok(());
+        }
         let Some(horizon) = LedgerState::proved(checkpoint, &self.parts.members) else {
             tracing::warn!(%from, "an anchor is not certified");
             return Ok(());
         };
-        following.horizons.insert(following.source, horizon);
-        following.fruitless += 1;
-        let (ledger, has_asked_all) =
-            (&self.parts.ledger, following.fruitless >= self.others.len());
-        let horizons = following.horizons.values().map(|it| it.sequence);
-        let chosen = choose_anchor(ledger.sequence(), horizons, &self.parts.membership);
+        following.anchors.record(from, horizon);
+        if is_refusal {
+            following.note_failure(from);
+            let now = following.began.elapsed();
+            for peer in following.anchors.poll(from, &self.others, now) {
+                self.send(peer, Message::AskEntries(next)).await?;
+            }
+        }
+        self.review_anchors(is_refusal).await
+    }
+
+    /// Adopts an anchor once f+1 peers have shown one.
+    async fn review_anchors(&mut self, is_refused: bool) -> Result<(), Ended> {
+        let (Some(following), ledger) = (&self.following, &self.parts.ledger) else {
+            return Ok(());
+        };
+        let has_asked_all = following.fruitless >= self.others.len();
         // A ledger that keeps its history gives up none that it has, and none that a peer supplies.
         let is_whole = ledger.sequence().0 > 0 && ledger.horizon().0 == 0;
         let may_adopt = ledger.is_bounded() || (has_asked_all && !is_whole);
-        let mut shown = following.horizons.iter();
-        match shown.find(|(_, it)| Some(it.sequence) == chosen) {
-            Some((source, anchor)) if may_adopt => {
-                let (source, anchor) = (*source, anchor.clone());
-                self.adopt(anchor, source).await
-            }
-            // The next peer is asked when this question times out.
-            found if has_asked_all => {
-                ledger.set_stranded(found.is_some());
+        match following
+            .anchors
+            .choose(ledger.sequence(), &self.parts.membership)
+        {
+            Some(anchor) if may_adopt => self.adopt(anchor.clone()).await,
+            // The next peer is asked when the question times out.
+            chosen if has_asked_all => {
+                ledger.set_stranded(chosen.is_some());
                 Ok(())
             }
-            _ => self.ask_for_entries(1).await,
+            _ if is_refused => self.ask_supplier().await,
+            _ => Ok(()),
         }
     }
 
-    /// The peer at `source` has the entries after the anchor, if it is correct.
-    async fn adopt(&mut self, anchor: LedgerState, source: usize) -> Result<(), Ended> {
+    async fn adopt(&mut self, anchor: LedgerState) -> Result<(), Ended> {
         tracing::info!(
             sequence = anchor.sequence.0,
             "the other replicas have pruned the next entries; continuing at their horizon"
         );
-        self.following = Some(Following::after(&anchor, source));
+        if let Some(following) = &mut self.following {
+            following.follower = Follower::new(&anchor);
+            following.fruitless = 0;
+        }
         let (tell, done) = oneshot::channel();
         self.command_horizon(HorizonCommand::Adopt(Box::new(anchor), tell))
             .await?;
         done.await.map_err(|_| Ended::Driver)?;
+        self.ask_supplier().await
+    }
+
+    /// Asks a peer that is known to have the next entries, or else the next one.
+    async fn ask_supplier(&mut self) -> Result<(), Ended> {
+        if let Some(following) = &mut self.following {
+            let supplier = following.anchors.supplier(self.parts.ledger.sequence());
+            let place = self.others.iter().position(|it| Some(*it) == supplier);
+            following.source = place.unwrap_or(following.source + 1);
+        }
         self.ask_for_entries(0).await
     }
 
@@ -154,13 +182,13 @@ impl Transfer {
         from: ReplicaId,
         entries: Entries,
     ) -> Result<(), Ended> {
-        let Some(following) = self
-            .following
-            .as_mut()
-            .filter(|it| self.others[it.source] == from)
-        else {
+        let Some(following) = &mut self.following else {
             return Ok(());
         };
+        if self.others[following.source] != from {
+            following.anchors.record_entries(from);
+            return Ok(());
+        }
         let (next, slow) = (following.follower.next(), following.asked.elapsed() > TICK);
         match following
             .follower
@@ -176,6 +204,7 @@ impl Transfer {
             Ok(None) => {}
             Err(rejection) => {
                 tracing::warn!(%from, ?rejection, "fetched entries do not match their certificate");
+                following.note_failure(from);
                 return self.ask_for_entries(1).await;
             }
         }

@@ -1,5 +1,6 @@
 //! The decisions of recovery, under seeded schedules.
 
+mod anchor_search;
 mod download;
 mod restarts;
 mod retention;
