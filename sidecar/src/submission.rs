@@ -163,7 +163,8 @@ impl Driver {
 
     fn can_store(&self, request: &Request) -> bool {
         let (method, is_large) = (&request.method, request.body.blob().is_some());
-        self.disk.is_enough() && (is_safe(method) || self.app_volume.admits_write(method, is_large))
+        (is_safe(method) || self.app_volume.admits_write(method, is_large))
+            && self.disk.admits_request(is_large)
     }
 
     /// Whether the driver has ended, at a reconfiguration or for good.

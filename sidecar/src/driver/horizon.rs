@@ -1,12 +1,14 @@
 //! When the driver moves the horizon of a bounded ledger.
 
+use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
-use byzantine_consensus::{Frame, Recipients};
+use byzantine_consensus::{Frame, Recipients, UnixMillis};
 use byzantine_proof::Digest;
 
 use super::Driver;
 use crate::error::SidecarError;
+use crate::telemetry::unix_milliseconds;
 use crate::transfer::HorizonCommand;
 
 /// The horizon rests between two moves, so that a peer that adopts it gets the next entries.
@@ -15,8 +17,8 @@ const REST: Duration = Duration::from_secs(2);
 /// A long move takes at most one part of the driver's time for so many that clients get.
 const DUTY: u32 = 3;
 
-/// How long a replica that is paused by a full disk prunes before it measures again.
-const PAUSED_SLICE: Duration = Duration::from_millis(500);
+/// How long a replica that is low on space prunes before it measures again.
+const LONG_SLICE: Duration = Duration::from_millis(500);
 
 impl Driver {
     /// When [`Self::move_horizon`] has something to do.
@@ -39,13 +41,33 @@ impl Driver {
         Ok(())
     }
 
-    pub(super) fn move_horizon_while_paused(&mut self) -> Result<(), SidecarError> {
+    /// Prunes for longer while space is low. Agreed time advances only with requests, so if all
+    /// gateways refused them all, the entries that fill their disks would never expire.
+    pub(super) fn move_horizon_for_space(&mut self) -> Result<(), SidecarError> {
         let began = Instant::now();
-        while self.horizon_due().is_some()
-            && self.prune_entries()?
-            && began.elapsed() < PAUSED_SLICE
-        {}
+        while self.horizon_due().is_some_and(|it| it <= began) && began.elapsed() < LONG_SLICE {
+            if !self.prune_entries()? {
+                self.upkeep.horizon_due = Instant::now() + REST;
+            }
+        }
+        let now = UnixMillis(unix_milliseconds());
+        if self.world.parts.ledger.awaits_time(now)? {
+            self.retained.room.admit_one();
+        }
         Ok(())
+    }
+
+    /// A ledger is compacted only at a start. This error has the process start again.
+    pub(super) fn check_compaction(&mut self) -> Result<(), SidecarError> {
+        if self.horizon_due().is_none() || !self.retained.room.needs_compaction() {
+            return Ok(());
+        }
+        self.world.make_durable()?;
+        let why = "the disk's free space lies inside the ledger, which the next start compacts";
+        Err(SidecarError::DataDirectory {
+            path: self.retained.room.directory().to_owned(),
+            source: io::Error::new(ErrorKind::StorageFull, why),
+        })
     }
 
     /// Returns whether there is more. Pages are used again only after a durable commit, and an idle

@@ -102,6 +102,7 @@ impl Driver {
     pub(super) async fn await_free_space(&mut self) -> Result<bool, SidecarError> {
         while is_due(&mut self.upkeep.measured, MEASURE_INTERVAL) {
             let free = self.retained.room.measure(self.world.parts.ledger.spare());
+            self.check_compaction()?;
             let can_prune = free != FreeSpace::Enough && self.retained.room.space().is_writable();
             if can_prune && is_due(&mut self.upkeep.tidied, TIDY_INTERVAL) {
                 self.free_space()?;
@@ -140,7 +141,7 @@ impl Driver {
 
     fn free_space(&mut self) -> Result<(), SidecarError> {
         self.prune_expired()?;
-        self.move_horizon_while_paused()?;
+        self.move_horizon_for_space()?;
         self.world.make_durable()?;
         // A journal that finds no space for its new beginning goes on as it was.
         match self.world.parts.journal.compact(&self.replica.base()) {

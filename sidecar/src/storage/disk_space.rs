@@ -104,6 +104,7 @@ pub struct DiskMonitor {
     free: AtomicU64,
     spare: AtomicU64,
     app_is_low: AtomicBool,
+    admits_one: AtomicBool,
 }
 
 impl DiskMonitor {
@@ -117,7 +118,12 @@ impl DiskMonitor {
             free: AtomicU64::new(u64::MAX),
             spare: AtomicU64::new(0),
             app_is_low: AtomicBool::new(false),
+            admits_one: AtomicBool::new(false),
         }
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
     }
 
     /// Records whether the app's volume is nearly full.
@@ -127,6 +133,22 @@ impl DiskMonitor {
 
     pub(crate) fn is_app_volume_low(&self) -> bool {
         self.app_is_low.load(Ordering::Relaxed)
+    }
+
+    /// Lets one request pass although space is low, because its agreed time frees more than it takes.
+    pub(crate) fn admit_one(&self) {
+        self.admits_one.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the gateway may accept a request.
+    pub(crate) fn admits_request(&self, is_large: bool) -> bool {
+        self.is_enough() || (!is_large && self.admits_one.swap(false, Ordering::Relaxed))
+    }
+
+    /// Whether the files beside the ledger are running out of space that lies unused inside it.
+    pub(crate) fn needs_compaction(&self) -> bool {
+        let space = self.space();
+        space.free < space.low() / NONE && self.spare.load(Ordering::Relaxed) >= space.low()
     }
 
     /// Measures; `spare` bytes of the ledger's file are free to be written again. A disk that does not

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_consensus::{Follower, LedgerState, Sequence, UnixMillis};
+use byzantine_consensus::{Blob, Follower, LedgerState, Sequence, UnixMillis};
 use byzantine_proof::{Digest, HttpSettings, Tile};
 use byzantine_sidecar::storage::blobs::BlobStore;
 use byzantine_sidecar::storage::ledger::{Dispensable, Ledger, LedgerError};
@@ -188,6 +188,9 @@ fn an_entry_stays_while_anything_may_need_it() {
     pair.append(1, 1);
     prune(&pair.bounded, 320);
     assert_eq!(pair.bounded.horizon(), Sequence(64));
+    let later = |milliseconds| UnixMillis(pair.bounded.time().0 + milliseconds);
+    let awaits = [31, 32].map(|it| pair.bounded.awaits_time(later(it)).unwrap());
+    assert_eq!(awaits, [false, true]);
     // The last call without bodies names a snapshot's state.
     pair.chain.idle += EXPIRY;
     pair.append(1, 1);
@@ -269,7 +272,7 @@ fn a_lagging_ledger_continues_at_an_anchor_and_fetches_the_hashes_below() {
     let shown = pair.bounded.anchor().checkpoint.unwrap();
     let anchor = LedgerState::proved(shown, &pair.chain.signers()).unwrap();
     lagging.adopt(anchor.clone()).unwrap();
-    assert!(lagging.adopt(anchor.clone()).is_err());
+    assert!(lagging.adopt(anchor.clone()).is_err() && lagging.spare() > 0);
     // Adopting is durable by itself, and so are the wait and what is left to fetch.
     let joined = pair.crashed("lagging");
     assert_eq!(
@@ -480,4 +483,34 @@ fn an_archive_of_a_log_that_was_replaced_does_not_stand_for_the_new_one() {
     assert!(pair.bounded.first_bodies() <= Sequence(1));
     assert!(archiver.step());
     assert_eq!(pair.read_archive("archive", true), 64);
+}
+
+#[test]
+fn large_bodies_are_archived_and_a_lost_one_does_not_stop_pruning_for_ever() {
+    let mut pair = Pair::new(u64::MAX);
+    let bodies = [1, 2].map(|byte| vec![byte; 20_000]);
+    for body in &bodies {
+        pair.chain.body = body.clone().into();
+        pair.append(1, 1);
+    }
+    let store = BlobStore::open(pair.path("blobs"), |_| true).unwrap();
+    store.keep(&Blob::of(&bodies[0]), &bodies[0]).unwrap();
+    store.sync().unwrap();
+    drop(store);
+    let mut archiver = pair.archiver("archive");
+    prune(&pair.bounded, 2);
+    assert!(!archiver.step());
+    let (error, lost) = (pair.bounded.archive_error(), Blob::of(&bodies[1]).digest);
+    assert!(error.unwrap().contains(&lost.to_string()));
+    assert_eq!((1..1000).find(|_| archiver.step()), Some(600));
+    let archive = LedgerArchive::open(&[pair.path("archive")], &pair.chain.members.membership);
+    let archive = archive.unwrap();
+    let read = |body: &Vec<u8>| {
+        archive
+            .bodies(&Blob::of(body))
+            .find_map(|it| fs::read(it).ok())
+    };
+    assert_eq!(bodies.each_ref().map(read), [Some(bodies[0].clone()), None]);
+    prune(&pair.bounded, 2);
+    assert_eq!(pair.bounded.first_bodies(), Sequence(3));
 }

@@ -28,6 +28,8 @@ pub(crate) struct Chain {
     pub(crate) idle: u64,
     /// For how many milliseconds the next requests are remembered.
     pub(crate) remembered: u64,
+    /// The body of the next requests.
+    pub(crate) body: Bytes,
 }
 
 impl Chain {
@@ -41,6 +43,7 @@ impl Chain {
             ordinal: 0,
             idle: 0,
             remembered: 1000,
+            body: Bytes::new(),
         }
     }
 
@@ -96,7 +99,10 @@ impl Chain {
     fn sequence(&mut self) -> (Settled, Vec<Digest>) {
         self.sequence += 1;
         self.ordinal += 1;
-        let request = request(self.sequence);
+        let request = Request {
+            body: Body::of(self.body.clone()),
+            ..request(self.sequence)
+        };
         let batch = Batch {
             sequence: Sequence(self.sequence),
             content: Content::Requests {

@@ -2,13 +2,18 @@
 
 use std::sync::atomic::Ordering;
 
+use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{LedgerState, Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::key_expiry;
-use redb::{Durability, ReadTransaction, ReadableTable as _, WriteTransaction};
+use redb::{
+    Durability, ReadTransaction, ReadableTable as _, ReadableTableMetadata as _, WriteTransaction,
+};
 
 use super::start::Start;
-use super::table::{ANSWERS, BLOBS, CHECKPOINTS, ENTRIES, LEAVES, NODES, REQUESTS, USAGE};
+use super::table::{
+    ANSWERS, BLOBS, CALLS, CHECKPOINTS, ENTRIES, LEAVES, NODES, REFUSALS, REQUESTS, USAGE,
+};
 use super::tail::{edge, entry_bytes};
 use super::tree::{self, PACKED_BYTES, TILE, tile_start};
 use super::{Ledger, LedgerError, Result};
@@ -19,6 +24,9 @@ const LEAVES_AT_ONCE: u64 = 2048;
 
 /// The most hashes that one step drops.
 const HASHES_AT_ONCE: u64 = 256 * TILE;
+
+/// What a row of the index takes in a half-filled page.
+const INDEX_ROW_BYTES: u64 = 170;
 
 /// What one step of pruning has done.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -44,7 +52,7 @@ impl Ledger {
     /// is made durable next, and changes the file's format for good.
     pub fn prune_entries(&self) -> Result<PrunedEntries> {
         let (_held, copied) = self.unheld();
-        let Some((step, anchor)) = self.next_horizon(copied)? else {
+        let Some((step, anchor)) = self.next_horizon(copied, self.time())? else {
             return Ok(PrunedEntries::default());
         };
         self.defer_index()?;
@@ -86,7 +94,7 @@ impl Ledger {
         let mut write = self.database.begin_write()?;
         write.set_quick_repair(true);
         let released = release_blobs(&write, anchor.sequence)?;
-        drop_tables(&write)?;
+        let kept = drop_tables(&write)?;
         let (tree, certificate) = (&anchor.frontier, borsh::to_vec(certificate)?);
         let mut nodes = write.open_table(NODES)?;
         for (place, hash) in edge(tree.size()).zip(tree.hashes()) {
@@ -106,20 +114,33 @@ impl Ledger {
         self.move_start(&write, start)?;
         self.advance(anchor);
         self.commit(write, &mut tail)?;
+        let spare = self.allocated_bytes().saturating_sub(kept);
+        self.spare.store(spare, Ordering::Relaxed);
         Ok(released)
+    }
+
+    /// Whether entries would be pruned if the agreed time were `time`, and are not now.
+    pub fn awaits_time(&self, time: UnixMillis) -> Result<bool> {
+        let (_held, copied) = self.unheld();
+        let moves = |now| Ok::<_, LedgerError>(self.next_horizon(copied, now)?.is_some());
+        Ok(!moves(self.time())? && moves(time)?)
     }
 
     fn key_expiry(&self, sequence: Sequence, time: UnixMillis) -> Option<UnixMillis> {
         Some(key_expiry(lock(&self.chain).as_ref()?, sequence, time))
     }
 
-    fn next_horizon(&self, copied: Sequence) -> Result<Option<(Step, LedgerState)>> {
+    fn next_horizon(
+        &self,
+        copied: Sequence,
+        now: UnixMillis,
+    ) -> Result<Option<(Step, LedgerState)>> {
         let bare = self.first_bodies().previous().min(copied);
         if !self.is_bounded() || bare <= self.horizon() {
             return Ok(None);
         }
-        let read = self.read_through(bare + byzantine_consensus::limits::WINDOW)?;
-        let Some(step) = self.next_step(&read, bare)? else {
+        let read = self.read_through(bare + WINDOW)?;
+        let Some(step) = self.next_step(&read, bare, now)? else {
             return Ok(None);
         };
         let checkpoint = self.checkpoint(&read, self.covering(&read, step.horizon)?)?;
@@ -130,8 +151,13 @@ impl Ledger {
 
     /// `bare` is the last sequence without bodies. The last call up to it stays, because its leaf
     /// names the state of a snapshot from there.
-    fn next_step(&self, read: &ReadTransaction, bare: Sequence) -> Result<Option<Step>> {
-        let (now, calls) = (self.time(), self.entry(read, bare)?.ordinal);
+    fn next_step(
+        &self,
+        read: &ReadTransaction,
+        bare: Sequence,
+        now: UnixMillis,
+    ) -> Result<Option<Step>> {
+        let calls = self.entry(read, bare)?.ordinal;
         let (entries, checkpoints) = (read.open_table(ENTRIES)?, read.open_table(CHECKPOINTS)?);
         let (mut step, mut leaves, mut bytes) = (None, 0, 0);
         for row in entries.range(self.horizon().next().0..=bare.0)? {
@@ -214,8 +240,9 @@ fn release_blobs(write: &WriteTransaction, first: Sequence) -> Result<Vec<Digest
     Ok(released)
 }
 
-/// The index stays: its rows have expired by the time that anything is judged.
-fn drop_tables(write: &WriteTransaction) -> Result<()> {
+/// The index stays: its rows have expired by the time that anything is judged. Returns about how
+/// many bytes it takes.
+fn drop_tables(write: &WriteTransaction) -> Result<u64> {
     write.delete_table(ENTRIES)?;
     write.delete_table(REQUESTS)?;
     write.delete_table(ANSWERS)?;
@@ -223,5 +250,6 @@ fn drop_tables(write: &WriteTransaction) -> Result<()> {
     write.delete_table(NODES)?;
     write.delete_table(LEAVES)?;
     write.delete_table(USAGE)?;
-    Ok(())
+    let rows = write.open_table(CALLS)?.len()? + write.open_table(REFUSALS)?.len()?;
+    Ok(rows * INDEX_ROW_BYTES)
 }

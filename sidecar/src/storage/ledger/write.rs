@@ -1,5 +1,6 @@
 //! Appending: to the tail at once, to the file for many sequences at a time.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::Ordering;
 
 use byzantine_consensus::{Answer, Blob, Certified, LedgerState, Request, Settled, SettledAnswer};
@@ -56,7 +57,21 @@ impl Ledger {
         let mut write = self.database.begin_write()?;
         // Else the next start after a crash would walk the whole file.
         write.set_quick_repair(true);
-        self.commit(write, &mut tail)
+        let allocated = self.allocated_bytes();
+        self.commit(write, &mut tail)?;
+        // The store cuts free pages off the end of its file, and the disk counts those from then on.
+        self.use_spare(allocated.saturating_sub(self.allocated_bytes()));
+        Ok(())
+    }
+
+    /// What the file takes on the disk.
+    pub(super) fn allocated_bytes(&self) -> u64 {
+        std::fs::metadata(&self.path).map_or(0, |it| it.blocks() * 512)
+    }
+
+    fn use_spare(&self, bytes: u64) {
+        self.spare
+            .store(self.spare().saturating_sub(bytes), Ordering::Relaxed);
     }
 
     /// Writes the tail without waiting for the disk.
@@ -78,9 +93,7 @@ impl Ledger {
         let first = self.first_bodies().0.to_be_bytes();
         write.open_table(FACTS)?.insert(FIRST_BODIES, &first[..])?;
         write.commit()?;
-        let written = tail.committed(indexed) as u64;
-        self.spare
-            .store(self.spare().saturating_sub(written), Ordering::Relaxed);
+        self.use_spare(tail.committed(indexed) as u64);
         Ok(())
     }
 

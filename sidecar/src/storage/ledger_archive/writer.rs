@@ -25,6 +25,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const DUE_SEQUENCES: u64 = 16_384;
 const DUE_AGE: Duration = Duration::from_hours(1);
 
+/// How many steps wait for large bodies that cannot be read: ten minutes.
+const BODY_ATTEMPTS: u32 = 600;
+
 /// The file that is being written. It has one name, so that crashes leave only one behind.
 const PART: &str = "part";
 
@@ -36,6 +39,8 @@ pub struct Archiver {
     newest: Option<Segment>,
     /// Whether `newest` is known. After an error the volume may be another one.
     has_looked: bool,
+    /// The steps since the last file that have failed to read a large body.
+    unreadable: u32,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -44,7 +49,7 @@ enum Failure {
     Ledger(#[from] LedgerError),
     #[error(transparent)]
     File(#[from] io::Error),
-    #[error("the large body {0} cannot be copied: {1}")]
+    #[error("the large body {0} cannot be read: {1}")]
     Body(byzantine_proof::Digest, io::Error),
 }
 
@@ -64,6 +69,7 @@ impl Archiver {
             blobs,
             newest: None,
             has_looked: false,
+            unreadable: 0,
         }
     }
 
@@ -87,7 +93,11 @@ impl Archiver {
             }
             // A state transfer has moved the ledger meanwhile.
             Err(Failure::Ledger(LedgerError::Pruned { .. })) => return false,
-            Err(error) => format!("cannot write to {}: {error}", self.directory.display()),
+            Err(error @ Failure::Body(..)) => error.to_string(),
+            Err(error) => {
+                self.has_looked = false;
+                format!("cannot write to {}: {error}", self.directory.display())
+            }
         };
         if self.ledger.archive_error().is_none() {
             tracing::error!(
@@ -96,7 +106,6 @@ impl Archiver {
             );
         }
         self.ledger.set_archive_error(Some(error));
-        self.has_looked = false;
         false
     }
 
@@ -118,8 +127,7 @@ impl Archiver {
             .filter(|_| is_whole)
             .flat_map(byzantine_consensus::Entry::blobs)
         {
-            self.copy(&blob)
-                .map_err(|it| Failure::Body(blob.digest, it))?;
+            self.copy(&blob)?;
         }
         let segment = Segment {
             first,
@@ -129,7 +137,7 @@ impl Archiver {
         };
         let bytes = segment::encode(&pieces)?;
         self.place(&segment.path(&self.directory), |it| it.write_all(&bytes))?;
-        self.newest = Some(segment);
+        (self.newest, self.unreadable) = (Some(segment), 0);
         self.ledger.set_archived(last);
         Ok(true)
     }
@@ -187,22 +195,39 @@ impl Archiver {
         Ok((pieces, next.min(end).previous()))
     }
 
-    /// The reader fails if the body is corrupt, and has it fetched again.
-    fn copy(&self, blob: &Blob) -> io::Result<()> {
+    /// A body that cannot be read is fetched again. If no peer has it any more, waiting would only
+    /// fill the disk, so it is left out in the end.
+    fn copy(&mut self, blob: &Blob) -> Result<(), Failure> {
         let path = self.directory.join(BODIES).join(blob.digest.to_string());
         if fs::metadata(&path).is_ok_and(|it| it.len() == blob.length) {
             return Ok(());
         }
-        let reader = self.blobs.reader(blob)?;
-        self.place(&path, |file| {
-            let mut result = Ok(());
-            reader.scan(|chunk| {
-                if result.is_ok() {
-                    result = file.write_all(chunk);
-                }
-            })?;
-            result
-        })
+        let mut is_readable = false;
+        let copied = self.blobs.reader(blob).and_then(|reader| {
+            is_readable = true;
+            self.place(&path, |file| {
+                let mut result = Ok(());
+                let scanned = reader.scan(|chunk| {
+                    if result.is_ok() {
+                        result = file.write_all(chunk);
+                    }
+                });
+                is_readable = scanned.is_ok();
+                scanned.and(result)
+            })
+        });
+        match copied {
+            Err(error) if !is_readable && self.unreadable >= BODY_ATTEMPTS => {
+                let digest = blob.digest;
+                tracing::error!(%error, %digest, "a large body is left out of this replica's archive");
+                Ok(())
+            }
+            Err(error) if !is_readable => {
+                self.unreadable += 1;
+                Err(Failure::Body(blob.digest, error))
+            }
+            copied => Ok(copied?),
+        }
     }
 
     fn place(
