@@ -15,6 +15,8 @@ const CLOCKS: usize = REPLICAS.len() + 1;
 /// One for each ordered pair of replicas. They follow the clocks in the same file.
 const LINKS: usize = REPLICAS.len() * REPLICAS.len();
 
+const LIBRARY: &str = "machine.so";
+
 pub struct Machine {
     directory: PathBuf,
     /// Seconds ahead of the real time.
@@ -22,7 +24,7 @@ pub struct Machine {
 }
 
 pub fn compile(directory: &Path) -> Result<PathBuf, String> {
-    let (source, library) = (directory.join("machine.c"), directory.join("machine.so"));
+    let (source, library) = (directory.join("machine.c"), directory.join(LIBRARY));
     let mut command = Command::new("cc");
     command
         .args(["-shared", "-fPIC", "-O1", "-o"])
@@ -43,10 +45,8 @@ pub fn install(
     directory: &Path,
     undo: bool,
 ) -> io::Result<()> {
-    fs::write(directory.join("clocks"), [0; (CLOCKS + LINKS) * 8])?;
-    command
-        .env("LD_PRELOAD", library)
-        .env("CHAOS_MACHINE", directory);
+    create_clocks(directory)?;
+    command.envs(variables(library, directory));
     if undo {
         command.env("CHAOS_UNDO", "1");
         for replica in REPLICAS {
@@ -54,6 +54,17 @@ pub fn install(
         }
     }
     Ok(())
+}
+
+fn create_clocks(directory: &Path) -> io::Result<()> {
+    fs::write(directory.join("clocks"), [0; (CLOCKS + LINKS) * 8])
+}
+
+fn variables(library: &Path, directory: &Path) -> [(&'static str, PathBuf); 2] {
+    [
+        ("LD_PRELOAD", library.into()),
+        ("CHAOS_MACHINE", directory.into()),
+    ]
 }
 
 /// The regular files below a directory, in a fixed order. What vanishes meanwhile is left out.
@@ -76,6 +87,17 @@ impl Machine {
             directory: directory.to_owned(),
             shifts: [0; CLOCKS],
         }
+    }
+
+    /// A machine in an empty directory, for a service that is started [on it](crate::Launch::on).
+    pub fn preloaded(directory: &Path) -> Self {
+        compile(directory).expect("the machine's library compiles");
+        create_clocks(directory).expect("the directory is writable");
+        Self::new(directory)
+    }
+
+    pub(crate) fn variables(&self) -> [(&'static str, PathBuf); 2] {
+        variables(&self.directory.join(LIBRARY), &self.directory)
     }
 
     /// Sets all clocks to so much after the one that is furthest ahead.

@@ -19,6 +19,7 @@ use crate::eventually::{DEADLINE, eventually};
 use crate::exchange::Http;
 use crate::group::{self, Group};
 use crate::locks::share_machine;
+use crate::machine::Machine;
 use crate::metrics::Metrics;
 use crate::ports::free_block;
 use crate::programs::{program, repository};
@@ -51,6 +52,7 @@ pub struct Launch {
     archive: Option<PathBuf>,
     /// The working directory of `byz run`; absent means the test's own.
     project: Option<PathBuf>,
+    variables: Vec<(&'static str, PathBuf)>,
 }
 
 /// A running service. Dropping it kills every process of it.
@@ -83,6 +85,7 @@ impl Launch {
             place: None,
             archive: None,
             project: None,
+            variables: Vec::new(),
         }
     }
 
@@ -132,6 +135,13 @@ impl Launch {
     pub fn in_project(self, project: &Path) -> Self {
         let project = Some(project.to_owned());
         Self { project, ..self }
+    }
+
+    /// With the clocks of this machine.
+    #[must_use]
+    pub fn on(self, machine: &Machine) -> Self {
+        let variables = machine.variables().to_vec();
+        Self { variables, ..self }
     }
 
     /// With another `byz` than the one beside the tests.
@@ -222,6 +232,7 @@ impl Service {
             .args(["run", "--port", &self.port.to_string(), "--data"])
             .arg(self.data());
         command.args(&self.launch.options).env("NO_COLOR", "1");
+        command.envs(self.launch.variables.iter().cloned());
         if !self.launch.command.is_empty() {
             command.arg("--").args(&self.launch.command);
         }
@@ -441,6 +452,13 @@ impl Service {
         let url = format!("{}/status", self.administration(replica));
         let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
         Some(serde_json::from_slice(&page.body).expect("/status is what the type says"))
+    }
+
+    /// The last sequence whose entry a replica has pruned; none while it does not answer.
+    pub async fn horizon(&self, replica: u8) -> Option<u64> {
+        let url = format!("{}/status", self.administration(replica));
+        let page = self.http.get(&url, PAGE_TIMEOUT).await.ok()?;
+        serde_json::from_slice::<serde_json::Value>(&page.body).ok()?["ledger"]["horizon"].as_u64()
     }
 
     /// What a replica knows of void requests; none while it does not answer.

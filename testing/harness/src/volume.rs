@@ -33,15 +33,19 @@ impl Volume {
         Ok(volume)
     }
 
+    /// The bytes that its files take.
+    pub fn used(&self) -> io::Result<u64> {
+        let about = nix::sys::statvfs::statvfs(&self.0)?;
+        Ok((about.blocks() - about.blocks_free()) * about.fragment_size())
+    }
+
     pub fn resize(&self, megabytes: u32) -> io::Result<()> {
         self.set(MsFlags::MS_REMOUNT, megabytes)
     }
 
     /// Shrinks it to what it holds, rounded up, and so many megabytes more.
     pub fn leave_free(&self, megabytes: u32) -> io::Result<()> {
-        let about = nix::sys::statvfs::statvfs(&self.0)?;
-        let used = (about.blocks() - about.blocks_free()) * about.fragment_size();
-        let options = format!("size={}", used + u64::from(megabytes) * 1_000_000);
+        let options = format!("size={}", self.used()? + u64::from(megabytes) * 1_000_000);
         self.mount_with(MsFlags::MS_REMOUNT, &options)
     }
 

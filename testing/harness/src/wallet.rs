@@ -54,6 +54,10 @@ impl Wallet {
         }
     }
 
+    pub const fn set_in_flight(&mut self, in_flight: usize) {
+        self.in_flight = in_flight;
+    }
+
     /// Starts making `count` payments, none of them repeatable without harm.
     pub fn start(&self, name: &str, count: usize) -> Load {
         let calls = (0..count).map(|number| payment(name, number)).collect();

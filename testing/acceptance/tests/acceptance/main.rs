@@ -19,6 +19,7 @@ mod evidence;
 mod failover;
 mod faults;
 mod flips;
+mod history;
 mod ingress;
 mod kept_app;
 mod keys;

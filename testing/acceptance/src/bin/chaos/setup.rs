@@ -24,6 +24,8 @@ pub(crate) enum State {
 pub(crate) enum Feature {
     /// Bodies are pruned before the first fault.
     Aged,
+    /// Entries are pruned whenever bodies are, so a replica that is left behind adopts an anchor.
+    Bounded,
     /// The app has a `snapshotPath`.
     Snapshots,
     /// The app sends `Byzantine-State`.
@@ -57,6 +59,7 @@ impl Feature {
     const fn percent(self) -> u8 {
         match self {
             Self::Aged | Self::Snapshots | Self::SavesAtExit | Self::IdlePoints => 50,
+            Self::Bounded => 60,
             Self::UnequalSnapshots => 10,
             Self::Reconfigured | Self::Switched | Self::Rotated => 20,
             Self::Digests | Self::Signatures | Self::LargeBodies | Self::UnorderedReads => 30,
@@ -96,7 +99,9 @@ impl Setup {
             matches!(self.state, State::Memory | State::Durable) && self.has(Feature::Snapshots);
         match feature {
             Feature::Snapshots | Feature::Digests | Feature::UnequalSnapshots => snapshots,
-            Feature::Aged => snapshots || matches!(self.state, State::None | State::Directory),
+            Feature::Aged | Feature::Bounded => {
+                snapshots || matches!(self.state, State::None | State::Directory)
+            }
             Feature::SavesAtExit | Feature::IdlePoints => self.state == State::Directory,
             // A handover needs a snapshot on which the replicas agree.
             Feature::Switched => !(snapshots && self.has(Feature::UnequalSnapshots)),
@@ -157,6 +162,9 @@ impl Setup {
             manifest["spec"]["app"]["state"]["restartAtMost"] = json!(2 * RESTART_EVERY);
         }
         let spec = &mut manifest["spec"];
+        if self.has(Feature::Bounded) {
+            spec["storage"]["ledger"]["history"] = json!("Bounded");
+        }
         if self.has(Feature::UnorderedReads) {
             spec["app"]["determinism"] = json!("Own");
             spec["app"]["readOnlyPaths"] = json!(["/read"]);

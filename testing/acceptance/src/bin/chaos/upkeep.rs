@@ -10,13 +10,20 @@ use crate::Checked;
 use crate::clients::BRIEFLY;
 use crate::history::Outcome;
 use crate::schedule::REPLICAS;
-use crate::setup::{RESTART_EVERY, State};
+use crate::setup::{Feature, RESTART_EVERY, State};
 use crate::world::{World, harness, within};
 
 const QUORUM: usize = 3;
 
 /// Two snapshots, the newer one's verification and a checkpoint interval, with some to spare.
 pub(crate) const MAX_AGING_REQUESTS: u32 = 330;
+
+/// A horizon lies on a certificate, of which one is kept in a window. So many requests make sure of
+/// one that expires.
+const EXPIRING_REQUESTS: u32 = 36;
+
+/// For how many seconds beyond the retention an entry may be remembered, and a little more.
+const KEY_GRACES: i64 = 1210;
 
 /// How often `byz run` is started again in one recovery, after it has given up.
 const MAX_RESTARTS: u8 = 2;
@@ -139,10 +146,16 @@ impl World {
             .filter_map(|it| it["executedSequence"].as_u64())
             .max();
         // Beyond what the others could still send from memory.
-        let wanted = now.map(|it| it + 16);
+        let is_bounded = self.setup.has(Feature::Bounded);
+        let beyond = if is_bounded { EXPIRING_REQUESTS } else { 16 };
+        let wanted = now.map(|it| it + u64::from(beyond));
         for sent in 0..MAX_AGING_REQUESTS {
             if sent == 20 {
                 self.expire_bodies();
+            }
+            if sent == EXPIRING_REQUESTS && is_bounded {
+                self.machine
+                    .advance(self.setup.retention_seconds() + KEY_GRACES);
             }
             let request = if sent % 8 == 0 {
                 self.clients.write()
@@ -156,13 +169,13 @@ impl World {
                     self.describe().await
                 ));
             }
-            if sent % 8 == 7 {
+            if sent % 8 == 7 && (sent > EXPIRING_REQUESTS || !is_bounded) {
                 let statuses = self.statuses(replicas).await;
                 if statuses
                     .iter()
                     .all(|it| it["past"]["firstBodies"].as_u64() > wanted)
                 {
-                    return Ok(());
+                    return self.await_horizon(replicas, now).await;
                 }
             }
         }
@@ -183,6 +196,20 @@ impl World {
         }
         let described = self.describe().await;
         Err(format!("a due restart point is not passed\n{described}"))
+    }
+
+    /// Waits until the replicas of a bounded service have pruned the entry of this sequence.
+    async fn await_horizon(&self, replicas: &[u8], sequence: Option<u64>) -> Checked {
+        let has_passed = async || {
+            let statuses = self.statuses(replicas).await;
+            statuses
+                .iter()
+                .all(|it| it["ledger"]["horizon"].as_u64() >= sequence)
+        };
+        if !self.setup.has(Feature::Bounded) || within(self.patience, has_passed).await {
+            return Ok(());
+        }
+        Err(format!("no entries were pruned\n{}", self.describe().await))
     }
 
     pub(crate) async fn reconfigure(&mut self, change: &[&str]) -> Checked {
