@@ -7,8 +7,8 @@ use tokio::runtime::Builder;
 
 use crate::measuring::Results;
 use crate::{
-    audit, compare, determinism, endurance, failover, fairness, ingress, large_bodies, packet_loss,
-    reads, restarts, signatures, soak, tentative, throughput,
+    audit, compare, determinism, endurance, failover, fairness, history, ingress, large_bodies,
+    packet_loss, reads, restarts, signatures, soak, tentative, throughput,
 };
 
 #[derive(Subcommand)]
@@ -19,6 +19,7 @@ pub(crate) enum Case {
     Endurance(endurance::Arguments),
     Failover(failover::Arguments),
     Fairness(fairness::Arguments),
+    History(history::Arguments),
     Ingress(ingress::Arguments),
     LargeBodies(large_bodies::Arguments),
     PacketLoss(packet_loss::Arguments),
@@ -34,7 +35,7 @@ impl Case {
     /// With one thread, the load generator leaves the other cores to the systems.
     pub(crate) fn runtime(&self) -> Builder {
         match self {
-            Self::Endurance(_) | Self::Reads(_) | Self::Throughput(_) => {
+            Self::Endurance(_) | Self::History(_) | Self::Reads(_) | Self::Throughput(_) => {
                 Builder::new_current_thread()
             }
             _ => Builder::new_multi_thread(),
@@ -54,6 +55,7 @@ impl Case {
     pub(crate) fn fills_its_section(&self) -> bool {
         match self {
             Self::Compare(_) => false,
+            Self::History(it) => it.is_complete(),
             Self::Restarts(it) => it.is_complete(),
             Self::Throughput(it) => it.is_complete(),
             _ => !self.is_smoke(),
@@ -68,6 +70,7 @@ impl Case {
             Self::Endurance(it) => endurance::run(it).await,
             Self::Failover(it) => failover::run(it).await,
             Self::Fairness(it) => fairness::run(it).await,
+            Self::History(it) => history::run(it).await,
             Self::Ingress(it) => ingress::run(it).await,
             Self::LargeBodies(it) => large_bodies::run(it).await,
             Self::PacketLoss(it) => packet_loss::run(it).await,

@@ -1,7 +1,7 @@
 //! Benchmark: throughput, memory and restart time as the ledger grows.
 
 mod history;
-mod run;
+pub(crate) mod run;
 
 use std::time::Duration;
 

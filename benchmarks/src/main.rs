@@ -7,6 +7,7 @@ mod determinism;
 mod endurance;
 mod failover;
 mod fairness;
+mod history;
 mod ingress;
 mod large_bodies;
 mod measuring;

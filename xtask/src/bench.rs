@@ -7,13 +7,14 @@ use crate::command::{command, run as run_command, target};
 use crate::{Done, options, releases};
 
 /// Each case, and the Cargo profile that it measures.
-const CASES: [(&str, &str); 15] = [
+const CASES: [(&str, &str); 16] = [
     ("audit", "release"),
     ("compare", "release"),
     ("determinism", "release"),
     ("endurance", "dist"),
     ("failover", "dist"),
     ("fairness", "release"),
+    ("history", "release"),
     ("ingress", "release"),
     ("large-bodies", "release"),
     ("packet-loss", "dist"),

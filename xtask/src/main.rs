@@ -52,6 +52,7 @@ Usage: cargo xtask TASK
                                  --against-release: fail on speed only if the last release is faster)
     throughput [PART...]         the default: Byzantine beside the bare app, a fan-out proxy and etcd
     endurance                    throughput, memory and restarts over 1,000,000 requests
+    history                      disk, memory, restarts and joins while a bounded ledger fills 20 volumes
     soak                         memory and disk in a long run of the wallet under load and kills
     ingress                      thousands of connections from one address
     large-bodies                 50 MB and 500 MB up and down, beside small requests

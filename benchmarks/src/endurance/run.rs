@@ -1,5 +1,6 @@
 //! A service under load, whose sidecars are sampled and restarted.
 
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use byzantine_harness::comeback::caught_up;
@@ -21,7 +22,7 @@ const POLL: Duration = Duration::from_millis(5);
 const RESTART_TIMEOUT: Duration = Duration::from_mins(30);
 
 pub(crate) struct Run {
-    service: Service,
+    pub(crate) service: Service,
     workload: Workload,
     clients: Clients,
     client_count: u32,
@@ -36,11 +37,19 @@ impl Run {
         clients: u32,
     ) -> Result<Self, String> {
         let service = launch.start().await;
+        let gateways = service.replicas();
+        Self::of(service, gateways, workload, clients).await
+    }
+
+    /// A running service, whose clients use only these gateways.
+    pub(crate) async fn of(
+        service: Service,
+        gateways: Range<u8>,
+        workload: Workload,
+        clients: u32,
+    ) -> Result<Self, String> {
         workload.prepare(service.gateway_address(0)).await?;
-        let gateways: Vec<_> = service
-            .replicas()
-            .map(|it| service.gateway_address(it))
-            .collect();
+        let gateways: Vec<_> = gateways.map(|it| service.gateway_address(it)).collect();
         Ok(Self {
             clients: Clients::new(&gateways, clients as usize, &workload).await,
             client_count: clients,
@@ -89,7 +98,7 @@ impl Run {
     }
 
     /// Any failed request ends the run.
-    async fn send(
+    pub(crate) async fn send(
         &mut self,
         duration: Duration,
         requests: u32,
@@ -105,7 +114,7 @@ impl Run {
         Ok((tally.latencies.len(), tally.elapsed))
     }
 
-    fn memory_mib(&self, replica: u8) -> Option<f64> {
+    pub(crate) fn memory_mib(&self, replica: u8) -> Option<f64> {
         let pid = self.service.pid(replica, Part::Sidecar)?;
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
         let kib: f64 = field(&status, "VmRSS")?.strip_suffix(" kB")?.parse().ok()?;
