@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod abstaining;
+mod anchors;
 mod answers;
 mod approving;
 mod attacks;

@@ -1,7 +1,10 @@
 //! How members start, and the ways in which they stop.
 
-use byzantine_consensus::{Abstention, Config, Event, Record, Replica, World};
+use byzantine_consensus::{
+    Abstention, Config, Event, LedgerState, Record, Replica, UnixMillis, World,
+};
 
+use super::ledger::Ledger;
 use super::{Group, Host, replica_id};
 
 impl Group {
@@ -18,12 +21,9 @@ impl Group {
         let linked = self.linked(id);
         let peers: Vec<usize> = self.running().filter(|it| linked.contains(it)).collect();
         let (time, node) = (self.time(), &mut self.nodes[id]);
-        node.replica = Some(Replica::among(
-            config,
-            self.history.members(number, &node.seal),
-            node.host.recovered(),
-            time,
-        ));
+        let members = self.history.members(number, &node.seal);
+        let replica = Replica::among(config, members, node.host.recovered(), time);
+        node.replica = Some(replica.judging_after(node.host.ledger.expiry));
         self.turn(id);
         for peer in peers {
             self.handle(id, Event::Connected(replica_id(peer)));
@@ -64,6 +64,22 @@ impl Group {
         self.nodes[id].host = Host::default();
         let journal = vec![Record::Abstaining(Some(Abstention::Unbounded))];
         self.nodes[id].host.renew(journal).unwrap();
+    }
+
+    /// Starts a member that has never voted at an anchor, with the state that app 0 had there.
+    pub fn join_at(&mut self, id: usize, anchor: LedgerState, expiry: Option<UnixMillis>) {
+        let (mut host, calls) = (Host::default(), usize::try_from(anchor.ordinal).unwrap());
+        host.app.calls = self.nodes[0].host.app.calls[..calls].to_vec();
+        self.nodes[id].host = host;
+        self.adopt(id, anchor, expiry);
+    }
+
+    /// Restarts a member with its journal and its app, on a ledger that is only an anchor.
+    pub fn adopt(&mut self, id: usize, anchor: LedgerState, expiry: Option<UnixMillis>) {
+        self.crash(id);
+        self.nodes[id].host.ledger = Ledger::at(anchor, expiry);
+        self.start(id);
+        self.stabilize();
     }
 
     /// Makes the apps of some members answer like no other.

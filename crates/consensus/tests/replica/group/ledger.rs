@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use byzantine_consensus::{
     Certified, Digest, Entries, Found, LedgerState, Remembered, RequestId, Sequence, Settled,
+    UnixMillis,
 };
 use byzantine_proof::tree::leaf_hash;
 
@@ -13,18 +14,33 @@ pub struct Ledger {
     /// When it last grew, and so answered clients.
     pub grown: Duration,
     /// Where it stood at each of its certificates.
-    ends: Vec<LedgerState>,
+    pub ends: Vec<LedgerState>,
+    /// The sequence of its anchor, and when the keys up to that have expired.
+    anchor: Sequence,
+    pub(super) expiry: Option<UnixMillis>,
     /// How many sequences are durable.
     synced: usize,
 }
 
 impl Ledger {
+    pub(super) fn at(anchor: LedgerState, expiry: Option<UnixMillis>) -> Self {
+        Self {
+            anchor: anchor.sequence,
+            expiry,
+            ends: vec![anchor],
+            ..Self::default()
+        }
+    }
+
     pub fn end(&self) -> LedgerState {
         self.ends.last().cloned().unwrap_or_default()
     }
 
     /// At most `count` entries from `first` on, with the certificate that proves them.
     pub fn entries(&self, first: u64, count: u64) -> Option<Entries> {
+        if self.anchor.0 > 0 && first <= self.anchor.0 {
+            return None;
+        }
         let (first, beyond) = (Sequence(first), Sequence(first) + count);
         let mut ends = self.ends.iter().filter(|end| end.sequence >= first);
         let end = ends
@@ -88,7 +104,8 @@ impl Ledger {
 
     pub(super) fn lose_unsynced(&mut self) {
         self.sequences.truncate(self.synced);
-        self.ends.retain(|end| end.sequence.0 <= self.synced as u64);
+        let last = self.anchor + self.synced as u64;
+        self.ends.retain(|end| end.sequence <= last);
     }
 }
 
