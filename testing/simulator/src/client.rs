@@ -87,6 +87,8 @@ pub struct Clients {
     payloads: bool,
     /// What clients sign for, if the service verifies signatures.
     origin: Option<Origin>,
+    /// How far ahead some keys end, beyond the retention, as only a faulty gateway allows.
+    pub farthest_end: Option<Duration>,
 }
 
 /// What a client with several addresses remembers: it stays where it was answered, and keeps away
@@ -129,6 +131,7 @@ impl Clients {
             payloads: plan.payloads,
             origin: (plan.faults.has(Fault::Signatures))
                 .then(|| plan.membership().origin().clone()),
+            farthest_end: None,
         }
     }
 
@@ -184,6 +187,8 @@ impl Clients {
 
     fn new_key(&mut self, clocks: [UnixMillis; 2]) -> String {
         let ahead = Duration::from_millis(self.random.pick(&ENDS));
+        let farthest = self.farthest_end.filter(|_| self.random.chance(200));
+        let ahead = farthest.unwrap_or(ahead);
         let (end, number) = (self.random.pick(&clocks).after(ahead), self.calls.len());
         if self.random.chance(500) {
             format!("until-{}-{number}", end.0)

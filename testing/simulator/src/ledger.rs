@@ -1,6 +1,8 @@
 //! What the sidecar's ledger promises, in memory: a certified log, of which a crash may take all
 //! that came since the journal began anew; and proofs out of it.
 
+mod horizon;
+
 use std::cell::RefCell;
 use std::rc::Rc;
 
@@ -13,6 +15,7 @@ use byzantine_consensus::{
 use crate::check::Violation;
 use crate::log::Log;
 use crate::random::Random;
+use horizon::Horizon;
 
 /// How much of the world's log one replica has.
 #[derive(Debug, Clone)]
@@ -28,6 +31,7 @@ pub struct Ledger {
     bare: Sequence,
     /// The first and the last that were appended without bodies since then.
     followed: Option<(Sequence, Sequence)>,
+    horizon: Horizon,
 }
 
 /// An answer with its proof, as a gateway hands it out.
@@ -41,7 +45,7 @@ pub struct Proven {
 }
 
 impl Ledger {
-    pub const fn new(log: Rc<RefCell<Log>>, prunes: bool) -> Self {
+    pub fn new(log: Rc<RefCell<Log>>, prunes: bool) -> Self {
         Self {
             log,
             checkpoints: Vec::new(),
@@ -49,6 +53,7 @@ impl Ledger {
             prunes,
             bare: Sequence(0),
             followed: None,
+            horizon: Horizon::default(),
         }
     }
 
@@ -101,16 +106,17 @@ impl Ledger {
         self.log.borrow().at(sequence).map_or(0, |it| it.ordinal)
     }
 
-    /// The last sequence that has a call.
+    /// The last sequence that has a call, or else its horizon.
     pub fn last_with_call(&self) -> Sequence {
         let calls = self.calls_up_to(self.last());
-        let mut all = (0..=self.last().0).map(Sequence);
+        let mut all = (self.horizon().0..=self.last().0).map(Sequence);
         all.find(|it| self.calls_up_to(*it) == calls)
             .unwrap_or(Sequence(0))
     }
 
     pub fn make_durable(&mut self) {
         self.durable = self.checkpoints.len();
+        self.horizon.durable = self.horizon.sequence;
         let end = self.last();
         if let Some((_, last)) = self.followed.take().filter(|(first, _)| *first <= end) {
             self.bare = last.min(end);
@@ -122,12 +128,14 @@ impl Ledger {
         let lucky = random.place(self.checkpoints.len() - self.durable + 1);
         self.durable += if random.chance(300) { lucky } else { 0 };
         self.checkpoints.truncate(self.durable);
+        self.horizon.sequence = self.horizon.durable;
         self.make_durable();
     }
 
     pub fn wipe(&mut self) {
         (self.checkpoints, self.durable) = (Vec::new(), 0);
         (self.bare, self.followed) = (Sequence(0), None);
+        self.horizon = Horizon::default();
     }
 
     pub fn last(&self) -> Sequence {
@@ -138,8 +146,8 @@ impl Ledger {
 
     /// The RECONFIGURE that it ends with, if it does.
     pub fn ending(&self) -> Option<Ending> {
-        let log = self.log.borrow();
-        Ending::of(&log.at(self.last())?.batch, self.checkpoints.last()?)
+        let last = self.since(self.last()).next()?;
+        Ending::of(&last.batch, self.checkpoints.last()?)
     }
 
     /// The agreed time at its end.
@@ -151,14 +159,18 @@ impl Ledger {
             .unwrap_or_default()
     }
 
-    /// Its sequences from `first` on.
+    /// Its sequences from `first` on; none if that is pruned.
     pub fn since(&self, first: Sequence) -> impl Iterator<Item = Rc<Settled>> {
-        (first.0..=self.last().0).map_while(|at| self.log.borrow().at(Sequence(at)).cloned())
+        let kept = (first.0..=self.last().0).take_while(|at| *at > self.horizon().0);
+        kept.map_while(|at| self.log.borrow().at(Sequence(at)).cloned())
     }
 
     /// What the core is told at its start.
     pub fn state(&self) -> LedgerState {
         let (log, sequence) = (self.log.borrow(), self.last());
+        if let Some(anchor) = self.anchor().filter(|it| it.sequence() == sequence) {
+            return LedgerState::stored(anchor.clone()).expect("it was checked before");
+        }
         LedgerState {
             sequence,
             time: self.time(),
@@ -175,7 +187,7 @@ impl Ledger {
             UnixMillis(0)
         };
         self.log.borrow().find(key, id, |leaf| {
-            leaf.sequence <= self.last() && leaf.until >= pruned
+            (self.horizon().next()..=self.last()).contains(&leaf.sequence) && leaf.until >= pruned
         })
     }
 

@@ -219,7 +219,8 @@ impl Node {
             role.members,
             Recovered { ledger, records },
             time,
-        );
+        )
+        .judging_after(self.ledger.anchor_expiry());
         (process.is_suspended, process.has_turned) = (false, false);
         self.process = Some(process);
     }
@@ -240,7 +241,8 @@ impl Node {
         let ledger = self.ledger.state();
         let recovered = Recovered { ledger, records };
         let (role, time) = (self.role.clone(), self.time(now, now));
-        let replica = Replica::among(role.config, role.members, recovered, time);
+        let replica = Replica::among(role.config, role.members, recovered, time)
+            .judging_after(self.ledger.anchor_expiry());
         self.instance += 1;
         self.renewed = self.renewed.min(self.ledger.last());
         self.process = Some(Box::new(Process {

@@ -18,8 +18,12 @@ pub const MILLISECOND: u64 = 1000;
 
 pub const SECOND: u64 = 1000 * MILLISECOND;
 
-/// How long a key without an end is remembered.
-pub const KEY_RETENTION: Duration = Duration::from_hours(24);
+/// How long a key without an end is remembered, unless ledgers are bounded.
+const KEY_RETENTION: Duration = Duration::from_hours(24);
+
+/// The retentions of runs with bounded ledgers, and how many runs with snapshots in a thousand are such.
+const RETENTION_MINUTES: [u64; 4] = [1, 30, 60, 180];
+const BOUNDED_PER_MILLE: u32 = 300;
 
 pub const REQUESTS: usize = 40;
 
@@ -50,6 +54,8 @@ pub struct Options {
     pub shun: bool,
     /// How many changes administrators make. An app switch is one, and two reconfigurations.
     pub changes: usize,
+    /// Whether replicas that take snapshots also prune their entries.
+    pub bounded: bool,
 }
 
 impl Options {
@@ -67,6 +73,7 @@ impl Options {
             chaos: None,
             shun: false,
             changes: if changing { Self::changes(seed) } else { 0 },
+            bounded: Random::new(seed, "bounded").chance(BOUNDED_PER_MILLE),
         }
     }
 
@@ -103,6 +110,9 @@ impl Options {
         if self.changes > 0 {
             add(format!("--changes {}", self.changes));
         }
+        if self.bounded {
+            add("--bounded".to_owned());
+        }
         text
     }
 }
@@ -137,6 +147,7 @@ pub struct SnapshotPlan {
 
 /// Everything that a seed decides before the first event.
 #[derive(Debug, Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Plan {
     pub options: Options,
     /// f.
@@ -178,6 +189,9 @@ pub struct Plan {
     /// Whether frames are encoded and read back.
     pub encodes: bool,
     pub snapshots: Option<SnapshotPlan>,
+    /// Whether ledgers have horizons.
+    pub is_bounded: bool,
+    pub key_retention: Duration,
 }
 
 /// How often frames suffer, per mille.
@@ -230,6 +244,8 @@ impl Plan {
             real_keys: random.chance(2),
             encodes: random.chance(30),
             snapshots: None,
+            is_bounded: false,
+            key_retention: KEY_RETENTION,
         };
         if faults.has(Fault::Snapshots) {
             plan.with_snapshots()
@@ -255,11 +271,23 @@ impl Plan {
             bytes,
             names_state,
         };
-        Self {
+        let mut plan = Self {
             window,
             renewal: self.renewal.min(random.pick(&[2, 4])),
             snapshots: Some(snapshots),
+            is_bounded: self.options.bounded,
             ..self
+        };
+        plan.key_retention = plan.draw_retention(&mut random);
+        plan
+    }
+
+    /// The retention of a configuration. It varies only where ledgers are bounded.
+    pub fn draw_retention(&self, random: &mut Random) -> Duration {
+        if self.is_bounded {
+            Duration::from_mins(random.pick(&RETENTION_MINUTES))
+        } else {
+            KEY_RETENTION
         }
     }
 
@@ -274,7 +302,7 @@ impl Plan {
             request_timeout: Duration::from_micros(self.request_timeout),
             window: self.window,
             clock_bound: Duration::from_micros(self.clock_bound),
-            key_retention: KEY_RETENTION,
+            key_retention: self.key_retention,
             verdicts: Arc::new(Verdicts(membership.clone())),
         }
     }

@@ -1,6 +1,8 @@
 //! A configuration together with the machines and keys of its members, and the changes that
 //! simulated administrators make to it.
 
+use std::time::Duration;
+
 use byzantine_consensus::ReplicaId;
 use byzantine_proof::{Change, Configuration, Handover, HttpSettings, Membership, Seat, Switch};
 
@@ -35,7 +37,8 @@ pub enum Edit {
     RotateKeys,
     Grow,
     Shrink,
-    Http,
+    /// Other settings, with this retention.
+    Http(Duration),
     Pause(Handover),
 }
 
@@ -86,9 +89,9 @@ impl Roster {
         let (mut next, mut seats) = (self.clone(), self.configuration.seats().to_vec());
         let size = seats.len();
         match edit {
-            Edit::Http => {
+            Edit::Http(retention) => {
                 let signs = self.configuration.http().client_signatures;
-                return self.changed(Change::Http(http(2 + unused.key(), signs)));
+                return self.changed(Change::Http(http(2 + unused.key(), signs, retention)));
             }
             Edit::Pause(handover) => {
                 return self.changed(Change::Pause(switch(unused.key(), handover, random)));
@@ -146,11 +149,11 @@ fn switch(number: usize, handover: Handover, random: &mut Random) -> Switch {
 }
 
 /// HTTP settings that differ for each number.
-pub fn http(number: usize, client_signatures: bool) -> HttpSettings {
+pub fn http(number: usize, client_signatures: bool, retention: Duration) -> HttpSettings {
     HttpSettings {
         behavior: 2,
         max_body_bytes: number as u64,
-        key_retention_ms: 86_400_000,
+        key_retention_ms: u64::try_from(retention.as_millis()).expect("a day at most"),
         drop_request_headers: Vec::new(),
         drop_response_headers: Vec::new(),
         hosts: Vec::new(),

@@ -40,6 +40,9 @@ pub struct Selection {
     /// How many changes of members, keys, settings or the app's version are made
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=10))]
     pub changes: u8,
+    /// Replicas that take snapshots also prune their entries, and adopt anchors
+    #[arg(long)]
+    pub bounded: bool,
 }
 
 impl Selection {
@@ -59,6 +62,7 @@ impl Selection {
             chaos: self.chaos,
             shun: self.shun,
             changes: usize::from(self.changes),
+            bounded: self.bounded,
         }
     }
 }
@@ -93,6 +97,7 @@ mod tests {
         options.chaos = Some(300);
         options.shun = true;
         options.changes = 2;
+        options.bounded = true;
         let read = Selection::parse_line(&options.arguments()).unwrap();
         assert_eq!(read.options(), options);
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use byzantine_consensus::{Sequence, Settled};
+use byzantine_consensus::Settled;
 
 use crate::check::Violation;
 use crate::ledger::Ledger;
@@ -33,7 +33,7 @@ impl Side {
     }
 
     pub fn learn(&mut self, ledger: &Ledger) {
-        let log: Vec<_> = ledger.since(Sequence(1)).collect();
+        let log: Vec<_> = ledger.since(ledger.horizon().next()).collect();
         self.won = winners(&log).last();
     }
 }

@@ -9,7 +9,7 @@ use strum::VariantArray;
 use crate::executor::{DISCARDED, USED};
 use crate::fault::{Fault, Faults};
 use crate::plan::Options;
-use crate::world::{CHANGES, CUTS, Report};
+use crate::world::{AROUND_HORIZONS, BOUNDED, CHANGES, CUTS, Report};
 
 /// Every kind of message.
 pub const MESSAGES: [&str; 16] = [
@@ -74,7 +74,8 @@ pub struct Tally {
     pub most_views: u64,
     /// The longest time after the healing until all was answered, in virtual milliseconds.
     pub slowest_ms: u64,
-    /// Whether faults or attacks were chosen by hand, so that not everything can occur.
+    /// Whether faults or attacks were chosen by hand, or no group tolerates a faulty member, so that not
+    /// everything can occur.
     pub narrowed: bool,
 }
 
@@ -128,7 +129,9 @@ impl Tally {
         let runs = |name: &str| self.runs_with.get(name).copied().unwrap_or(0);
         let rare = |name: &str, of: u64| runs(name) * 100 < of * LEAST_PER_CENT;
         let changes = CHANGES.into_iter().chain(CUTS).chain(AROUND_CHANGES);
-        let all = all.chain(["reconfigured"]).filter(|it| rare(it, self.runs));
+        let all = all
+            .chain(["reconfigured", BOUNDED])
+            .filter(|it| rare(it, self.runs));
         let held = [USED, DISCARDED].into_iter();
         let forgeries = ["forgery ordered"].into_iter();
         all.chain(changes.filter(|it| rare(it, runs("reconfigured"))))
@@ -149,6 +152,11 @@ impl Tally {
                 ["call voided"]
                     .into_iter()
                     .filter(|it| rare(it, runs(Fault::Voids.name()))),
+            )
+            .chain(
+                AROUND_HORIZONS
+                    .into_iter()
+                    .filter(|it| rare(it, runs(BOUNDED))),
             )
             .map(|name| (name.to_owned(), runs(name)))
             .collect()

@@ -120,6 +120,7 @@ pub fn describe(frame: &Frame) -> String {
 pub fn describe_transfer(message: &Message) -> String {
     match message {
         Message::Entries(it) => format!("{} bare entries from s{}", it.entries.len(), it.first),
+        Message::Anchor(it) => format!("Anchor(s{})", it.sequence()),
         Message::Offers(all) => {
             let show = |it: &Image| format!("s{} {}", it.sequence(), short(it.digest()));
             format!("Offers({})", list(all, show))

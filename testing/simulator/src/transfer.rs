@@ -1,11 +1,13 @@
 //! One process's state transfer: what it hears from its peers and what it asks them. The production
-//! [`Offers`], [`Downloader`] and [`Follower`] decide.
+//! [`Offers`], [`Downloader`], [`AnchorSearch`] and [`Follower`] decide.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use byzantine_consensus::{Digest, Entries, Follower, Membership, ReplicaId, Sequence};
-use byzantine_recovery::{Downloader, Offers, Snapshot as _, Trust, WINDOW_BYTES};
+use byzantine_consensus::{
+    CheckpointCertificate, Digest, Entries, Follower, LedgerState, Membership, ReplicaId, Sequence,
+};
+use byzantine_recovery::{AnchorSearch, Downloader, Offers, Snapshot as _, Trust, WINDOW_BYTES};
 
 use crate::plan::{MILLISECOND, SECOND};
 use crate::snapshots::{Image, Store};
@@ -25,6 +27,8 @@ pub enum Message {
     /// The first sequence with bodies.
     Bodies(Sequence),
     Entries(Box<Entries>),
+    /// The certificate of the horizon, in place of entries up to it.
+    Anchor(Box<CheckpointCertificate>),
     AskOffers,
     Offers(Vec<Image>),
     AskChunk(Digest, u32),
@@ -41,6 +45,31 @@ pub struct Following {
     /// The peer that is asked, by its place among the others.
     pub source: usize,
     pub asked: u64,
+    pub anchors: AnchorSearch,
+    /// How many peers in a row have brought no progress.
+    pub fruitless: usize,
+    /// How many anchors it has adopted in a row while the correct peers had these horizons.
+    pub futile: (usize, Option<Vec<Sequence>>),
+}
+
+impl Following {
+    pub fn new(end: &LedgerState, now: u64) -> Self {
+        Self {
+            follower: Follower::new(end),
+            source: 0,
+            asked: now,
+            anchors: AnchorSearch::default(),
+            fruitless: 0,
+            futile: (0, None),
+        }
+    }
+
+    /// The source gave no entries.
+    pub fn fail(&mut self, source: ReplicaId, now: u64) {
+        self.fruitless += 1;
+        self.anchors
+            .note_failure(source, Duration::from_micros(now - self.asked));
+    }
 }
 
 #[derive(Debug)]
@@ -76,6 +105,28 @@ impl Transfer {
             search: None,
             download: None,
         }
+    }
+
+    /// The following, if entries from this peer are its source's. A peer that was polled and has
+    /// entries is noted as a supplier.
+    pub fn on_entries(&mut self, from: ReplicaId) -> Option<&mut Following> {
+        let following = self.following.as_mut()?;
+        if self.others[following.source] != from {
+            following.anchors.record_entries(from);
+            return None;
+        }
+        Some(following)
+    }
+
+    /// Follows on from an anchor. Returns how many it has adopted in a row while the correct peers
+    /// had these `horizons`.
+    pub fn begin_at(&mut self, anchor: &LedgerState, horizons: Option<Vec<Sequence>>) -> usize {
+        let following = self.following.as_mut().expect("it follows");
+        (following.follower, following.fruitless) = (Follower::new(anchor), 0);
+        let (before, then) = std::mem::take(&mut following.futile);
+        let count = if horizons == then { before } else { 0 } + usize::from(horizons.is_some());
+        following.futile = (count, horizons);
+        count
     }
 
     /// Since when a snapshot is wanted.

@@ -4,6 +4,8 @@
 //! First comes chaos. Then a quorum is healed, and must answer every request and come to rest.
 
 mod administer;
+mod aging;
+mod anchoring;
 mod carry;
 mod disturb;
 mod finish;
@@ -45,6 +47,7 @@ use crate::roster::{MOST_JOINING, Roster, http};
 use crate::trace::Trace;
 use crate::transfer::Transfer;
 use administer::Administration;
+use aging::Aging;
 use happening::{Happening, Queue};
 use links::{Link, SILENCE};
 use switching::{Attempt, Switches};
@@ -52,6 +55,7 @@ use transition::Stage;
 use voting::Voting;
 
 pub use administer::CHANGES;
+pub use aging::{AROUND_HORIZONS, BOUNDED};
 pub use recovering::COPIED;
 pub use transition::CUTS;
 
@@ -184,13 +188,14 @@ struct World {
     excused: BTreeSet<usize>,
     switches: Switches,
     voting: Option<Voting>,
+    aging: Aging,
 }
 
 impl World {
     fn new(plan: Plan, verbose: bool) -> Self {
         let (members, seed) = (plan.options.members, plan.options.seed);
         let (notary, membership) = (Arc::default(), plan.membership());
-        let http = http(1, plan.faults.has(Fault::Signatures));
+        let http = http(1, plan.faults.has(Fault::Signatures), plan.key_retention);
         let chain = Chain::new(membership.clone(), http.clone());
         let first = Stage::new(
             chain,
@@ -230,6 +235,7 @@ impl World {
             excused: BTreeSet::new(),
             switches: Switches::default(),
             voting: Voting::of(&plan),
+            aging: Aging::new(&plan),
             witnesses: BTreeMap::new(),
             misjudged: None,
             places: Vec::new(),
@@ -357,6 +363,7 @@ impl World {
         let mut turn = Turn::default();
         self.places[slot].node.turn(self.now, &mut turn);
         self.watch(slot, &turn)?;
+        self.watch_horizon(slot, &turn)?;
         let busy = if turn.synced {
             self.random.between(20, self.plan.sync)
         } else {
@@ -438,6 +445,7 @@ impl World {
             Started::Broken(how) => return Err(Violation::new("journal", how)),
         }
         self.begin_transfer(slot);
+        self.deliver_late_commits(slot);
         self.wake_at(slot, self.now);
         if std::mem::take(&mut self.places[slot].doomed) {
             self.kill_soon(slot);

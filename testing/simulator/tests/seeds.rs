@@ -131,6 +131,26 @@ fn replicas_prune_transfer_state_and_void_calls() {
 }
 
 #[test]
+fn replicas_prune_entries_and_adopt_anchors() {
+    let mut unseen = vec!["entries pruned", "anchor adopted", "late commits in a wait"];
+    // The last of these occurs in one run of ten.
+    for seed in 0..100 {
+        let options = Options {
+            forced: Faults::parse("context,snapshots").unwrap(),
+            bounded: true,
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        unseen.retain(|event| !report.counts.contains_key(event));
+        if unseen.is_empty() {
+            return;
+        }
+    }
+    panic!("no run had: {unseen:?}");
+}
+
+#[test]
 fn a_replica_recovers_from_a_corrupt_snapshot() {
     let faults = Faults::parse("context,snapshots,corrupt-snapshot").unwrap();
     let strikes = |seed: &u64| {

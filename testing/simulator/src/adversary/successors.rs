@@ -35,9 +35,11 @@ pub(super) fn force_successor() -> impl Attack {
 fn any_successor(scene: &mut Scene<'_>) -> String {
     let place = scene.random.place(scene.offered.len() + 1);
     let Some(offered) = scene.offered.get(place) else {
-        let own = scene
-            .configuration
-            .successor(Change::Http(http(1 << 20, false)));
+        let own = scene.configuration.successor(Change::Http(http(
+            1 << 20,
+            false,
+            scene.plan.key_retention,
+        )));
         return own.map_or_else(|_| "no configuration".to_owned(), |it| it.to_text());
     };
     (*offered).to_owned()

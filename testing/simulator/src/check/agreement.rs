@@ -4,7 +4,9 @@
 use std::rc::Rc;
 
 use byzantine_consensus::limits::WINDOW;
-use byzantine_consensus::{BatchId, Follower, LedgerState, Members, ReplicaId, Settled, Standing};
+use byzantine_consensus::{
+    BatchId, Follower, LedgerState, Members, ReplicaId, Settled, Standing, UnixMillis,
+};
 
 use super::{Checks, Violation};
 use crate::executor::Called;
@@ -48,10 +50,13 @@ impl Checks {
     }
 }
 
-/// Follows a ledger from its beginning, by leaves and certificates alone.
+/// Follows a ledger from its beginning or its horizon, by leaves and certificates alone.
 pub fn rebuild(ledger: &Ledger, members: &Members) -> Result<LedgerState, Violation> {
     let mut copy = ledger.clone();
     copy.wipe();
+    if let Some(anchor) = ledger.anchor() {
+        copy.adopt(anchor.clone(), UnixMillis(0));
+    }
     let mut follower = Follower::new(&copy.state());
     while let Some(entries) = ledger.entries(follower.next(), WINDOW) {
         match follower.follow(entries, members, |_| true) {

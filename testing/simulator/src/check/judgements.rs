@@ -4,27 +4,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::time::Duration;
 
 use byzantine_consensus::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, KEY_GRACE};
 use byzantine_consensus::{
     Digest, KnownRequest, Request, RequestId, Settled, SettledAnswer, UnixMillis,
 };
-use byzantine_proof::LeafKind;
+use byzantine_proof::{Chain, LeafKind};
 
 use super::Violation;
 use crate::client::Call;
 use crate::executor::LATE;
-use crate::plan::KEY_RETENTION;
 use crate::signers::looks_signed;
 
-/// Judges the whole log once more.
-pub fn judged_rightly(log: &[Rc<Settled>], calls: &[Call]) -> Result<Signed, Violation> {
+/// Judges the whole log once more, each sequence with the retention of its configuration.
+pub fn judged_rightly(
+    log: &[Rc<Settled>],
+    chain: &Chain,
+    calls: &[Call],
+) -> Result<Signed, Violation> {
     let signed = calls.iter().filter(|call| looks_signed(&call.request));
     let mut table = Table {
         signed_keys: signed.map(|call| (call.id, call.key)).collect(),
         ..Table::default()
     };
-    log.iter().try_for_each(|settled| table.follow(settled))?;
+    for settled in log {
+        let http = chain.at(settled.sequence.0).http();
+        table.retention = Duration::from_millis(http.key_retention_ms);
+        table.follow(settled)?;
+    }
     Ok(table.signed)
 }
 
@@ -40,6 +48,7 @@ type Judged = (LeafKind, UnixMillis);
 
 #[derive(Default)]
 struct Table {
+    retention: Duration,
     /// Until when each key and each request is remembered.
     keys: BTreeMap<Digest, UnixMillis>,
     ids: BTreeMap<RequestId, UnixMillis>,
@@ -94,7 +103,10 @@ impl Table {
     }
 
     fn judge(&self, request: &KnownRequest, time: UnixMillis) -> Option<Judged> {
-        let (soon, latest) = (time.after(KEY_GRACE), time.after(KEY_RETENTION + KEY_GRACE));
+        let (soon, latest) = (
+            time.after(KEY_GRACE),
+            time.after(self.retention + KEY_GRACE),
+        );
         let remembered = |until: Option<&UnixMillis>| until.is_some_and(|until| *until >= time);
         match request.end {
             Some(end) if end.after(KEY_GRACE) < time || end > latest => None,

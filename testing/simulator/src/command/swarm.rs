@@ -14,10 +14,11 @@ use crate::plan::Options;
 use crate::say::say;
 use crate::selection::allowed;
 use crate::tally::{AROUND_SNAPSHOTS, Tally};
-use crate::world::{CHANGES, COPIED, CUTS};
+use crate::world::{AROUND_HORIZONS, BOUNDED, CHANGES, COPIED, CUTS};
 
 /// Arguments of `sim swarm`.
 #[derive(Debug, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(super) struct Swarm {
     /// Sizes of the group, with commas between them; runs take turns
     #[arg(long, value_delimiter = ',', default_value = "4")]
@@ -55,6 +56,9 @@ pub(super) struct Swarm {
     /// Reconfigure in every run, and not only in some
     #[arg(long)]
     reconfigure: bool,
+    /// Prune entries in every run with snapshots, and not only in some
+    #[arg(long)]
+    bounded: bool,
     /// Threads
     #[arg(long, default_value_t = 1)]
     jobs: usize,
@@ -79,7 +83,8 @@ impl Swarm {
         });
         tally.narrowed = self.only.or(self.without).or(self.with).is_some()
             || !self.attack.is_empty()
-            || self.chaos.is_some();
+            || self.chaos.is_some()
+            || self.n.iter().all(|members| *members < 4);
         let seconds = started.elapsed().as_secs_f64();
         let cores = u32::try_from(self.jobs.max(1)).unwrap_or(1);
         let busy = processor_seconds().unwrap_or(seconds * f64::from(cores));
@@ -105,6 +110,7 @@ impl Swarm {
             } else {
                 drawn.changes
             },
+            bounded: self.bounded || drawn.bounded,
             ..drawn
         }
     }
@@ -151,10 +157,11 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         tally.slowest_ms
     );
     let told = ["reconfigured"].into_iter().chain(CHANGES).chain(CUTS);
-    let told =
-        told.chain(["snapshots"])
-            .chain(AROUND_SNAPSHOTS)
-            .chain([COPIED, "voids", "call voided"]);
+    let told = told
+        .chain(["snapshots"])
+        .chain(AROUND_SNAPSHOTS)
+        .chain([COPIED, "voids", "call voided", BOUNDED])
+        .chain(AROUND_HORIZONS);
     let told = told.filter_map(|name| Some(format!("{name} {}", tally.runs_with.get(name)?)));
     say!("runs with: {}", told.collect::<Vec<_>>().join(", "));
     tell_failures(tally);

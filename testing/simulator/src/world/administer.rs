@@ -79,7 +79,7 @@ impl Administration {
         let postpones = plan.attack == Some(AttackKind::PostponeSuccessor);
         Self {
             left: plan.changes,
-            next_at: random.below(plan.chaos / 3),
+            next_at: random.below(plan.chaos / if plan.is_bounded { 1 } else { 3 }),
             unused: Unused {
                 slot: places,
                 key: plan.options.members,
@@ -220,6 +220,7 @@ impl World {
         let pauses = self.plan.attack == Some(AttackKind::OrderInPause);
         let kind = match random.pick(&[0, 0, 1, 1, 2, 4, 5, 5, 5]) {
             _ if pauses && random.chance(700) => 5,
+            _ if self.plan.is_bounded && random.chance(300) => 4,
             kind if grown && (kind == 2 || random.chance(700)) => 3,
             kind => kind,
         };
@@ -237,7 +238,7 @@ impl World {
             Edit::RotateKeys,
             Edit::Grow,
             Edit::Shrink,
-            Edit::Http,
+            Edit::Http(self.plan.draw_retention(random)),
             Edit::Pause(handover),
         ];
         (edits[kind], CHANGES[kind])

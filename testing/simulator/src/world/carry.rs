@@ -191,7 +191,7 @@ impl World {
         self.at(self.plan.client_timeout, Happening::Timeout { call });
     }
 
-    fn submit_somewhere(&mut self, call: usize, within: u64) {
+    pub(super) fn submit_somewhere(&mut self, call: usize, within: u64) {
         let number = self.clients.gateway(call, self.newest().roster.slots.len());
         let gateway = self.newest().roster.slots[number];
         let delay = self.random.between(100, within);

@@ -275,13 +275,13 @@ impl World {
     }
 
     /// Moves all wall clocks, also those of machines that are down.
-    fn move_clocks(&mut self, milliseconds: i64) {
+    pub(super) fn move_clocks(&mut self, milliseconds: i64) {
         for place in &mut self.places {
             place.node.skew += milliseconds;
         }
     }
 
-    fn break_disk(&mut self, fault: Fault) {
+    pub(super) fn break_disk(&mut self, fault: Fault) {
         let Some(slot) = self.victim() else { return };
         self.checks.gave_up_history(slot);
         let broken = match fault {

@@ -209,7 +209,7 @@ impl World {
         self.checks.only_the_log_has_proofs(&log)?;
         log.iter()
             .try_for_each(|it| self.checks.outvotes_nobody(it))?;
-        let signed = judged_rightly(&log, &self.clients.calls)?;
+        let signed = judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
         if signed.genuine > 0 {
             self.trace.count(Fault::Signatures.name());
         }

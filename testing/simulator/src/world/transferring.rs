@@ -1,6 +1,6 @@
 //! State transfer between the machines: messages, certifying, pruning, and following without bodies.
 
-use byzantine_consensus::{Entries, Event, Follower, ReplicaId, Sequence};
+use byzantine_consensus::{Entries, Event, ReplicaId, Sequence};
 use byzantine_recovery::{Floor, Snapshot as _, is_pruned_by_peers};
 
 use super::happening::Parcel;
@@ -27,6 +27,7 @@ impl World {
             return Ok(());
         }
         self.damage_now_and_then();
+        self.age();
         self.orchestrate()?;
         for slot in 0..self.places.len() {
             if self.places[slot].node.is_up() && self.places[slot].paused_until <= self.now {
@@ -36,6 +37,7 @@ impl World {
                 self.check_following(slot)?;
                 self.after_recovery_step(slot)?;
                 self.help_by_hand(slot)?;
+                self.prune_entries(slot)?;
             }
         }
         Ok(())
@@ -79,10 +81,12 @@ impl World {
         let (end, paused) = (place.node.ledger.last(), current.switch().is_some());
         let names_state = self.plan.snapshots.is_some_and(|it| it.names_state) && !paused;
         let is_named = |image: &Image| names_state && has_last_call(&log, image);
+        let anchor = place.node.ledger.anchor();
+        let gone = anchor.map(|it| place.node.ledger.calls_up_to(it.sequence()));
         let store = exchanged_mut(&mut place.node.executor.versions, current.app(), paused);
         transfer.certify(
             store,
-            |it| it.sequence() <= end && is_named(it),
+            |it| it.sequence() <= end && Some(it.bank().applied) > gone && is_named(it),
             self.now,
             &mut out,
         );
@@ -91,7 +95,17 @@ impl World {
         self.post(slot, out);
     }
 
+    /// Bodies are kept for longer than joining takes. That matters only where a single provider
+    /// grows, since no f+1 members could then say that they are pruned.
+    fn kept_for_joiners(&self) -> Sequence {
+        let joiners = (1..self.places.len())
+            .filter(|it| self.plan.faulty == 0 && !self.admin.keeps_down(*it));
+        let ends = joiners.map(|it| self.places[it].node.ledger.last());
+        ends.min().unwrap_or(Sequence(u64::MAX))
+    }
+
     fn prune(&mut self, slot: usize) {
+        let kept = self.kept_for_joiners();
         let node = &mut self.places[slot].node;
         let (versions, service) = (
             &node.executor.versions,
@@ -106,7 +120,7 @@ impl World {
             && !versions.is_cut()
         {
             let executed = replica.standing().executed;
-            if node.ledger.prune(covered.min(executed)) {
+            if node.ledger.prune(covered.min(executed).min(kept)) {
                 self.trace.count("pruned");
                 let (id, first) = (node.id(), node.ledger.first_bodies());
                 self.trace
@@ -155,11 +169,16 @@ impl World {
                 crate::trace::describe_transfer(&parcel.message)
             )
         });
-        let replies = self.false_replies(slot, parcel.from, &parcel.message);
+        let replies = self.false_anchor(slot, parcel.from, &parcel.message);
+        let replies = replies.or_else(|| self.false_replies(slot, parcel.from, &parcel.message));
         let replies = replies.unwrap_or_else(|| self.replies(slot, &parcel.message));
         self.post(slot, replies.into_iter().map(|it| (from, it)).collect());
         self.take_in(slot, from, parcel.message)?;
-        self.after_recovery_step(slot)
+        // A process that has just ended knows its floor again only at its next start.
+        if self.places[slot].node.is_up() {
+            self.after_recovery_step(slot)?;
+        }
+        Ok(())
     }
 
     /// What a correct replica responds.
@@ -169,8 +188,12 @@ impl World {
             Message::AskEntries(first) => {
                 let entries = ledger.entries(first.min(ledger.last()), self.plan.window);
                 let entries = entries.map(|it| Message::Entries(Box::new(it)));
+                let anchor = ledger
+                    .anchor()
+                    .filter(|it| first.min(ledger.last()) <= it.sequence());
                 [Message::Bodies(ledger.first_bodies())]
                     .into_iter()
+                    .chain(anchor.map(|it| Message::Anchor(Box::new(it.clone()))))
                     .chain(entries)
                     .collect()
             }
@@ -201,6 +224,7 @@ impl World {
                 return self.check_following(slot);
             }
             Message::Entries(entries) => return self.follow(slot, from, *entries),
+            Message::Anchor(anchor) => return self.on_anchor(slot, from, *anchor),
             Message::Offers(offered) => transfer.offers.record(from, offered),
             Message::Chunk(snapshot, index, is_right) => {
                 let (chunk, mut out) = ((snapshot, index, is_right), Outbox::new());
@@ -229,19 +253,18 @@ impl World {
         };
         let (next, bodies) = (node.ledger.last().next(), transfer.bodies.values().copied());
         let is_needed = is_pruned_by_peers(next, bodies, &node.role.config.membership);
-        match (&transfer.following, is_needed) {
+        match (&mut transfer.following, is_needed) {
             (None, true) if node.has_turned() => {
                 node.suspend();
                 (self.wakes[slot], place.running) = (NEVER, false);
-                transfer.following = Some(Following {
-                    follower: Follower::new(&node.ledger.state()),
-                    source: 0,
-                    asked: self.now,
-                });
+                transfer.following = Some(Following::new(&node.ledger.state(), self.now));
                 self.ask_for_entries(slot, 0);
                 return self.may_do_without_bodies(slot);
             }
-            (Some(it), true) if self.now > it.asked + ASK_TIMEOUT => self.ask_for_entries(slot, 1),
+            (Some(it), true) if self.now > it.asked + ASK_TIMEOUT => {
+                it.fail(transfer.others[it.source], self.now);
+                self.ask_for_entries(slot, 1);
+            }
             (Some(_), false) => {
                 transfer.following = None;
                 node.resume(self.now);
@@ -250,6 +273,7 @@ impl World {
                 self.trace.count("followed without bodies");
                 self.notice_links(slot);
                 self.input(slot, Event::Renew);
+                self.deliver_late_commits(slot);
             }
             _ => {}
         }
@@ -257,7 +281,7 @@ impl World {
     }
 
     /// Asks the peer that comes `step` places after the last one.
-    fn ask_for_entries(&mut self, slot: usize, step: usize) {
+    pub(super) fn ask_for_entries(&mut self, slot: usize, step: usize) {
         if let Some(transfer) = &mut self.places[slot].transfer
             && let Some(following) = &mut transfer.following
         {
@@ -271,17 +295,9 @@ impl World {
 
     fn follow(&mut self, slot: usize, from: ReplicaId, entries: Entries) -> Result<(), Violation> {
         let place = &mut self.places[slot];
-        let Some(Transfer {
-            following: Some(following),
-            others,
-            ..
-        }) = &mut place.transfer
-        else {
+        let Some(following) = place.transfer.as_mut().and_then(|it| it.on_entries(from)) else {
             return Ok(());
         };
-        if others[following.source] != from {
-            return Ok(());
-        }
         let (node, next) = (&mut place.node, following.follower.next());
         match following
             .follower
@@ -293,7 +309,13 @@ impl World {
             }
             Ok(None) if following.follower.next() == next => return Ok(()),
             Ok(None) => {}
-            Err(_) => following.source += 1,
+            Err(_) => {
+                following.fail(from, self.now);
+                following.source += 1;
+            }
+        }
+        if following.follower.next() > next {
+            (following.fruitless, following.futile) = (0, (0, None));
         }
         if let Some(ending) = node
             .ledger

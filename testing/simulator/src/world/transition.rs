@@ -1,6 +1,7 @@
 //! How a machine gets the proof that ends its configuration, and begins the next one.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use byzantine_consensus::{Ending, Members, Membership, ReplicaId};
 use byzantine_proof::Chain;
@@ -41,6 +42,7 @@ impl Stage {
         let (membership, mut plan) = (roster.configuration.membership(), plan.clone());
         (plan.options.members, plan.faulty) = (membership.n(), membership.f());
         plan.reply_quorum = membership.reply_quorum();
+        plan.key_retention = Duration::from_millis(roster.configuration.http().key_retention_ms);
         let seated = plan.liars.iter().filter(|it| roster.slots.contains(it));
         plan.liars = seated.copied().collect();
         let nobody = (ReplicaId(0), NO_KEY);

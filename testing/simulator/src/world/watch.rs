@@ -5,7 +5,7 @@ use byzantine_consensus::{
     Batch, Dropped, Found, Frame, Notice, RequestId, Sequence, View, key_end,
 };
 
-use super::World;
+use super::{Stage, World};
 use crate::check::Violation;
 use crate::node::{Ended, Turn};
 use crate::trace::{describe, label, tell};
@@ -149,7 +149,8 @@ impl World {
         })
     }
 
-    /// A 410 has no proof, so clients cannot check that their key's end is long past.
+    /// A 410 has no proof, so clients cannot check that their key's end is long past, or beyond a
+    /// retention.
     fn is_long_over(&self, slot: usize, id: RequestId) -> Result<(), Violation> {
         let call = self.clients.calls.iter().find(|call| call.id == id);
         let end = call.and_then(|call| key_end(&call.request.key));
@@ -158,7 +159,9 @@ impl World {
             .replica()
             .map(|it| it.standing().time);
         let over = end.is_some_and(|end| Some(end.after(KEY_GRACE)) < time);
-        Violation::unless(over, "judgement", || {
+        let latest = |it: &Stage| call.map(|call| call.clock.after(it.plan.key_retention));
+        let early = self.plan.is_bounded && self.stages.iter().any(|it| end > latest(it));
+        Violation::unless(over || early, "judgement", || {
             format!("a 410 at {time:?} for the end {end:?}")
         })
     }
