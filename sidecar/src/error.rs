@@ -119,6 +119,9 @@ pub enum SidecarError {
     #[error("another process uses the data directory {}; stop it first: two replicas with one \
         ledger would contradict each other", path.display())]
     DataDirectoryInUse { path: PathBuf },
+    #[error("a recovery of this replica is incomplete, and its new data is in {}; repeat that \
+        `byz recover` command", path.display())]
+    Recovering { path: PathBuf },
     #[error(
         "cannot listen on {address} for {purpose}: {source}; free the port or choose \
         another in `listen`"

@@ -1,7 +1,8 @@
 //! The memberships against which evidence is verified.
 
 use byzantine_proof::{
-    Chain, Configuration, EpochError, Epochs, Member, Membership, Origin, Policy, Reconfiguration,
+    Chain, Configuration, Digest, EpochError, Epochs, Member, Membership, Origin, Policy,
+    Reconfiguration,
 };
 
 /// The first line of each proof in an epochs file.
@@ -35,7 +36,18 @@ impl Trust {
     /// # Errors
     /// For the first proof that is invalid. Nothing is changed then.
     pub fn follow(&mut self, file: &str) -> Result<(), EpochError> {
+        self.follow_accepting(file, &[])
+    }
+
+    /// The same across the recoveries with these digests, which must come from the administrator.
+    ///
+    /// # Errors
+    /// As [`Trust::follow`].
+    pub fn follow_accepting(&mut self, file: &str, digests: &[Digest]) -> Result<(), EpochError> {
         let mut epochs = Epochs::new(Policy::of(self.newest()));
+        for digest in digests {
+            epochs.accept(*digest);
+        }
         epochs.load(file)?;
         let (text, boundary) = (
             format!("\n{}", epochs.as_text()),

@@ -75,7 +75,7 @@ fn find(driver: &Driver, about: &About, name: &str) -> Result<Reply, Problem> {
             Policy::of(driver.membership()).to_string(),
             TEXT,
         )),
-        "checkpoint" => checkpoint(driver),
+        "checkpoint" => checkpoint(driver, about),
         "evidence" => Ok(evidence_list(about)),
         _ => match name.split_once('/') {
             Some(("tile", _)) => tile(driver, name),
@@ -159,7 +159,16 @@ fn consistency(driver: &Driver, sizes: &str) -> Result<Reply, Problem> {
     Ok(reply::document(lines, TEXT))
 }
 
-fn checkpoint(driver: &Driver) -> Result<Reply, Problem> {
+/// Rule 74: a checkpoint below the carried batches would make a client believe that they are lost.
+fn checkpoint(driver: &Driver, about: &About) -> Result<Reply, Problem> {
+    if let Some(chain) = &about.chain
+        && let Some(recovery) = chain.current().recovery()
+        && driver.ledger().sequence().0 < chain.start() + recovery.carried.len().max(1) as u64
+    {
+        return Err(missing(
+            "The recovered service has not certified its first batches yet.",
+        ));
+    }
     let note = driver.latest_checkpoint();
     note.map(|note| reply::document(note, TEXT)).ok_or_else(|| {
         missing("No checkpoint is certified yet, because no request has been ordered.")

@@ -372,8 +372,13 @@ impl Seat<'_> {
         let rules = rules.current().responder.rules().clone();
         let driver = driver.signing(rules.signatures().clone());
         let driver = driver.watching(Arc::clone(&stores.app_volume));
+        // Rule 73: a retry must find the response that its carried batch gets.
+        let carried = self
+            .configuration()
+            .recovery()
+            .map_or(0, |it| it.carried.len() as u64);
         let parts = GatewayParts {
-            driver: driver.starting_after(self.chain.start()),
+            driver: driver.starting_after(self.chain.start() + carried.saturating_sub(1)),
             rules,
             key_retention: self.key_retention(),
             transport: config.proofs.transport,

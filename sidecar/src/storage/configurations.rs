@@ -6,13 +6,16 @@ use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::{
-    Chain, Configuration, HttpSettings, MAX_RECONFIGURATION_BYTES, Membership, Reconfiguration,
+    Chain, Configuration, Digest, HttpSettings, MAX_RECONFIGURATION_BYTES, Membership,
+    Reconfiguration,
 };
 
 use crate::error::SidecarError;
 
 /// The directory of reconfiguration proofs, each named by the configuration that it ends.
-const PROOFS: &str = "configurations";
+pub(crate) const PROOFS: &str = "configurations";
+/// The digests of the recoveries that the administrator accepts, one in each line.
+const RECOVERIES: &str = "recoveries";
 /// The successor that the administrator approves.
 const APPROVED: &str = "approved";
 /// The successor that the replica only prepares for.
@@ -37,7 +40,7 @@ impl Configurations {
     /// # Errors
     /// [`SidecarError::Configuration`].
     pub fn load(&self, membership: Membership, http: HttpSettings) -> Result<Chain, SidecarError> {
-        let mut chain = Chain::new(membership, http);
+        let mut chain = Chain::new(membership, http).accepting(self.accepted()?);
         loop {
             let path = self.proof(chain.steps().len());
             let Some(text) = read(&path)? else {
@@ -48,8 +51,35 @@ impl Configurations {
         }
     }
 
-    /// Stores the proofs of a chain from the one that ends configuration `first` on, in order.
+    /// Rule 72: the digests of the recoveries that the replica may follow.
+    pub fn accepted(&self) -> Result<Vec<Digest>, SidecarError> {
+        let path = self.keys.join(RECOVERIES);
+        let text = read(&path)?.unwrap_or_default();
+        let digests: Option<_> = text.split_whitespace().map(Digest::from_hex).collect();
+        let why = "each line must be the 64 hexadecimal digits of a recovery";
+        digests.ok_or_else(|| unusable(&path, io::Error::new(ErrorKind::InvalidData, why)))
+    }
+
+    /// Accepts these recoveries too.
+    pub fn accept(&self, digests: &[Digest]) -> Result<(), SidecarError> {
+        let known = self.accepted()?;
+        let added: Vec<_> = digests.iter().filter(|it| !known.contains(it)).collect();
+        if added.is_empty() {
+            return Ok(());
+        }
+        let lines: Vec<_> = known.iter().chain(added).map(ToString::to_string).collect();
+        write(&self.keys.join(RECOVERIES), &(lines.join("\n") + "\n"))
+    }
+
+    /// Stores the proofs of a chain from the one that ends configuration `first` on, in order. The
+    /// chain has followed its recoveries, so they stay accepted.
     pub(crate) fn store(&self, chain: &Chain, first: usize) -> Result<(), SidecarError> {
+        let steps = chain.steps().iter();
+        self.accept(
+            &steps
+                .filter_map(|it| it.proof().recovery_digest())
+                .collect::<Vec<_>>(),
+        )?;
         let directory = self.keys.join(PROOFS);
         fs::create_dir_all(&directory)
             .and_then(|()| byzantine_files::sync_directory(&self.keys))

@@ -20,6 +20,12 @@ pub(crate) const JOURNAL: &str = "journal";
 /// The file beside the keys that records that this replica has voted.
 pub(crate) const VOTE_MARK: &str = "has-voted";
 
+/// Locked while a process uses the directory.
+pub(crate) const LOCK: &str = "LOCK";
+
+/// Begins the name of the directory in which a recovery has prepared the new data.
+pub(crate) const RECOVERING: &str = "recovering-";
+
 /// The file that names the format. The first version wrote none.
 const FORMAT_FILE: &str = "FORMAT";
 
@@ -68,12 +74,22 @@ pub fn check(path: &Path) -> Result<(), SidecarError> {
         .ok_or(SidecarError::DataFormat { path })
 }
 
+/// Checks that no recovery is between preparing a directory and completing it.
+pub(crate) fn check_not_recovering(path: &Path) -> Result<(), SidecarError> {
+    let mut entries = fs::read_dir(path).into_iter().flatten().flatten();
+    let found = entries.find(|it| it.file_name().to_string_lossy().starts_with(RECOVERING));
+    found.map_or(Ok(()), |it| {
+        Err(SidecarError::Recovering { path: it.path() })
+    })
+}
+
 /// Takes a directory for this process, as long as the returned file is open.
 pub(crate) fn claim(path: &Path, behavior: Behavior) -> Result<File, SidecarError> {
+    check_not_recovering(path)?;
     check(path)?;
     let failed = |source| unusable(path, source);
     fs::create_dir_all(path).map_err(failed)?;
-    let lock = File::create(path.join("LOCK")).map_err(failed)?;
+    let lock = File::create(path.join(LOCK)).map_err(failed)?;
     lock.try_lock().map_err(|error| match error {
         TryLockError::WouldBlock => SidecarError::DataDirectoryInUse { path: path.into() },
         TryLockError::Error(source) => failed(source),

@@ -67,7 +67,15 @@ pub use summary::{Offer, RestartPoint, Summary};
 pub(crate) use warnings::Topic;
 
 /// The name of the store in the data directory.
-pub(super) const STORE: &str = "directory-snapshots";
+pub(crate) const STORE: &str = "directory-snapshots";
+
+/// The directory of the snapshots' records in the store.
+pub(crate) const RECORDS: &str = "records";
+
+/// The snapshots in a copy of that directory, from which it removes corrupt records.
+pub(crate) fn recorded_in(copy: PathBuf) -> Result<Vec<Offer>, SnapshotError> {
+    Ok(Catalog::open(copy)?.usable().cloned().collect())
+}
 
 /// The directory snapshots of one replica.
 pub struct DirectorySnapshots {
@@ -104,7 +112,7 @@ impl DirectorySnapshots {
                 .collect(),
             displaced: settings.displaced.clone(),
             chunks: Arc::new(Chunks::open(store.join("chunks"))?),
-            catalog: Mutex::new(Catalog::open(store.join("records"))?),
+            catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),
             last_shutdown: Mutex::new(LastShutdown::load(store.join("last-shutdown"))),

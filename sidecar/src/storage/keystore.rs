@@ -19,7 +19,7 @@ pub use crate::error::KeystoreError;
 const MAX_FILE_BYTES: u64 = 45;
 
 /// The files of the three keys.
-const KEYS: [&str; 3] = ["vote.key", "cosigner.key", "link.key"];
+pub(crate) const KEYS: [&str; 3] = ["vote.key", "cosigner.key", "link.key"];
 
 /// The subdirectory with the keys for the next rotation.
 pub const NEXT_KEYS: &str = "next";

@@ -201,7 +201,7 @@ impl LedgerCopy {
             } else {
                 self.check_judgements(&mut judge, settled)?;
             }
-            if let Some(step) = step_at(&self.chain, settled.sequence) {
+            for step in steps_at(&self.chain, settled.sequence) {
                 let (ending, next) = (Ending::proved(step), step.configuration());
                 let members = self.ordering.clone();
                 self.ordering = members.succeeded(ending, next, verifier(next.membership()));
@@ -234,7 +234,7 @@ impl LedgerCopy {
         if let Some(sequence) = self.unproved {
             return Err(Objection::MissingProof { sequence });
         }
-        let step = step_at(&self.chain, sequence);
+        let step = steps_at(&self.chain, sequence).next();
         let ends = |it: Batch| matches!(it.content, Content::Reconfigure(_));
         if step.is_none() && Batch::decode(&settled.batch).is_some_and(ends) {
             self.unproved = Some(sequence);
@@ -281,10 +281,13 @@ impl LedgerCopy {
     }
 }
 
-/// The reconfiguration that the chain has at exactly this sequence.
-fn step_at(chain: &Chain, sequence: Sequence) -> Option<&Step> {
-    let step = chain.end_of(sequence.0);
-    step.filter(|it| it.sequence() == sequence.0)
+/// The chain's steps at exactly this sequence. A recovery can share it with the step before.
+fn steps_at(chain: &Chain, sequence: Sequence) -> impl Iterator<Item = &Step> {
+    let earlier = chain
+        .steps()
+        .partition_point(|it| it.sequence() < sequence.0);
+    let later = chain.steps()[earlier..].iter().map(AsRef::as_ref);
+    later.take_while(move |it: &&Step| it.sequence() == sequence.0)
 }
 
 /// An authority that only verifies: its secret keys are no member's.

@@ -46,7 +46,7 @@ pub(crate) const FAILED_WRITES: &str = "failed-writes";
 /// Names the last write to which a durable app has responded with a 5xx.
 pub(crate) const LAST_FAILED: &str = "last-failed-write";
 
-const VERSIONS: &str = "versions";
+pub(crate) const VERSIONS: &str = "versions";
 pub(crate) const SNAPSHOTS: &str = "snapshots";
 
 /// The directory of the snapshots that a version took at a pause.
@@ -72,6 +72,24 @@ pub(super) fn directories(data: &Path) -> impl Iterator<Item = PathBuf> + use<> 
     let later = fs::read_dir(data.join(VERSIONS)).into_iter().flatten();
     let later = later.flatten().map(|entry| entry.path());
     std::iter::once(data.to_owned()).chain(later)
+}
+
+/// The names of a version's files in its directory.
+pub(crate) fn own_files() -> impl Iterator<Item = &'static str> {
+    let stores = [SNAPSHOTS, HANDOVER, directory_snapshots::STORE];
+    let files = [
+        INSTANCE_RECORD,
+        IDLE_RECORD,
+        OUTCOMES,
+        MORE_OUTCOMES,
+        LEFT_OUT,
+        REPLAY_MISMATCH,
+        DIVERGED,
+        RESTORING,
+        FAILED_WRITES,
+        LAST_FAILED,
+    ];
+    stores.into_iter().chain(files)
 }
 
 impl Versions {
@@ -125,20 +143,7 @@ impl Versions {
         unused.extend(later.filter(|path| !path.ends_with(current) && !path.ends_with(previous)));
         let mut open = lock(&self.open);
         if ![current, previous].contains(&INITIAL_VERSION) {
-            let stores = [SNAPSHOTS, HANDOVER, directory_snapshots::STORE];
-            let files = [
-                INSTANCE_RECORD,
-                IDLE_RECORD,
-                OUTCOMES,
-                MORE_OUTCOMES,
-                LEFT_OUT,
-                REPLAY_MISMATCH,
-                DIVERGED,
-                RESTORING,
-                FAILED_WRITES,
-                LAST_FAILED,
-            ];
-            unused.extend(stores.iter().chain(&files).map(|it| self.data.join(it)));
+            unused.extend(own_files().map(|it| self.data.join(it)));
             open.remove(&self.data);
         }
         for path in unused {

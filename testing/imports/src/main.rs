@@ -17,6 +17,7 @@ use source::Crate;
 const SIDECAR_ORDER: &[&str] = &[
     "legacy",
     "sidecar",
+    "recover",
     "backup",
     "admin",
     "gateway",

@@ -1,0 +1,87 @@
+//! Recovery from a lost quorum, in steps that each run where their files are.
+//!
+//! 1. [`Report::inspect`] reads one stopped replica, which may have no data, and gives it new keys.
+//! 2. [`Plan::decide`] is a function of all reports, so each administrator can repeat it.
+//! 3. [`prepare`] builds a replica's new data beside the old, from the [`Survivor`]s that it can read.
+//! 4. [`complete`] erases the old keys, sets the old data aside, and puts the new in its place.
+//!
+//! Each step can be interrupted and repeated. No sidecar starts between the last two. All of them block.
+
+mod assemble;
+mod error;
+mod files;
+mod holdings;
+mod install;
+mod plan;
+mod report;
+mod survivor;
+
+use std::path::PathBuf;
+
+use byzantine_config::Config;
+use byzantine_proof::{Chain, Digest, Membership, ReplicaId};
+
+use crate::config::{Behavior, StateKind};
+
+pub use error::RecoveryError;
+pub use install::{abandon, complete, is_prepared, prepare};
+pub use plan::Plan;
+pub use report::{MAX_REPORT_BYTES, Report};
+pub use survivor::Survivor;
+
+type Result<T> = std::result::Result<T, RecoveryError>;
+
+/// What an administrator knows of the service without trusting any replica.
+#[derive(Debug, Clone)]
+pub struct Service {
+    /// Configuration 0, which accepts the earlier recoveries.
+    first: Chain,
+    is_stateless: bool,
+}
+
+/// Where one replica's files are.
+#[derive(Debug, Clone)]
+pub struct Site {
+    replica: ReplicaId,
+    keys: PathBuf,
+    data: PathBuf,
+}
+
+impl Service {
+    /// The one that begins with the configuration 0 of `first`, and has this state type.
+    pub fn new(first: &Chain, state: StateKind) -> Self {
+        let first = first.at(0);
+        Self {
+            first: Chain::new(first.membership().clone(), first.http().clone()),
+            is_stateless: state == StateKind::None,
+        }
+    }
+
+    /// The one of a sidecar's configuration. `first` is the membership of epoch 0.
+    pub fn configured(config: &Config, first: Membership) -> Result<Self> {
+        let http = Behavior::configured(config)?.http_settings(&config.http);
+        Ok(Self::new(&Chain::new(first, http), config.app.state.kind))
+    }
+
+    /// The same after the earlier recoveries with these digests.
+    #[must_use]
+    pub fn accepting(self, digests: impl IntoIterator<Item = Digest>) -> Self {
+        let first = self.first.accepting(digests);
+        Self { first, ..self }
+    }
+
+    fn membership(&self) -> &Membership {
+        self.first.current().membership()
+    }
+}
+
+impl Site {
+    /// A replica's number, its key directory and its data directory. Neither has to exist.
+    pub const fn new(replica: ReplicaId, keys: PathBuf, data: PathBuf) -> Self {
+        Self {
+            replica,
+            keys,
+            data,
+        }
+    }
+}

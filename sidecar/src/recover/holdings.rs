@@ -1,0 +1,98 @@
+//! What a survivor has of the log and the app's state, and whether a service can begin with that.
+
+use std::cmp::Reverse;
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_consensus::{CheckpointCertificate, LedgerState, Sequence, UnixMillis};
+use byzantine_proof::Chain;
+use byzantine_recovery::{Floor, key_expiry};
+
+/// The extent of a survivor's ledger, with the certified entries of its journal.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(super) struct Holdings {
+    pub(super) end: CheckpointCertificate,
+    /// The last sequence without an entry, and its time.
+    pub(super) horizon: (Sequence, UnixMillis),
+    pub(super) first_bodies: Sequence,
+    pub(super) snapshots: Vec<Snapshot>,
+}
+
+/// A snapshot of either kind.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(super) struct Snapshot {
+    /// The app version.
+    pub(super) label: String,
+    pub(super) sequence: Sequence,
+    pub(super) ordinal: u64,
+    /// Whether the place of its restart point may depend on the next sequence (rule 66).
+    pub(super) is_provisional: bool,
+    /// The name of its files, without an extension.
+    pub(super) name: String,
+}
+
+/// The log that the recovered service continues.
+#[derive(Clone, Copy)]
+pub(super) struct Goal<'a> {
+    pub(super) chain: &'a Chain,
+    pub(super) end: &'a LedgerState,
+    pub(super) is_stateless: bool,
+}
+
+impl Goal<'_> {
+    /// The place in `all` of the survivor to begin with. Otherwise why each one is not enough.
+    pub(super) fn base(&self, all: &[&Holdings]) -> Result<usize, Vec<&'static str>> {
+        let fitting = (0..all.len()).filter(|it| self.obstacle(all[*it], all).is_none());
+        let rank = |it: &Holdings| (it.first_bodies, it.horizon.0, Reverse(it.end.sequence()));
+        let best = fitting.min_by_key(|it| rank(all[*it]));
+        best.ok_or_else(|| all.iter().filter_map(|it| self.obstacle(it, all)).collect())
+    }
+
+    /// Whether a snapshot is of the service's version, and depends on nothing above the log's end.
+    pub(super) fn admits(&self, snapshot: &Snapshot) -> bool {
+        let last = snapshot.sequence + u64::from(snapshot.is_provisional);
+        snapshot.label == self.chain.current().app()
+            && last <= self.end.sequence
+            && snapshot.ordinal <= self.end.ordinal
+    }
+
+    /// Whether a proof supplies the entry of a sequence, which then is a RECONFIGURE (rule 39).
+    pub(super) fn is_proved(chain: &Chain, sequence: Sequence) -> bool {
+        let step = chain.end_of(sequence.0);
+        step.is_some_and(|it| it.sequence() == sequence.0 && it.proof().recovery_digest().is_none())
+    }
+
+    fn obstacle(&self, base: &Holdings, all: &[&Holdings]) -> Option<&'static str> {
+        let (horizon, time) = base.horizon;
+        if self.reach(base, all) < self.end.sequence {
+            Some("it lags, and no survivor has the bodies of the entries that it lacks")
+        } else if horizon.0 > 0 && key_expiry(self.chain, horizon, time) >= self.end.time {
+            Some("it joined at an anchor, and lacks idempotency keys that are still remembered")
+        } else if !self.can_rebuild(base) {
+            Some("it has neither all requests nor a snapshot with the requests after it")
+        } else {
+            None
+        }
+    }
+
+    fn reach(&self, base: &Holdings, all: &[&Holdings]) -> Sequence {
+        let mut last = base.end.sequence();
+        loop {
+            let joining = all.iter().filter(|it| it.first_bodies <= last.next());
+            let proved = Self::is_proved(self.chain, last.next()).then(|| last.next());
+            match joining.map(|it| it.end.sequence()).chain(proved).max() {
+                Some(further) if further > last => last = further,
+                _ => return last,
+            }
+        }
+    }
+
+    fn can_rebuild(&self, base: &Holdings) -> bool {
+        let floor = Floor::of(self.chain).map(|it| it.sequence);
+        let serves = |it: &Snapshot| {
+            self.admits(it) && Some(it.sequence) >= floor && base.first_bodies <= it.sequence.next()
+        };
+        self.is_stateless
+            || (floor.is_none() && base.first_bodies.0 <= 1)
+            || base.snapshots.iter().any(serves)
+    }
+}

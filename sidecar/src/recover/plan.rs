@@ -1,0 +1,410 @@
+//! Decides from the reports where the log continues, and what that may lose. It does no I/O.
+
+use std::fmt;
+
+use byzantine_consensus::limits::WINDOW;
+use byzantine_consensus::{Carried, Ending, LedgerState, Members, Obstacle, Record};
+use byzantine_proof::{
+    Chain, ChainError, Checkpoint, Digest, Member, Membership, Reconfiguration, Recovery, ReplicaId,
+};
+
+use super::error::{LEAVE_OUT, refused};
+use super::holdings::Goal;
+use super::report::Remains;
+use super::{Report, Result, Service};
+use crate::storage::ledger_copy::verifier;
+
+/// A recovery, as the reports determine it.
+pub struct Plan {
+    /// It ends with the recovery record.
+    pub(super) chain: Chain,
+    pub(super) end: LedgerState,
+    pub(super) carried: Carried,
+    pub(super) is_stateless: bool,
+    /// By replica, that of a backup last.
+    pub(super) reports: Vec<Report>,
+    /// The end of each log that a survivor has proved.
+    pub(super) witnesses: Vec<LedgerState>,
+    /// One line for each report.
+    findings: Vec<String>,
+    /// The survivors whose data an installation needs.
+    sources: Vec<String>,
+    risks: Vec<String>,
+}
+
+/// A report whose certificate is valid.
+struct Proved<'a> {
+    report: &'a Report,
+    remains: &'a Remains,
+    end: LedgerState,
+}
+
+impl Plan {
+    /// Rules 70 to 72: the plan for these reports, in any order. There must be one of each member.
+    pub fn decide(service: &Service, mut reports: Vec<Report>) -> Result<Self> {
+        reports.sort_by_key(|it| (it.new_member().is_none(), it.replica));
+        check_secrets(&reports)?;
+        let longest = longest_chain(service, &reports)?;
+        let (proved, findings) = verify(&longest, &reports);
+        let end = end_of_log(&longest, &proved)?;
+        let chain = chain_up_to(&longest, &end)?;
+        let old = chain.current().membership();
+        let voters = proved.iter().filter(|it| it.remains.remembers_votes);
+        let voters = voters.filter(|it| old.members().iter().any(|m| it.report.is_of(m)));
+        let voters = voters.count();
+        let is_newest = chain.steps().len() == longest.steps().len();
+        if voters >= old.order_quorum() && is_newest {
+            return Err(refused(
+                format!(
+                    "the quorum is not lost: {voters} of {} members are intact",
+                    old.n()
+                ),
+                "start the service, and replace the other members with `byz reconfigure`",
+            ));
+        }
+        let records = proved.iter().flat_map(|it| &it.remains.window);
+        let records: Vec<Record> = records.cloned().collect();
+        let members = Members::of(&chain, verifier);
+        let carried = Carried::above(end.sequence, &members, WINDOW, &records);
+        let goal = Goal {
+            chain: &chain,
+            end: &end,
+            is_stateless: service.is_stateless,
+        };
+        Ok(Self {
+            sources: sources(goal, &proved)?,
+            risks: risks(old, voters, &carried, is_newest),
+            chain: with_record(chain.clone(), &end, &carried, &reports)?,
+            witnesses: proved.into_iter().map(|it| it.end).collect(),
+            is_stateless: service.is_stateless,
+            end,
+            carried,
+            findings,
+            reports,
+        })
+    }
+
+    /// What administrators and clients accept.
+    pub fn digest(&self) -> Digest {
+        self.chain.current().digest()
+    }
+
+    /// The configurations, up to the one that the recovery begins.
+    pub const fn chain(&self) -> &Chain {
+        &self.chain
+    }
+
+    /// Whether an acknowledged request may be lost even if the survivors are correct.
+    pub const fn may_lose(&self) -> bool {
+        !self.risks.is_empty()
+    }
+
+    /// The name of the directory to which a replica's old files are moved.
+    pub fn aside(&self) -> String {
+        format!("before-recovery-{:.16}", self.digest().to_string())
+    }
+
+    pub(super) const fn goal(&self) -> Goal<'_> {
+        Goal {
+            chain: &self.chain,
+            end: &self.end,
+            is_stateless: self.is_stateless,
+        }
+    }
+
+    pub(super) fn member(&self, replica: ReplicaId) -> Result<&Member> {
+        let member = self.chain.current().membership().member(replica);
+        member.ok_or_else(|| {
+            let why = format!("replica {replica} is not a member of the recovered service");
+            refused(why, "keep it stopped")
+        })
+    }
+}
+
+/// What a person needs to know before accepting it.
+impl fmt::Display for Plan {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for line in &self.findings {
+            writeln!(out, "{line}")?;
+        }
+        let (new, time) = (self.chain.current().membership(), self.end.time.0);
+        let time = std::time::UNIX_EPOCH + std::time::Duration::from_millis(time);
+        writeln!(
+            out,
+            "Epoch {} continues the log after sequence {} ({}), with the data of {}.\n\
+             Prepared batches that are ordered again: {}.",
+            new.epoch(),
+            self.end.sequence,
+            humantime::format_rfc3339_seconds(time),
+            self.sources.join(" and "),
+            self.carried.batches.len(),
+        )?;
+        if self.risks.is_empty() {
+            let but = "unless a survivor was faulty or was restored from an old copy";
+            writeln!(out, "No acknowledged request is lost, {but}.")?;
+        }
+        for risk in &self.risks {
+            writeln!(out, "MAY BE LOST: {risk}.")?;
+        }
+        write!(out, "digest {}", self.digest())
+    }
+}
+
+fn check_secrets(reports: &[Report]) -> Result<()> {
+    let mut known = reports.iter().filter(|it| it.secret.is_some());
+    let first = known.next();
+    match first.zip(known.find(|it| Some(it.secret) != first.map(|first| first.secret))) {
+        None => Ok(()),
+        Some((one, other)) => Err(refused(
+            format!("{} and {} have different secrets", one.name(), other.name()),
+            "give every replica the survivors' secret, and inspect it again",
+        )),
+    }
+}
+
+/// Rule 70: the newest configuration that a report proves.
+fn longest_chain(service: &Service, reports: &[Report]) -> Result<Chain> {
+    let (mut longest, mut holder) = (service.first.clone(), String::new());
+    for report in reports {
+        let chain = chain_of(service, report)?;
+        let mut pairs = longest.steps().iter().zip(chain.steps());
+        if pairs.any(|(one, other)| one.configuration() != other.configuration()) {
+            let why = format!(
+                "{holder} and {} have conflicting configurations",
+                report.name()
+            );
+            return Err(refused(why, LEAVE_OUT));
+        }
+        if chain.steps().len() > longest.steps().len() {
+            (longest, holder) = (chain, report.name());
+        }
+    }
+    Ok(longest)
+}
+
+/// A report's valid proofs, and the one that its log ends with if it had no time to store that.
+fn chain_of(service: &Service, report: &Report) -> Result<Chain> {
+    let mut chain = service.first.clone();
+    for proof in report
+        .proofs
+        .iter()
+        .map_while(|it| Reconfiguration::parse(it).ok())
+    {
+        match chain.extend(proof) {
+            Ok(()) => {}
+            Err(ChainError::Unaccepted(_)) => {
+                return Err(refused(
+                    format!(
+                        "{} has the record of a recovery that is not accepted",
+                        report.name()
+                    ),
+                    "if you recovered the service before, add --accept-recovery with that digest; \
+                     otherwise the survivor is faulty, so move its directories away",
+                ));
+            }
+            Err(_) => break,
+        }
+    }
+    let remains = report.remains.as_ref().ok();
+    if let Some((text, remains)) = remains.and_then(|it| it.successor.clone()).zip(remains) {
+        let checkpoint = remains.holdings.end.clone();
+        if let Some(proof) = (Ending { text, checkpoint }).proof(chain.current().membership()) {
+            // It fails if the proof was stored.
+            let _ = chain.extend(proof);
+        }
+    }
+    Ok(chain)
+}
+
+/// The survivors with a valid certificate, and a line about each report.
+fn verify<'a>(chain: &Chain, reports: &'a [Report]) -> (Vec<Proved<'a>>, Vec<String>) {
+    let (members, mut proved) = (Members::of(chain, verifier), Vec::new());
+    let finding = |report: &'a Report| {
+        let found = report
+            .remains
+            .as_ref()
+            .map_err(String::as_str)
+            .and_then(|remains| {
+                let end = LedgerState::proved(remains.holdings.end.clone(), &members);
+                let why = "its log does not end with a certificate of the service's members";
+                Ok((remains, end.ok_or(why)?))
+            });
+        let (remains, end) = match found {
+            Ok(found) => found,
+            Err(why) => return format!("{}: not used, because {why:.200}", report.name()),
+        };
+        let votes = if remains.remembers_votes {
+            "with"
+        } else {
+            "without"
+        };
+        let (name, sequence) = (report.name(), end.sequence);
+        proved.push(Proved {
+            report,
+            remains,
+            end,
+        });
+        format!("{name}: certified up to sequence {sequence}, {votes} its votes")
+    };
+    let findings = reports.iter().map(finding).collect();
+    (proved, findings)
+}
+
+/// Rule 70: the highest certificate, or that of a RECONFIGURE which directly follows it.
+fn end_of_log(chain: &Chain, proved: &[Proved<'_>]) -> Result<LedgerState> {
+    let Some(highest) = proved.iter().max_by_key(|it| it.end.sequence) else {
+        return Err(refused(
+            "no survivor has a certified log",
+            "recover from a backup, or create a new service",
+        ));
+    };
+    let differs = |it: &&Proved<'_>| {
+        it.end.sequence == highest.end.sequence && it.end.frontier != highest.end.frontier
+    };
+    if let Some(other) = proved.iter().find(differs) {
+        let (one, other) = (highest.report.name(), other.report.name());
+        let why = format!("{one} and {other} have conflicting certified logs");
+        return Err(refused(why, LEAVE_OUT));
+    }
+    let next = highest.end.sequence.next();
+    let step = chain
+        .end_of(next.0)
+        .filter(|_| Goal::is_proved(chain, next));
+    let ended = step.and_then(|it| LedgerState::stored(Ending::proved(it).checkpoint));
+    Ok(ended.unwrap_or_else(|| highest.end.clone()))
+}
+
+/// The configurations that have begun by the end of the log.
+fn chain_up_to(longest: &Chain, end: &LedgerState) -> Result<Chain> {
+    if longest.start() <= end.sequence.0 {
+        return Ok(longest.clone());
+    }
+    let (first, steps) = (longest.at(0), longest.steps().iter());
+    let accepted = steps.clone().filter_map(|it| it.proof().recovery_digest());
+    let mut chain =
+        Chain::new(first.membership().clone(), first.http().clone()).accepting(accepted);
+    for step in steps.take_while(|it| it.sequence() <= end.sequence.0) {
+        chain.extend(step.proof().clone()).map_err(invalid)?;
+    }
+    Ok(chain)
+}
+
+/// The survivor to begin with, and those that have what it lacks.
+fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<String>> {
+    let all: Vec<_> = proved.iter().map(|it| &it.remains.holdings).collect();
+    let alone = |it: &&Proved<'_>| goal.base(&[&it.remains.holdings]).is_ok();
+    let has_bodies = |it: &&Proved<'_>| {
+        let needed = proved.iter().flat_map(|other| &other.remains.window);
+        let mut needed = needed.filter(|record| super::survivor::large_bodies(record).count() > 0);
+        needed.all(|record| it.remains.window.contains(record))
+    };
+    if let Some(enough) = proved.iter().filter(alone).find(has_bodies) {
+        return Ok(vec![enough.report.name()]);
+    }
+    goal.base(&all).map_err(|obstacles| {
+        let lines = proved.iter().zip(obstacles);
+        let lines = lines.map(|(it, why)| format!("\n  {}: {why}", it.report.name()));
+        refused(
+            format!(
+                "no survivor is enough to continue:{}",
+                lines.collect::<Vec<_>>().concat()
+            ),
+            "add a backup; or move the survivors with the longest logs away, and lose what only \
+             they have",
+        )
+    })?;
+    Ok(proved.iter().map(|it| it.report.name()).collect())
+}
+
+fn risks(old: &Membership, voters: usize, carried: &Carried, is_newest: bool) -> Vec<String> {
+    let (needed, mut risks) = (old.n() - old.order_quorum() + 1, Vec::new());
+    if voters < needed {
+        risks.push(format!(
+            "any later request. Survivors that have their keys and votes: {voters}, and {needed} \
+             are needed to rule that out. The lost members must never start again"
+        ));
+    }
+    if !is_newest {
+        let what = "a reconfiguration that no survivor's log reaches, and all requests around it. \
+                    Clients that followed it need the new policy";
+        risks.push(what.to_owned());
+    }
+    let early = carried.obstacle.map(|obstacle| match obstacle {
+        Obstacle::Resolve => {
+            "responses on which the apps disagreed. Carrying stopped early, at the batch that \
+             resolved them, so those requests may get other responses"
+        }
+        Obstacle::Reconfigure => {
+            "a prepared reconfiguration, and whatever its members served without the survivors. \
+             Carrying stopped early, at that batch"
+        }
+        _ => "later requests. Carrying stopped early, at a batch that cannot be ordered again",
+    });
+    risks.extend(early.map(str::to_owned));
+    risks
+}
+
+/// Rule 72: appends the recovery record.
+fn with_record(
+    chain: Chain,
+    end: &LedgerState,
+    carried: &Carried,
+    reports: &[Report],
+) -> Result<Chain> {
+    let (old, members) = (chain.current(), chain.current().membership());
+    let tree = Checkpoint {
+        origin: members.origin().clone(),
+        size: end.frontier.size(),
+        root: end.frontier.root(),
+    };
+    let recovery = Recovery::new(tree, carried.batches.iter().map(|it| it.digest).collect());
+    let next = old.recovered(
+        recovery,
+        new_members(members, reports)?,
+        old.seats().to_vec(),
+    );
+    let next = next.map_err(invalid)?;
+    let ending = end.checkpoint.clone().map(|checkpoint| Ending {
+        text: next.to_text(),
+        checkpoint,
+    });
+    let record = ending.and_then(|it| it.proof(chain.at(end.sequence.0).membership()));
+    let record = record.ok_or_else(|| invalid("the certificate has no batch leaf"))?;
+    let mut chain = chain.accepting([next.digest()]);
+    chain.extend(record).map_err(invalid).map(|()| chain)
+}
+
+fn new_members(old: &Membership, reports: &[Report]) -> Result<Membership> {
+    let member = |id| {
+        let mut own = reports
+            .iter()
+            .filter_map(Report::new_member)
+            .filter(|it| it.id == id);
+        match (own.next(), own.next()) {
+            (Some(member), None) => Ok(member),
+            _ => Err(refused(
+                format!("replica {id} needs exactly one report"),
+                "run `byz recover inspect` for every member, also for those without data",
+            )),
+        }
+    };
+    let members = old.ids().map(member).collect::<Result<_>>()?;
+    let small = |count: usize| u8::try_from(count).unwrap_or(u8::MAX);
+    let (faults, quorum) = (small(old.f()), small(old.reply_quorum()));
+    Membership::new(
+        old.service().clone(),
+        old.epoch() + 1,
+        faults,
+        quorum,
+        members,
+    )
+    .map_err(invalid)
+}
+
+fn invalid(why: impl fmt::Display) -> super::RecoveryError {
+    let why = format!("the reports make no valid configuration: {why}");
+    refused(
+        why,
+        "inspect every replica again, each with a key directory of its own",
+    )
+}

@@ -1,0 +1,176 @@
+//! What one replica contributes to a recovery. It has no secret key, but it has the latest requests.
+
+use std::path::Path;
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use byzantine_consensus::Record;
+use byzantine_determinism::Secret;
+use byzantine_proof::{
+    Digest, MAX_RECONFIGURATION_BYTES, MAX_RECONFIGURATIONS, Member, PublicKey, ReplicaId,
+};
+
+use super::error::refused;
+use super::holdings::Holdings;
+use super::{Result, Site, Survivor, files};
+use crate::error::SidecarError;
+use crate::storage::configurations::PROOFS;
+use crate::storage::directory;
+use crate::storage::keystore::{Keystore, NEXT_KEYS};
+
+/// The longest report, in bytes.
+pub const MAX_REPORT_BYTES: u64 = 128 << 20;
+
+/// In the key directory: the keys of the next epoch, until the recovery is complete.
+pub(super) const NEW_KEYS: &str = "recovery";
+
+/// The files beside the keys that hold what the service was created with.
+pub(super) const PINS: [&str; 4] = ["behavior", "start", "secret-fingerprint", "restart-at-most"];
+
+const MAX_PIN_BYTES: usize = 128;
+
+const FIRST_LINE: &[u8] = b"byzantine-recovery-report/1\n";
+
+/// A member's vote, cosigner and link key in base64.
+type Keys = [String; 3];
+
+/// One replica's report. Nothing in it is trusted that a signature or a digest can prove.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct Report {
+    pub(super) replica: ReplicaId,
+    /// Absent in that of a backup, which does not become a member.
+    new_keys: Option<Keys>,
+    old_keys: Vec<Keys>,
+    /// The fingerprint of the secret that the replica is configured with.
+    pub(super) secret: Option<Digest>,
+    pub(super) proofs: Vec<String>,
+    pub(super) pins: Vec<(String, String)>,
+    /// Or why it has nothing.
+    pub(super) remains: std::result::Result<Remains, String>,
+}
+
+/// What a survivor has.
+#[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub(super) struct Remains {
+    pub(super) holdings: Holdings,
+    /// The text of the RECONFIGURE with which its log ends.
+    pub(super) successor: Option<String>,
+    pub(super) window: Vec<Record>,
+    pub(super) remembers_votes: bool,
+}
+
+impl Report {
+    /// The report of a future member. It generates the member's new keys, unless an earlier call
+    /// did. `found` is what [`Survivor::open`] made of its data directory.
+    pub fn inspect(site: &Site, found: &std::result::Result<Survivor, String>) -> Result<Self> {
+        let _lock = files::lock_out_recovery(&site.keys)?;
+        directory::check_not_recovering(&site.data)?;
+        let (staging, new) = (site.keys.join("recovery.new"), site.keys.join(NEW_KEYS));
+        if !new.exists() {
+            files::remove(&staging)?;
+            Keystore::generate(&staging)?;
+            files::sync_all(&staging)?;
+            files::rename(&staging, &new)?;
+        }
+        let old = [site.keys.clone(), site.keys.join(NEXT_KEYS)].into_iter();
+        let old = old.filter_map(|it| Keystore::load(&it).ok());
+        Ok(Self {
+            new_keys: Some(public_keys(&Keystore::load(&new)?.member(site.replica))),
+            old_keys: old
+                .map(|it| public_keys(&it.member(site.replica)))
+                .collect(),
+            ..Self::of_copy(site, found)?
+        })
+    }
+
+    /// The report of data that does not become a member, such as an unpacked backup.
+    pub fn of_copy(site: &Site, found: &std::result::Result<Survivor, String>) -> Result<Self> {
+        let mut proofs = Vec::new();
+        while (proofs.len() as u64) <= MAX_RECONFIGURATIONS
+            && let path = site.keys.join(PROOFS).join(proofs.len().to_string())
+            && let Some(proof) = files::read(&path, MAX_RECONFIGURATION_BYTES)?
+        {
+            proofs.push(proof);
+        }
+        let mut pins = Vec::new();
+        for name in PINS {
+            let text = files::read(&site.keys.join(name), MAX_PIN_BYTES)?;
+            pins.extend(text.map(|text| (name.to_owned(), text)));
+        }
+        let remains = match found {
+            Ok(survivor) => Ok(Remains {
+                holdings: survivor.holdings.clone(),
+                successor: survivor.successor()?,
+                window: survivor.window.clone(),
+                remembers_votes: survivor.remembers_votes,
+            }),
+            Err(why) => Err(why.clone()),
+        };
+        Ok(Self {
+            replica: site.replica,
+            new_keys: None,
+            old_keys: Vec::new(),
+            secret: None,
+            proofs,
+            pins,
+            remains,
+        })
+    }
+
+    /// The same with the fingerprint of the replica's secret, which a plan compares with the others'.
+    pub fn with_secret(self, file: &Path) -> Result<Self> {
+        let secret = Secret::read(file).map_err(SidecarError::from)?;
+        let derived = secret.seed(Digest::of(b"byzantine recovery report").as_bytes());
+        let secret = Some(Digest::of(&derived));
+        Ok(Self { secret, ..self })
+    }
+
+    /// The contents of its file.
+    pub fn encode(&self) -> Vec<u8> {
+        let body = borsh::to_vec(self).expect("writing to memory cannot fail");
+        [FIRST_LINE, Digest::of(&body).as_bytes(), &body].concat()
+    }
+
+    /// Reads what [`Report::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Result<Self> {
+        let parts = bytes.strip_prefix(FIRST_LINE);
+        let parts = parts.and_then(<[u8]>::split_first_chunk::<32>);
+        let intact = parts.filter(|(sum, body)| Digest::of(body).as_bytes() == *sum);
+        let report = intact.and_then(|(_, body)| borsh::from_slice(body).ok());
+        report.ok_or_else(|| {
+            let next = "copy the file that `byz recover inspect` wrote, unchanged";
+            refused(
+                "it is not a recovery report, or is truncated or altered",
+                next,
+            )
+        })
+    }
+
+    /// The member that the replica becomes.
+    pub(super) fn new_member(&self) -> Option<Member> {
+        let [vote, cosigner, link] = self.new_keys.as_ref()?;
+        let key = |text: &str| PublicKey::from_base64(text).ok();
+        Some(Member {
+            id: self.replica,
+            vote: key(vote)?,
+            cosigner: key(cosigner)?,
+            link: key(link)?,
+        })
+    }
+
+    /// Whether the replica has this member's keys.
+    pub(super) fn is_of(&self, member: &Member) -> bool {
+        self.replica == member.id && self.old_keys.contains(&public_keys(member))
+    }
+
+    /// How messages call it.
+    pub(super) fn name(&self) -> String {
+        match self.new_keys {
+            Some(_) => format!("replica {}", self.replica),
+            None => format!("the backup of replica {}", self.replica),
+        }
+    }
+}
+
+fn public_keys(member: &Member) -> Keys {
+    [member.vote, member.cosigner, member.link].map(PublicKey::to_base64)
+}
