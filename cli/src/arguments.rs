@@ -29,6 +29,8 @@ use crate::policy::PolicyArguments;
 use crate::proxy::ProxyArguments;
 #[cfg(target_os = "linux")]
 use crate::reconfigure::ReconfigureArguments;
+#[cfg(target_os = "linux")]
+use crate::recover::RecoverArguments;
 use crate::replace::ReplaceArguments;
 #[cfg(target_os = "linux")]
 use crate::run::{RunArguments, SidecarArguments};
@@ -37,7 +39,7 @@ use crate::status::StatusArguments;
 use crate::unsupported::{
     Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
     Ignored as GuardArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
-    Ignored as RunArguments, Ignored as SidecarArguments,
+    Ignored as RecoverArguments, Ignored as RunArguments, Ignored as SidecarArguments,
 };
 use crate::verify::VerifyArguments;
 use crate::void::VoidArguments;
@@ -134,6 +136,8 @@ pub(crate) enum Command {
     Backup(BackupArguments),
     /// Create a service on Kubernetes from a backup
     Restore(RestoreArguments),
+    /// Continue a service that has lost its quorum, from the surviving replicas
+    Recover(RecoverArguments),
     /// Check whether a program behaves the same on every replica
     Doctor(DoctorArguments),
     /// Compare the ledgers of stopped replicas, or replay a ledger against the app

@@ -2,6 +2,7 @@
 
 mod legacy;
 
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Membership;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use crate::error::CliError;
 use crate::files;
 use crate::files::FileError;
-use crate::paths::{DEFAULT_PARENT, SERVICE_FILE};
+use crate::paths::{DEFAULT_PARENT, LOCK_FILE, SERVICE_FILE};
 pub(crate) use legacy::is_old_record;
 
 /// Ports between two replicas' gateways.
@@ -239,6 +240,23 @@ pub(crate) fn gateway_port(first: u16, replica: usize) -> u16 {
         .unwrap_or(u16::MAX)
         .saturating_mul(PORT_STEP);
     first.saturating_add(step)
+}
+
+/// Takes a data directory for this process, as long as the returned file is open.
+pub(crate) fn lock(path: &Path) -> Result<File, CliError> {
+    let file = path.join(LOCK_FILE);
+    let failed = |source| FileError::Write {
+        path: file.clone(),
+        source,
+    };
+    let lock = File::create(&file).map_err(failed)?;
+    match lock.try_lock() {
+        Ok(()) => Ok(lock),
+        Err(TryLockError::WouldBlock) => Err(CliError::DataInUse {
+            directory: path.to_owned(),
+        }),
+        Err(TryLockError::Error(source)) => Err(failed(source).into()),
+    }
 }
 
 /// The data directory that was named, or the only one in its default place.

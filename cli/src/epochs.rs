@@ -13,6 +13,11 @@ use crate::http_client::HttpClient;
 use crate::input;
 use crate::{files, output};
 
+/// The next step after `E_RECOVERED`.
+pub(crate) const ACCEPT_RECOVERY: &str = "ask the operator, not a gateway, for the digest of the \
+     recovery, and run `byz policy URL --policy FILE --accept-recovery DIGEST`. A request may have \
+     run, so repeat it with the same key";
+
 /// A trusted policy and its successors. Tasks and processes may share them.
 pub(crate) struct KnownEpochs {
     epochs: Mutex<Epochs>,

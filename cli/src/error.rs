@@ -8,6 +8,8 @@ use byzantine_resource::ResourceError;
 #[cfg(target_os = "linux")]
 use byzantine_sidecar::SidecarError;
 #[cfg(target_os = "linux")]
+use byzantine_sidecar::recover::RecoveryError;
+#[cfg(target_os = "linux")]
 use byzantine_sidecar::storage::keystore::KeystoreError;
 #[cfg(target_os = "linux")]
 use byzantine_sidecar::storage::ledger::LedgerError;
@@ -275,6 +277,20 @@ pub(crate) enum CliError {
     #[cfg(target_os = "linux")]
     #[error("{0}")]
     Migration(#[from] byzantine_migration::MigrationError),
+    #[cfg(target_os = "linux")]
+    #[error("{0}")]
+    Recovery(#[from] RecoveryError),
+    #[cfg(target_os = "linux")]
+    #[error("cannot use {}: {source}", .path.display())]
+    Report {
+        path: PathBuf,
+        source: RecoveryError,
+    },
+    #[error(
+        "a recovery of the service in {} is incomplete\n  next: run `byz recover` again",
+        .directory.display()
+    )]
+    Recovering { directory: PathBuf },
     #[error(
         "this command requires Linux\n  next: run it in a Linux container, a virtual machine or \
          WSL; the commands for clients and for Kubernetes work here"

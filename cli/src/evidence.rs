@@ -32,6 +32,9 @@ pub(crate) struct EvidenceArguments {
     /// policy
     #[arg(long, value_name = "FILE")]
     epochs: Option<PathBuf>,
+    /// The digest of a recovery among those proofs, from the operator; may be repeated
+    #[arg(long, value_name = "DIGEST", requires = "epochs", value_parser = crate::input::parse_digest)]
+    accept_recovery: Vec<byzantine_proof::Digest>,
     /// The output format
     #[arg(long, value_enum, default_value_t)]
     output: OutputFormat,
@@ -51,7 +54,8 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
             })?;
     let mut trust = Trust::new(membership::read_copy(&arguments.membership)?);
     if let Some(path) = arguments.epochs.clone() {
-        let followed = trust.follow(&crate::pasted::paragraphs(&files::read(&path)?));
+        let file = crate::pasted::paragraphs(&files::read(&path)?);
+        let followed = trust.follow_accepting(&file, &arguments.accept_recovery);
         followed.map_err(|source| CliError::Epochs { path, source })?;
     }
     match evidence.verify(&trust) {

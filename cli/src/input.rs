@@ -53,6 +53,12 @@ pub(crate) fn read_chunks(
     }
 }
 
+/// Reads the digest of a recovery from the command line.
+pub(crate) fn parse_digest(text: &str) -> Result<byzantine_proof::Digest, &'static str> {
+    byzantine_proof::Digest::from_hex(text)
+        .ok_or("give the 64 lower-case hexadecimal digits that `byz recover` printed")
+}
+
 /// Reads the trusted policy that the user names.
 pub(crate) fn read_policy(path: Option<&Path>) -> Result<Policy, CliError> {
     let path = path.ok_or(CliError::PolicyNotNamed)?;

@@ -26,6 +26,12 @@ pub(crate) const LAST_RUN_FILE: &str = "options.json";
 /// Marks the directory of `--archive`.
 pub(crate) const ARCHIVE_MARK: &str = "BYZANTINE-ARCHIVE";
 
+/// Holds the copies and reports of `byz recover` while it works.
+pub(crate) const RECOVERY_DIRECTORY: &str = "recovery";
+
+/// Exists from the consent to a recovery until that is complete.
+pub(crate) const RECOVERY_REPORTS: &str = "recovery/reports";
+
 /// `DIR/replica-I`.
 #[derive(Debug, Clone)]
 pub(crate) struct ReplicaDirectory(pub(crate) PathBuf);

@@ -17,6 +17,7 @@ use crate::input;
 use crate::output;
 
 mod recorded;
+mod recovery;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -31,12 +32,14 @@ Use a gateway's copy only for comparison, because a faulty gateway can serve a f
 
 Each change of members or keys begins an epoch with a new policy. Clients follow from any earlier
 one. Only the policy of a saved response's epoch, or an earlier one, verifies that response.
+No client follows a recovery from a lost quorum until its policy accepts it.
 
 Examples:
   byz policy > policy
   byz policy --epoch 0 > policy && byz policy --proofs > policy.epochs
   byz policy --data .byzantine/wallet
-  byz policy http://127.0.0.1:15080 --compare policy")]
+  byz policy http://127.0.0.1:15080 --compare policy
+  byz policy http://127.0.0.1:15080 --policy policy --accept-recovery DIGEST --receipt response")]
 pub(crate) struct PolicyArguments {
     /// Fetch this gateway's copy of the policy instead
     #[arg(conflicts_with = "data")]
@@ -53,11 +56,16 @@ pub(crate) struct PolicyArguments {
     /// Check that the policy is this trusted one, or follows from it, instead of printing
     #[arg(long, value_name = "FILE")]
     compare: Option<PathBuf>,
+    #[command(flatten)]
+    recovery: recovery::RecoveryOptions,
 }
 
 pub(crate) async fn execute(arguments: PolicyArguments) -> Result<ExitCode, CliError> {
     let pinned = arguments.compare.as_deref();
     if let Some(url) = &arguments.url {
+        if let Some(code) = arguments.recovery.accept(url).await? {
+            return Ok(code);
+        }
         return of_gateway(url, pinned).await;
     }
     let recorded = recorded::epochs(&data::find(arguments.data.as_deref())?)?;

@@ -53,6 +53,9 @@ pub(super) struct ReplayArguments {
     /// with a URL [default: the one beside the ledger]
     #[arg(long, value_name = "FILE", requires = "replay")]
     membership: Option<PathBuf>,
+    /// The digest of a recovery since that membership, from the same source; may be repeated
+    #[arg(long, value_name = "DIGEST", requires = "membership", value_parser = crate::input::parse_digest)]
+    accept_recovery: Vec<byzantine_proof::Digest>,
     /// The archive of a bounded ledger: one replica's, or a directory of several; may be repeated
     /// [default: those that the replicas' configurations name]
     #[arg(long, value_name = "DIR", requires = "replay")]
@@ -198,7 +201,7 @@ async fn audit(
     report.describe(&membership, &description);
     let config = settings.config(directory, 0, arguments.timeout());
     let http = config.http_settings(settings.behavior());
-    let chain = source.chain(membership, http).await?;
+    let chain = source.chain(arguments, membership, http).await?;
     let witnesses = files.checkpoints.iter().map(|it| witness::read(it, &chain));
     let witnesses = witnesses.collect::<Result<_, _>>()?;
     let (first, last) = (description.first_bodies, description.sequence);

@@ -1,10 +1,10 @@
 //! Rule 41: a live response must be from the latest epoch that the client can prove.
 
-use byzantine_proof::{Origin, Policy, VerifyError};
+use byzantine_proof::{EpochError, Origin, Policy, VerifyError};
 
 use super::failure::after_restore;
 use super::{Client, Failure, Gateway};
-use crate::epochs::FollowError;
+use crate::epochs::{ACCEPT_RECOVERY, FollowError};
 
 impl Client {
     /// The policy for a response whose proof claims another origin. A gateway that claims a later epoch
@@ -23,6 +23,10 @@ impl Client {
             }
             Ok(()) => Ok(current),
             Err(error @ FollowError::Unanswered { .. }) => Err(Failure::unanswered(error)),
+            Err(FollowError::Invalid(error @ EpochError::Recovered { .. })) => Err(Failure {
+                advice: Some(ACCEPT_RECOVERY),
+                ..Failure::unverified(error)
+            }),
             Err(error) => {
                 let (policy, proof) = (current.origin().clone(), claimed.clone());
                 let mut failure = Failure::from(VerifyError::Origin { policy, proof });

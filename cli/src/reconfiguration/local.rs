@@ -81,7 +81,9 @@ impl Local {
     /// The keys of the replica that is to take a number; generated at the first call.
     pub(crate) fn joining_keys(&self, id: ReplicaId) -> Result<Member, CliError> {
         let replica = self.aside(JOINING, id.0.into());
-        Ok(replica_keys::load_or_generate(&replica.keys())?.member(id))
+        let keys = replica_keys::load_or_generate(&replica.keys())?;
+        Configurations::new(&replica.keys()).accept(&Configurations::new(&self.0).accepted()?)?;
+        Ok(keys.member(id))
     }
 
     /// The next keys of a member; generated at the first call.

@@ -1,6 +1,6 @@
 //! The data directory of `byz run`: whose it is, keys, membership, policy.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::files;
 use crate::files::FileError;
 use crate::membership;
 use crate::paths::LOCK_FILE;
-use crate::paths::{ReplicaDirectory, SERVICE_FILE};
+use crate::paths::{RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE};
 use crate::project::{Base, ProjectCopy, Scan};
 
 /// The library that apps are started with.
@@ -66,7 +66,10 @@ impl Claim {
         let path = plan.directory.clone();
         check_ours(&path)?;
         create(&path)?;
-        let lock = lock(&path)?;
+        let lock = crate::data::lock(&path)?;
+        if !plan.fresh && path.join(RECOVERY_REPORTS).exists() {
+            return Err(CliError::Recovering { directory: path });
+        }
         super::archive::check(plan)?;
         let (mut replaces, mut changes) = (false, None);
         if !plan.fresh && path.join(SERVICE_FILE).exists() {
@@ -129,8 +132,7 @@ impl Claim {
         }
         secret(&path, plan.service.spec.http.public_ledger)?;
         let membership = membership(plan, &path)?;
-        let policy = Policy::of(&membership).to_string();
-        files::write_atomically(&path.join("policy"), policy.as_bytes())?;
+        write_policy(&path.join("policy"), &membership)?;
         let run = RunDirectory {
             library: Arc::new(Library::beside(&path)?),
             base: None,
@@ -242,22 +244,6 @@ fn make_private(path: &Path) -> Result<(), CliError> {
     )
 }
 
-fn lock(path: &Path) -> Result<File, CliError> {
-    let file = path.join(LOCK_FILE);
-    let failed = |source| FileError::Write {
-        path: file.clone(),
-        source,
-    };
-    let lock = File::create(&file).map_err(failed)?;
-    match lock.try_lock() {
-        Ok(()) => Ok(lock),
-        Err(TryLockError::WouldBlock) => Err(CliError::DataInUse {
-            directory: path.to_owned(),
-        }),
-        Err(TryLockError::Error(source)) => Err(failed(source).into()),
-    }
-}
-
 /// Removes everything but the lock.
 fn clear(path: &Path) -> Result<(), CliError> {
     let failed = |path: &Path| {
@@ -333,6 +319,17 @@ fn secret(path: &Path, is_public: bool) -> Result<(), CliError> {
     }
     let text = Secret::new(bytes).to_hex();
     Ok(files::write_private(&file, text.as_bytes())?)
+}
+
+/// Clients may use this very file, so the recoveries that it accepts stay.
+fn write_policy(file: &Path, membership: &Membership) -> Result<(), CliError> {
+    let mut lines = vec![Policy::of(membership).to_string()];
+    let old = fs::read(file)
+        .ok()
+        .and_then(|it| Policy::from_bytes(&it).ok());
+    let accepted = old.iter().flat_map(Policy::accepted_recoveries);
+    lines.extend(accepted.map(|it| format!("# accept-recovery {it}\n")));
+    Ok(files::write_atomically(file, lines.concat().as_bytes())?)
 }
 
 /// The membership on disk, or a new one over the replicas' keys.

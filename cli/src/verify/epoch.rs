@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use byzantine_proof::{Epochs, Origin, Policy, VerifyError};
+use byzantine_proof::{EpochError, Epochs, Origin, Policy, VerifyError};
 use http::Uri;
 
 use super::rejection::Advice;
-use crate::epochs::{FollowError, KnownEpochs};
+use crate::epochs::{ACCEPT_RECOVERY, FollowError, KnownEpochs};
 use crate::error::CliError;
 use crate::http_client::HttpClient;
 
@@ -33,20 +33,25 @@ pub(super) fn policy(
 
 async fn fetch(known: &KnownEpochs, claimed: &Origin, gateways: &[Uri]) -> Result<(), CliError> {
     let (http, mut attempts) = (HttpClient::of(gateways.iter())?, Vec::new());
-    let mut refused = false;
+    let (mut refused, mut is_recovered) = (false, false);
     for gateway in gateways {
         let Err(error) = known.follow(&http, gateway, claimed, FETCH_TIMEOUT).await else {
             return Ok(());
         };
         refused |= matches!(error, FollowError::Invalid(_));
+        is_recovered |= matches!(error, FollowError::Invalid(EpochError::Recovered { .. }));
         attempts.push(format!("  {gateway}: {error}"));
     }
     Err(CliError::NoAnswer {
         attempts: attempts.join("\n"),
-        next: format!(
-            "name another gateway; if none leads to {claimed}, the response is forged or the \
+        next: if is_recovered {
+            ACCEPT_RECOVERY.to_owned()
+        } else {
+            format!(
+                "name another gateway; if none leads to {claimed}, the response is forged or the \
              service was recreated"
-        ),
+            )
+        },
         refused,
     })
 }

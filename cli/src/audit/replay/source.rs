@@ -59,12 +59,30 @@ impl Source {
         Ok((Self::Stopped(Box::new(stopped)), description, membership))
     }
 
-    /// The verified configurations.
-    pub(super) async fn chain(&self, first: Membership, http: HttpSettings) -> Result<Chain, Stop> {
-        match self {
-            Self::Gateway(gateway) => gateway.chain(Chain::new(first, http)).await,
-            Self::Stopped(stopped) => stopped.chain(http),
+    /// The verified configurations. With a trusted membership, the source accepts no recovery itself.
+    pub(super) async fn chain(
+        &self,
+        arguments: &ReplayArguments,
+        first: Membership,
+        http: HttpSettings,
+    ) -> Result<Chain, Stop> {
+        let accepted = &arguments.accept_recovery;
+        let chain = match self {
+            Self::Gateway(gateway) => {
+                gateway
+                    .chain(Chain::new(first, http).accepting(accepted.clone()))
+                    .await?
+            }
+            Self::Stopped(stopped) => stopped.chain(http)?,
+        };
+        let mut recoveries = chain
+            .steps()
+            .iter()
+            .filter_map(|it| it.proof().recovery_digest());
+        if arguments.membership.is_some() && recoveries.any(|it| !accepted.contains(&it)) {
+            return Err(unaccepted());
         }
+        Ok(chain)
     }
 
     /// Whether it supplies the leaves of sequences whose bodies it has pruned.
@@ -136,6 +154,12 @@ impl Write for Hashed {
     fn flush(&mut self) -> io::Result<()> {
         self.0.flush()
     }
+}
+
+fn unaccepted() -> Stop {
+    let why = "E_RECOVERED: the log continues after a recovery that is not accepted";
+    let next = "get its digest from where you got the membership, and add --accept-recovery DIGEST";
+    Stop::undecided(Cause::Unavailable, why, next)
 }
 
 fn unavailable(why: impl Into<String>) -> Stop {

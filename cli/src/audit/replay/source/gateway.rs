@@ -5,12 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use byzantine_consensus::limits::extended_frame_bytes;
 use byzantine_consensus::{Blob, Entries, Frame, Give, Sequence};
-use byzantine_proof::{Chain, MAX_MEMBERS, MAX_RECONFIGURATION_BYTES, Reconfiguration};
+use byzantine_proof::{Chain, ChainError, MAX_MEMBERS, MAX_RECONFIGURATION_BYTES, Reconfiguration};
 use byzantine_sidecar::storage::replay_settings::{LedgerDescription, MAX_DESCRIPTION_BYTES};
 use http::{Request, StatusCode, Uri};
 
 use super::super::outcome::{Cause, Stop, invalid};
-use super::unavailable;
+use super::{unaccepted, unavailable};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, TransferError, parse_url};
 use crate::spool::{Body, Quota, Spool};
@@ -63,7 +63,10 @@ impl Gateway {
             let proof = Reconfiguration::parse(&String::from_utf8_lossy(&bytes));
             let proof = proof.map_err(|error| invalid(format!("{page}: {error}")))?;
             let extended = chain.extend(proof);
-            extended.map_err(|error| invalid(format!("{page}: {error}")))?;
+            extended.map_err(|error| match error {
+                ChainError::Unaccepted(_) => unaccepted(),
+                error => invalid(format!("{page}: {error}")),
+            })?;
         }
     }
 

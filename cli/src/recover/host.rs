@@ -1,0 +1,149 @@
+//! The steps of a recovery on plain hosts, where each administrator has one sidecar's configuration.
+
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use byzantine_config::{Config, StateKind};
+use byzantine_proof::{Chain, HttpSettings, Membership, ReplicaId};
+use byzantine_sidecar::SidecarError;
+use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
+use byzantine_sidecar::storage::configurations::Configurations;
+use clap::Args;
+
+use super::{Decision, print_next_steps, read_report, refusal};
+use crate::error::CliError;
+use crate::{files, membership, output};
+
+/// For a connection to another member.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Which replica a step is for.
+#[derive(Debug, Args)]
+pub(super) struct Replica {
+    /// The sidecar's configuration file
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Which replica this is, where all share one configuration
+    #[arg(long, value_name = "N")]
+    replica: Option<u8>,
+}
+
+/// One replica, as its administrator has configured it.
+struct Host {
+    config: Config,
+    first: Membership,
+    service: Service,
+    site: Site,
+}
+
+pub(super) fn inspect(replica: &Replica, file: &Path) -> Result<(), CliError> {
+    let host = Host::of(replica)?;
+    host.check_quorum_is_silent()?;
+    let found = host.open(&host.config.data, 0)?;
+    let report = Report::inspect(&host.site, &found)?.with_secret(&host.config.app.secret)?;
+    files::write_private(file, &report.encode())?;
+    output::print(format_args!(
+        "wrote {}; keep the replica stopped, and give the file to `byz recover plan`",
+        file.display()
+    ));
+    Ok(())
+}
+
+pub(super) fn plan(decision: &Decision) -> Result<(), CliError> {
+    output::print(Host::of(&decision.replica)?.decide(decision)?);
+    Ok(())
+}
+
+pub(super) fn install(
+    decision: &Decision,
+    copies: &[PathBuf],
+    is_app_empty: bool,
+) -> Result<(), CliError> {
+    let host = Host::of(&decision.replica)?;
+    let (plan, data) = (host.decide(decision)?, &host.config.data);
+    if !decision.accept_recovery.contains(&plan.digest()) {
+        return Err(refusal(
+            "the recovery that these reports give is not accepted",
+            "read what `byz recover plan` says about the same reports, and add --accept-recovery \
+             with its digest",
+        ));
+    }
+    if host.config.app.state.kind == StateKind::Durable && !is_app_empty {
+        return Err(refusal(
+            "the data of a Durable app may hold requests that the recovered log lacks",
+            "stop the app, move its data away, and add --app-is-empty; the sidecar rebuilds it",
+        ));
+    }
+    if !recover::is_prepared(&plan, &host.site) {
+        let mut survivors: Vec<Survivor> = host.open(data, 0)?.into_iter().collect();
+        for (place, copy) in (1..).zip(copies) {
+            survivors.push(host.open(copy, place)?.map_err(|why| {
+                let next = "give --from a copy of a survivor's directory with `ledger.redb`";
+                refusal(format!("cannot use {}: {why}", copy.display()), next)
+            })?);
+        }
+        recover::prepare(&plan, &host.site, &survivors.iter().collect::<Vec<_>>())?;
+    }
+    recover::complete(&plan, &host.site)?;
+    output::print(format_args!(
+        "replica {} is a member of epoch {}, and its old files are in {}. Restart its app, and \
+         start it.",
+        host.config.replica,
+        plan.chain().current().membership().epoch(),
+        data.join(plan.aside()).display()
+    ));
+    print_next_steps(&plan);
+    Ok(())
+}
+
+impl Host {
+    fn of(replica: &Replica) -> Result<Self, CliError> {
+        let config = Config::load_for(&replica.config, replica.replica);
+        let config = config.map_err(SidecarError::from)?;
+        let first = membership::read_copy(&config.membership)?;
+        let accepted = Configurations::new(&config.keys).accepted()?;
+        let (keys, data) = (config.keys.clone(), config.data.clone());
+        Ok(Self {
+            service: Service::configured(&config, first.clone())?.accepting(accepted),
+            site: Site::new(ReplicaId(config.replica), keys, data),
+            first,
+            config,
+        })
+    }
+
+    fn open(&self, data: &Path, place: usize) -> Result<Result<Survivor, String>, CliError> {
+        let scratch = self.config.data.join(format!("recovery-copy-{place}"));
+        Ok(Survivor::open(&self.service, data, &scratch)?)
+    }
+
+    fn decide(&self, decision: &Decision) -> Result<Plan, CliError> {
+        let reports = decision.reports.iter().map(|it| read_report(it));
+        let service = self.service.clone();
+        let service = service.accepting(decision.accept_recovery.iter().copied());
+        Ok(Plan::decide(&service, reports.collect::<Result<_, _>>()?)?)
+    }
+
+    /// Reports from empty directories would hide members that still serve.
+    fn check_quorum_is_silent(&self) -> Result<(), CliError> {
+        let (first, http) = (self.first.clone(), HttpSettings::placeholder());
+        let stored = Configurations::new(&self.config.keys).load(first.clone(), http.clone());
+        let chain = stored.unwrap_or_else(|_| Chain::new(first, http));
+        let seats = chain.current().seats().iter().enumerate();
+        let addresses =
+            seats.filter_map(|(id, it)| it.address.as_ref().or(self.config.peers.get(id)));
+        let running = addresses.filter(|it| accepts_connections(it)).count();
+        if running < chain.current().membership().order_quorum() {
+            return Ok(());
+        }
+        Err(refusal(
+            format!("{running} members are running, which is a quorum"),
+            "if they serve, replace the others with `byz reconfigure`; otherwise stop them all",
+        ))
+    }
+}
+
+fn accepts_connections(address: &str) -> bool {
+    let mut resolved = address.to_socket_addrs().into_iter().flatten();
+    resolved.any(|it| TcpStream::connect_timeout(&it, CONNECT_TIMEOUT).is_ok())
+}

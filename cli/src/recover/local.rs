@@ -1,0 +1,226 @@
+//! A recovery of all replicas in a data directory of `byz run`.
+//!
+//! The reports are stored once the user has consented. From then on `byz run` does not start, and
+//! the next `byz recover` continues the same plan.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use byzantine_config::Config;
+use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
+use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
+use byzantine_sidecar::storage::configurations::Configurations;
+
+use super::{RecoverArguments, print_next_steps, read_report, refusal};
+use crate::data::{self, ServiceRecord};
+use crate::error::CliError;
+use crate::files::{self, read_error, write_error};
+use crate::paths::{RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory};
+use crate::reconfiguration::Local;
+use crate::{membership, output, prompt};
+
+/// A stopped service.
+struct Stopped {
+    directory: PathBuf,
+    service: Service,
+    /// The number of replicas that there are, or were.
+    count: u8,
+}
+
+pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
+    let directory = data::find(arguments.data.as_deref())?;
+    let _lock = data::lock(&directory)?;
+    let stopped = Stopped::read(directory)?;
+    let recovered = stopped.recover(arguments);
+    // Without reports it holds only copies.
+    let _ = fs::remove_dir(stopped.directory.join(RECOVERY_DIRECTORY));
+    let plan = recovered?;
+    output::print(format_args!(
+        "recovered. The old files are kept in the directories {} below {}. Start the service with \
+         `byz run`.",
+        plan.aside(),
+        stopped.directory.display()
+    ));
+    print_next_steps(&plan);
+    Ok(())
+}
+
+impl Stopped {
+    fn read(directory: PathBuf) -> Result<Self, CliError> {
+        let replicas = || (0..MAX_MEMBERS).map(|it| ReplicaDirectory::of(&directory, it));
+        let configured = |replica: ReplicaDirectory| {
+            let mut config = Config::load_for(&replica.configuration(), None).ok()?;
+            // The directory may have been moved.
+            (config.keys, config.data) = (replica.keys(), replica.ledger());
+            config.app.secret = directory.join(config.app.secret.file_name()?);
+            Some(config)
+        };
+        let config = replicas().find_map(configured).ok_or_else(|| {
+            let why = format!("no replica is left in {}", directory.display());
+            refusal(
+                why,
+                "recover from a backup, or create a new service with --fresh",
+            )
+        })?;
+        if byzantine_determinism::Secret::read(&config.app.secret).is_err() {
+            let why = format!(
+                "the secret {} is missing or invalid",
+                config.app.secret.display()
+            );
+            return Err(refusal(
+                why,
+                "restore that file from a backup: no replay works without it",
+            ));
+        }
+        let service = Service::configured(&config, membership::read(&directory)?)?;
+        let stored = Local::new(&directory).chain()?;
+        let count = [
+            ServiceRecord::read(&directory)?.identity.replicas,
+            stored.map_or(0, |it| it.current().membership().n()),
+            replicas()
+                .enumerate()
+                .rfind(|(_, it)| it.0.exists())
+                .map_or(0, |it| it.0 + 1),
+        ];
+        Ok(Self {
+            service: service.accepting(Configurations::new(&directory).accepted()?),
+            count: u8::try_from(count.into_iter().max().unwrap_or(0)).unwrap_or(u8::MAX),
+            directory,
+        })
+    }
+
+    fn recover(&self, arguments: &RecoverArguments) -> Result<Plan, CliError> {
+        let stored = self.directory.join(RECOVERY_REPORTS);
+        let (plan, survivors) = if stored.exists() {
+            output::note("continuing an interrupted recovery");
+            let plan = Plan::decide(&self.service, read_reports(&stored)?)?;
+            output::print(&plan);
+            (plan, None)
+        } else {
+            let survivors = self.open_all()?;
+            let found = (0..self.count).zip(&survivors);
+            let reports = found.map(|(replica, it)| Report::inspect(&self.site(replica), it));
+            let reports = reports.collect::<Result<Vec<_>, _>>()?;
+            let plan = Plan::decide(&self.service, reports.clone())?;
+            output::print(&plan);
+            consent(arguments, &plan)?;
+            write_reports(&stored, &reports)?;
+            (plan, Some(survivors))
+        };
+        self.prepare(&plan, survivors)?;
+        self.complete(&plan)?;
+        files::move_over(&stored, &stored.with_extension("done"))?;
+        files::remove_all(&self.directory.join(RECOVERY_DIRECTORY))?;
+        Ok(plan)
+    }
+
+    /// All replicas are prepared before any is completed, so the survivors are still in place.
+    fn prepare(
+        &self,
+        plan: &Plan,
+        opened: Option<Vec<Result<Survivor, String>>>,
+    ) -> Result<(), CliError> {
+        if self.members(plan).all(|it| recover::is_prepared(plan, &it)) {
+            return Ok(());
+        }
+        let opened = opened.map_or_else(|| self.open_all(), Ok)?;
+        let survivors: Vec<&Survivor> = opened.iter().flatten().collect();
+        let prepared =
+            (self.members(plan)).try_for_each(|it| recover::prepare(plan, &it, &survivors));
+        if let Err(recover::RecoveryError::Refused { .. }) = &prepared {
+            // Repeating this plan cannot help, and nothing is replaced yet.
+            self.members(plan)
+                .try_for_each(|it| recover::abandon(plan, &it))?;
+            drop(opened);
+            files::remove_all(&self.directory.join(RECOVERY_DIRECTORY))?;
+        }
+        Ok(prepared?)
+    }
+
+    fn complete(&self, plan: &Plan) -> Result<(), CliError> {
+        let steps = plan.chain().steps().iter();
+        let digests: Vec<Digest> = steps
+            .filter_map(|it| it.proof().recovery_digest())
+            .collect();
+        Configurations::new(&self.directory).accept(&digests)?;
+        for (replica, site) in self.members(plan).enumerate() {
+            set_app_aside(
+                &ReplicaDirectory::of(&self.directory, replica),
+                &plan.aside(),
+            )?;
+            recover::complete(plan, &site)?;
+        }
+        Local::new(&self.directory).withdraw()
+    }
+
+    fn open_all(&self) -> Result<Vec<Result<Survivor, String>>, CliError> {
+        let open = |replica: u8| {
+            let data = ReplicaDirectory::of(&self.directory, replica.into()).ledger();
+            let scratch = self
+                .directory
+                .join(RECOVERY_DIRECTORY)
+                .join(format!("copy-{replica}"));
+            Ok(Survivor::open(&self.service, &data, &scratch)?)
+        };
+        (0..self.count).map(open).collect()
+    }
+
+    fn members(&self, plan: &Plan) -> impl Iterator<Item = Site> {
+        let ids = plan.chain().current().membership().ids();
+        let sites: Vec<_> = ids.map(|id| self.site(id.0)).collect();
+        sites.into_iter()
+    }
+
+    fn site(&self, replica: u8) -> Site {
+        let directory = ReplicaDirectory::of(&self.directory, replica.into());
+        Site::new(ReplicaId(replica), directory.keys(), directory.ledger())
+    }
+}
+
+fn consent(arguments: &RecoverArguments, plan: &Plan) -> Result<(), CliError> {
+    let is_given = arguments.accept_loss || (arguments.yes && !plan.may_lose());
+    let question = "Erase the survivors' keys, and begin the new epoch?";
+    if is_given || (!arguments.yes && prompt::confirm(question, None) == Some(true)) {
+        return Ok(());
+    }
+    let next = if plan.may_lose() {
+        "look for more survivors; to accept the possible loss, add --accept-loss"
+    } else {
+        "to begin the new epoch, add --yes"
+    };
+    Err(refusal("the service is not recovered", next))
+}
+
+fn write_reports(directory: &Path, reports: &[Report]) -> Result<(), CliError> {
+    let partial = byzantine_files::temporary_path(directory);
+    files::remove_all(&partial)?;
+    fs::create_dir_all(&partial).map_err(write_error(&partial))?;
+    for (place, report) in reports.iter().enumerate() {
+        files::write_private(&partial.join(place.to_string()), &report.encode())?;
+    }
+    byzantine_files::sync_directory(&partial).map_err(write_error(&partial))?;
+    files::move_over(&partial, directory)?;
+    let parent = directory.with_file_name("");
+    Ok(byzantine_files::sync_parent(&parent).map_err(write_error(&parent))?)
+}
+
+fn read_reports(directory: &Path) -> Result<Vec<Report>, CliError> {
+    let files = (0..).map(|place: usize| directory.join(place.to_string()));
+    files
+        .take_while(|it| it.exists())
+        .map(|it| read_report(&it))
+        .collect()
+}
+
+/// The app may have executed requests that the recovered log lacks, so it is rebuilt.
+fn set_app_aside(replica: &ReplicaDirectory, aside: &str) -> Result<(), CliError> {
+    let stays = [replica.keys(), replica.ledger(), replica.configuration()];
+    for entry in fs::read_dir(&replica.0).map_err(read_error(&replica.0))? {
+        let entry = entry.map_err(read_error(&replica.0))?;
+        let (path, name) = (entry.path(), entry.file_name());
+        if !stays.contains(&path) && !name.to_string_lossy().starts_with("before-recovery-") {
+            files::move_over(&path, &replica.0.join(aside).join(name))?;
+        }
+    }
+    Ok(())
+}
