@@ -49,6 +49,7 @@ const STEPS: &[Step] = &[
     step("idle-points", 40, "cargo xtask acceptance directory_idle:: --ignored"),
     step("disk-use", 40, "cargo xtask acceptance state:: --ignored"),
     step("bounded", 40, "cargo xtask acceptance history:: --ignored"),
+    step("lost-quorum", 40, "cargo xtask acceptance recovery::survivors:: --ignored"),
     step("switches", 300, "cargo xtask acceptance run_switch:: --ignored"),
     step("audit", 60, "cargo xtask bench audit --against-release"),
     step("regret", 30, "python3 -B examples/index/python/regret.py"),

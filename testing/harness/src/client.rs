@@ -151,6 +151,12 @@ impl Client {
         Self { epochs, ..self }
     }
 
+    /// Lets a client that follows epochs also follow the recovery with this digest.
+    pub async fn accept_recovery(&self, digest: byzantine_proof::Digest) {
+        let epochs = self.epochs.as_ref().expect("the client follows epochs");
+        epochs.lock().await.accept(digest);
+    }
+
     /// Sends a request to the gateways in turn, `first` before all, until an answer verifies.
     pub async fn call(&self, call: &Call, first: usize) -> Acknowledged {
         let started = Instant::now();

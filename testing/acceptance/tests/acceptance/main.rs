@@ -32,6 +32,7 @@ mod quirks;
 mod randomness;
 mod reads;
 mod reconfiguration;
+mod recovery;
 mod replays;
 mod run_switch;
 mod saving;

@@ -121,6 +121,19 @@ impl Clients {
         self.liar.set(replica);
     }
 
+    /// Has all clients accept a recovery. They keep their checkpoints.
+    pub(crate) async fn accept_recovery(
+        &self,
+        digest: byzantine_proof::Digest,
+    ) -> std::io::Result<()> {
+        self.client.accept_recovery(digest).await;
+        let policy = std::fs::read_to_string(&self.policy)?;
+        std::fs::write(
+            &self.policy,
+            format!("{policy}# accept-recovery {digest}\n"),
+        )
+    }
+
     pub(crate) fn void(&self, id: Id) {
         self.history.borrow_mut().void(id);
     }

@@ -2,6 +2,7 @@
 
 mod app;
 mod disk;
+mod quorum;
 mod replica;
 
 use std::fmt;
@@ -93,6 +94,7 @@ pub(crate) const KINDS: &[Kind] = &[
     kind!("clock", replica::clock, variants: &["ahead", "behind"]),
     kind!("byzantine", replica::byzantine, reach: ONE,
         variants: &["mute", "equivocate", "wrong-answer", "lying-gateway", "corrupt-votes"]),
+    kind!("lost-quorum", quorum::lose, reach: &[2]),
     kind!("bad-source", replica::bad_source, states: STATEFUL, reach: ONE,
         features: &[Feature::Snapshots], variants: &["withheld-chunks", "false-snapshot"]),
     kind!("forged-state", replica::forged_state, states: WITH_SNAPSHOT_PATH, reach: ONE,

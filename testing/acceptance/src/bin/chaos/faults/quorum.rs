@@ -1,0 +1,46 @@
+//! Two replicas are destroyed in the midst of requests, and `byz recover` must lose none.
+
+use std::fs;
+use std::time::Duration;
+
+use byzantine_harness::machine::files_below;
+use byzantine_harness::programs::byz;
+use byzantine_harness::service::Part;
+use byzantine_proof::Digest;
+use nix::sys::signal::Signal;
+
+use super::Fault;
+use crate::Checked;
+use crate::schedule::REPLICAS;
+use crate::world::{World, harness};
+
+pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
+    // `byz run` would restart a sidecar that is killed.
+    let freeze = async {
+        tokio::time::sleep(Duration::from_millis(fault.random().u64(..300))).await;
+        world.signal(&REPLICAS, Part::Sidecar, Signal::SIGSTOP);
+    };
+    tokio::join!(world.clients.traffic(24), freeze);
+    world.service.kill_everything();
+    for replica in &fault.targets {
+        // The directory of the ledger may be a mount point.
+        let home = world.service.replica_directory(*replica);
+        for file in ["keys", "ledger"]
+            .iter()
+            .flat_map(|it| files_below(&home.join(it)))
+        {
+            harness(fs::remove_file(file))?;
+        }
+    }
+    let data = world.service.data().display().to_string();
+    let ran = byz(["recover", "--yes", "--data", &data]);
+    let digest = ran.output.lines().find_map(|it| it.strip_prefix("digest "));
+    let digest = digest
+        .and_then(Digest::from_hex)
+        .filter(|_| ran.code == Some(0));
+    let digest =
+        digest.ok_or_else(|| format!("byz recover failed: {}{}", ran.output, ran.errors))?;
+    harness(world.clients.accept_recovery(digest).await)?;
+    world.spawn(&[]).await;
+    Ok(())
+}
