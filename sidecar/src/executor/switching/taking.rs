@@ -148,7 +148,10 @@ impl<'a> Candidate<'a> {
                 compares = false;
                 let result = tokio::select! {
                     result = self.compare(tip.sequence) => result,
-                    () = roles.clone().until(|it| it.candidacy().is_none()) => Ok(()),
+                    () = roles.clone().until(|it| it.candidacy().is_none()) => {
+                        self.recovery.forget_state();
+                        break None;
+                    }
                 };
                 self.recovery.forget_state();
                 match result {
