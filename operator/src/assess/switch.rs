@@ -19,6 +19,10 @@ const NEEDS_REPLAY: &str = "the new app version is held back: without spec.app.s
 const OTHER_USER: &str = "the new state type is held back: a Directory app's sidecar runs as the \
     app's user, who does not own the ledger. Next: remove the app's runAsUser, or revert the change";
 
+const WRITABLE_ROOT: &str = "the new state type is held back: the trial would not notice state on \
+    the app's writable root file system, which is lost with the pod. Next: set the app's \
+    securityContext.readOnlyRootFilesystem to true, or revert the change";
+
 /// The paused configuration for the sidecars. They approve it only after the trial.
 pub(super) fn successor(assessment: &Assessment<'_>) -> Option<SuccessorStatus> {
     let switching = &assessment.switching;
@@ -111,6 +115,7 @@ pub(super) fn held(assessment: &Assessment<'_>) -> Option<Verdict> {
             Verdict::no(Reason::Stalled, message)
         }
         Hold::User => Verdict::no(Reason::Stalled, OTHER_USER),
+        Hold::WritableRoot => Verdict::no(Reason::Stalled, WRITABLE_ROOT),
         Hold::Unsealed(why) => unsealed(assessment, *why),
         Hold::Distributed => Verdict::no(Reason::Stalled, super::remote::NO_SWITCH),
         Hold::Blocker(blocker) => reconfiguration::blocked("switching the app", blocker),

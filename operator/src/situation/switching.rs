@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use byzantine_proof::Configuration;
+use byzantine_resource::StateType;
 use byzantine_status::AppVersionStatus;
 use byzantine_switch::{Attempt, Planner, Replica, Terms};
 use serde_json::json;
@@ -27,6 +28,8 @@ pub(crate) enum Hold {
     Settings(byzantine_switch::Hold),
     /// Its state type would change the user of the sidecar, who owns the ledger.
     User,
+    /// A conversion would not notice state that the app keeps in its container's own files.
+    WritableRoot,
     /// Its label cannot be made yet.
     Unsealed(Unsealed),
     /// Some replicas run elsewhere, and operators coordinate no switch but a rotation.
@@ -140,10 +143,19 @@ fn check(situation: &Situation<'_>) -> Result<(), Hold> {
     let user = spec.app.security_context.run_as_user;
     match change.terms.handover() {
         _ if converts && user.is_some_and(|it| it != USER) => Err(Hold::User),
+        _ if converts_on_writable_root(situation) => Err(Hold::WritableRoot),
         Err(byzantine_switch::Hold::Replay) if !converts => Err(Hold::Replay),
         Err(hold) => Err(Hold::Settings(hold)),
         Ok(_) => Ok(()),
     }
+}
+
+/// Rule 75: the trial restarts the app's process, which the files of its container survive.
+fn converts_on_writable_root(situation: &Situation<'_>) -> bool {
+    let app = &situation.observed.service.spec.app;
+    app.state.kind == StateType::Directory
+        && situation.desired.settings.old.state.kind == StateType::Memory
+        && app.security_context.read_only_root_filesystem == Some(false)
 }
 
 fn advance(
@@ -172,7 +184,9 @@ fn advance(
 
 /// Why the operator cannot go on with an attempt.
 fn objection(situation: &Situation<'_>, attempt: &SwitchStatus) -> Option<String> {
-    let unchanged = attempt.wanted == wanted(situation) && situation.desired.held_back.app;
+    let unchanged = attempt.wanted == wanted(situation)
+        && situation.desired.held_back.app
+        && !converts_on_writable_root(situation);
     // Once it is approved, the pause may be ordered whatever the spec says.
     // Where it waits for other operators, the owner must still be able to withdraw.
     let may_wait = situation.observed.service.spec.is_distributed();

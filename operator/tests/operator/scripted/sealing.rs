@@ -236,6 +236,26 @@ fn a_conversion_leaves_the_old_pods_alone_until_the_switch_and_can_be_undone() {
 }
 
 #[test]
+fn a_conversion_needs_a_read_only_root_file_system() {
+    let mut world = World::new(|spec| {
+        spec.app.command = vec!["/app".to_owned()];
+        spec.app.security_context.read_only_root_filesystem = Some(false);
+        spec.rollout.replay = true;
+    });
+    as_directory(world.spec());
+    add(&mut world.observed, |it| {
+        it.compare_paths = vec!["/rows".to_owned()];
+    });
+    world.settle();
+    assert_held(&world, "readOnlyRootFilesystem to true");
+    assert_eq!(world.deleted_pods, [""; 0]);
+
+    world.spec().app.security_context.read_only_root_filesystem = None;
+    world.settle();
+    assert!(world.current().app().contains(".dir-5000-s"));
+}
+
+#[test]
 fn several_clusters_rotate_once_a_quorum_has_copied_the_secret() {
     let mut consortium = Consortium::started([&[2, 3], &[0, 1]]);
     for site in 0..2 {

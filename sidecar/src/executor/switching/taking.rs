@@ -156,9 +156,8 @@ impl<'a> Candidate<'a> {
                 self.recovery.forget_state();
                 match result {
                     Err(why) => break Some(why),
-                    // An approval must wait for the rebuild. The result of a trial need not.
-                    Ok(()) if role.pause().is_some() => continue,
-                    Ok(()) => {}
+                    // The rebuild can still fail, if the app has left state outside its directory.
+                    Ok(()) => continue,
                 }
             }
             let snapshot = None;
