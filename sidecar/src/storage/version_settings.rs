@@ -145,6 +145,10 @@ impl VersionSettings {
         }
         let serving = Seal::of_label(chain.current().app());
         if self.sealed.is_none() {
+            if handover == Handover::Replay && self.own.kind() == StateKind::Directory {
+                let next = format!("End the label in .{}.", self.own);
+                return Some(format!("A conversion to Directory needs a seal. {next}"));
+            }
             let next = format!("End this one in .{} too.", self.own);
             return serving.map(|_| format!("The old version's label has a seal. {next}"));
         }

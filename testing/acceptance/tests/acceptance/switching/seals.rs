@@ -70,6 +70,15 @@ async fn a_sidecar_refuses_a_new_secret_in_a_replay() {
     assert_failed(&pods.trial(&new).await, "A replay cannot change");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sidecar_refuses_a_conversion_without_a_seal() {
+    let old = tickets("initial", &json!({ "type": "Memory" }), "");
+    let mut pods = Pods::start(&old).await;
+    let new = tickets("v2", &json!({ "type": "Directory" }), "--file tickets");
+    pods.propose(&ALL, switch_to(&new, Handover::Replay)).await;
+    assert_failed(&pods.trial(&new).await, "needs a seal");
+}
+
 fn sealed(old: &Release, name: &str, secret: u8, restart_every: u64) -> Release {
     Release {
         label: format!("{name}.dir-{restart_every}-s{}", fingerprint(secret)),
