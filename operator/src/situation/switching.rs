@@ -193,6 +193,11 @@ fn objection(situation: &Situation<'_>, attempt: &SwitchStatus) -> Option<String
     if !unchanged && (attempt.stage != Stage::Pausing || may_wait) {
         return Some("the spec changed during the trial".to_owned());
     }
+    let change = &situation.desired.settings;
+    let awaits_removal = change.new.rotates(&change.old) && change.next_secret.is_none();
+    if awaits_removal && attempt.stage != Stage::Pausing {
+        return Some("a member is to leave first, and has seen the new secret".to_owned());
+    }
     let ordinal = situation.old_sidecar()?;
     Some(format!("the sidecar of r{ordinal} cannot reconfigure"))
 }

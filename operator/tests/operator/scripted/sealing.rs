@@ -256,6 +256,22 @@ fn a_conversion_needs_a_read_only_root_file_system() {
 }
 
 #[test]
+fn a_replacement_ends_the_trial_of_a_rotation() {
+    let mut world = wallet();
+    "silent".clone_into(&mut world.spec().app.image);
+    rotate(&mut world, 1);
+    assert_eq!(world.status().change, "Testing on r3");
+
+    world.admits = false;
+    world.spec().overrides =
+        serde_json::from_value(json!([{"ordinal": 2, "incarnation": 2}])).unwrap();
+    world.settle();
+    let detail = world.status().app.switch.unwrap().detail;
+    assert!(detail.contains("a member is to leave first"), "{detail}");
+    assert_eq!(world.current().app(), "initial");
+}
+
+#[test]
 fn several_clusters_rotate_once_a_quorum_has_copied_the_secret() {
     let mut consortium = Consortium::started([&[2, 3], &[0, 1]]);
     for site in 0..2 {
