@@ -140,9 +140,12 @@ fn check(situation: &Situation<'_>) -> Result<(), Hold> {
         return Err(Hold::Distributed);
     }
     let converts = change.old.state.kind != change.new.state.kind;
-    let user = spec.app.security_context.run_as_user;
+    let current = situation.pinned.configuration.as_ref();
+    let serving = current.map(|it| situation.as_version(it.app()));
+    let owner = serving.and_then(|it| it.spec.app.security_context.run_as_user);
+    let users = [spec.app.security_context.run_as_user, owner];
     match change.terms.handover() {
-        _ if converts && user.is_some_and(|it| it != USER) => Err(Hold::User),
+        _ if converts && users.iter().flatten().any(|it| *it != USER) => Err(Hold::User),
         _ if converts_on_writable_root(situation) => Err(Hold::WritableRoot),
         Err(byzantine_switch::Hold::Replay) if !converts => Err(Hold::Replay),
         Err(hold) => Err(Hold::Settings(hold)),

@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::crd::ByzantineService;
 use crate::membership::Pinned;
 use crate::observed::Observed;
-use crate::render::Revision;
+use crate::render::{Revision, USER};
 use crate::revisions::Revisions;
 use crate::sizes::Sizes;
 
@@ -54,7 +54,7 @@ impl SettingsChange {
     }
 }
 
-/// The resource with the state type and the restart rule of the version that has this label.
+/// The resource with the settings that the version with this label keeps.
 pub(crate) fn as_version<'a>(
     service: &'a ByzantineService,
     revisions: &Revisions,
@@ -64,39 +64,74 @@ pub(crate) fn as_version<'a>(
     let kept = (0..MAX_REPLICAS).flat_map(|ordinal| revisions.history(ordinal));
     let kept = kept.map(|it| &it.revision).filter(|it| it.label() == label);
     // A resource that was created again may have rendered a label with settings that it contradicts.
-    let fits = |(it, _): &(Settings, bool)| {
+    let fits = |it: &Rendered| {
         let seal = seal.as_ref();
-        seal.is_none_or(|seal| seal.has_settings_of(&it.seal("")))
+        seal.is_none_or(|seal| seal.has_settings_of(&it.settings.seal("")))
     };
-    let kept = kept.filter_map(rendered).find(fits);
-    let Some((kept, launcher)) = kept.filter(|(it, _)| !it.keeps_state_as(&settings(service)))
-    else {
+    let Some(kept) = kept.filter_map(rendered).find(fits) else {
         return Cow::Borrowed(service);
     };
-    let (mut service, mut additions) = (service.clone(), service.additions());
-    additions.restart_at_most = kept.restart_at_most;
-    service.set_additions(&additions);
-    let app = &mut service.spec.0.app;
-    app.state.restart_every = kept.state.restart_every;
-    if app.state.kind != kept.state.kind {
-        (app.state, app.launcher) = (kept.state, launcher);
+    let mut service = Cow::Borrowed(service);
+    if !kept.settings.keeps_state_as(&settings(&service)) {
+        kept.restore_state(service.to_mut());
     }
-    Cow::Owned(service)
+    kept.restore_fixed(&mut service);
+    service
+}
+
+/// What a revision was rendered from.
+struct Rendered {
+    settings: Settings,
+    has_launcher: bool,
+    user: Option<u32>,
+}
+
+impl Rendered {
+    fn restore_state(&self, service: &mut ByzantineService) {
+        let (state, mut additions) = (&self.settings.state, service.additions());
+        additions.restart_at_most = self.settings.restart_at_most;
+        service.set_additions(&additions);
+        service.spec.0.app.state.restart_every = state.restart_every;
+        if service.spec.app.state.kind != state.kind {
+            service.spec.0.app.state.clone_from(state);
+            service.spec.0.app.launcher = self.has_launcher;
+        }
+    }
+
+    /// The API server compares these only with the previous spec, which may have another state type.
+    fn restore_fixed(&self, service: &mut Cow<'_, ByzantineService>) {
+        let state = &self.settings.state;
+        if state.kind == StateType::Memory && service.spec.app.launcher != self.has_launcher {
+            service.to_mut().spec.0.app.launcher = self.has_launcher;
+        }
+        if state.kind != StateType::Directory {
+            return;
+        }
+        if state.path.is_some() && service.spec.app.state.path != state.path {
+            let app = &mut service.to_mut().spec.0.app;
+            app.state.path.clone_from(&state.path);
+        }
+        let user = service.spec.app.security_context.run_as_user;
+        let is_other = user.unwrap_or(USER) != self.user.unwrap_or(USER);
+        if is_other && !service.spec.template.cluster_assigns_user {
+            service.to_mut().spec.0.app.security_context.run_as_user = self.user;
+        }
+    }
 }
 
 fn settings(service: &ByzantineService) -> Settings {
     Settings::new(&service.spec.app.state, &service.additions())
 }
 
-/// The settings that a revision was rendered from, and whether it has the launcher.
-fn rendered(revision: &Revision) -> Option<(Settings, bool)> {
+fn rendered(revision: &Revision) -> Option<Rendered> {
     let config: Value = serde_yaml::from_str(&revision.config).ok()?;
     let mut state: State = serde_json::from_value(config["app"]["state"].clone()).ok()?;
     let directory = &config["directory"];
     state.restart_every = directory["restartEvery"].as_u64();
     state.exclude = serde_json::from_value(directory["exclude"].clone()).unwrap_or_default();
     state.replay = serde_json::from_value(config["replay"].clone()).unwrap_or_default();
-    let mounts = revision.template["spec"]["containers"][0]["volumeMounts"].as_array();
+    let container = &revision.template["spec"]["containers"][0];
+    let mounts = container["volumeMounts"].as_array();
     let mount = mounts.into_iter().flatten().find(|it| it["name"] == "app");
     let path = mount.and_then(|it| it["mountPath"].as_str());
     match state.kind {
@@ -105,8 +140,12 @@ fn rendered(revision: &Revision) -> Option<(Settings, bool)> {
     }
     let mut additions = byzantine_resource::Additions::default();
     additions.restart_at_most = directory["restartAtMost"].as_u64();
-    let has_launcher = config["launcher"].is_string();
-    Some((Settings::new(&state, &additions), has_launcher))
+    let user = container["securityContext"]["runAsUser"].as_u64();
+    Some(Rendered {
+        settings: Settings::new(&state, &additions),
+        has_launcher: config["launcher"].is_string(),
+        user: user.and_then(|it| u32::try_from(it).ok()),
+    })
 }
 
 /// Whether a member is still to be replaced or removed. It must not get to see the next secret.

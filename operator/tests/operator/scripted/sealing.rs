@@ -272,6 +272,31 @@ fn a_replacement_ends_the_trial_of_a_rotation() {
 }
 
 #[test]
+fn a_detour_through_another_state_type_changes_nothing_in_the_serving_version() {
+    let mut world = World::new(|spec| spec.app.command = vec!["/app".to_owned()]);
+    as_directory(world.spec());
+    world.spec().app.launcher = true;
+    world.settle();
+    world.spec().app.state = State::default();
+    world.settle();
+    assert_eq!(world.deleted_pods, [""; 0]);
+
+    let mut world = World::new(|spec| {
+        as_directory(spec);
+        spec.app.security_context.run_as_user = Some(1000);
+        spec.rollout.replay = true;
+    });
+    world.spec().app.state = State::default();
+    world.spec().app.security_context.run_as_user = None;
+    world.settle();
+    assert_held(&world, "does not own the ledger");
+    as_directory(world.spec());
+    world.spec().app.state.path = Some("/other".to_owned());
+    world.settle();
+    assert_eq!(world.deleted_pods, [""; 0]);
+}
+
+#[test]
 fn several_clusters_rotate_once_a_quorum_has_copied_the_secret() {
     let mut consortium = Consortium::started([&[2, 3], &[0, 1]]);
     for site in 0..2 {
