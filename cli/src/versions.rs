@@ -3,12 +3,16 @@
 //! With them, the old version can still be started after the command or the project has changed, and
 //! an interrupted switch can continue.
 
+use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use byzantine_proof::Configuration;
-use byzantine_resource::{Additions, Application, ReplicaOverride, State, StateType};
+use byzantine_resource::{
+    Additions, Application, CRASH_SAFE_ANNOTATION, QUIET_TIME_ANNOTATION, ReplicaOverride,
+    STATE_LOGS_ANNOTATION, STOP_GRACE_ANNOTATION, State, StateType,
+};
 use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +38,9 @@ pub(crate) struct Description {
     pub(crate) restart_at_most: Option<u64>,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) secret_generation: u64,
+    /// Those that a manifest with another state type must not have.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) annotations: BTreeMap<String, String>,
 }
 
 impl Description {
@@ -92,6 +99,19 @@ pub(crate) fn promote_if_serving(
         &directory.join(NEXT_VERSION_FILE),
         &directory.join(SERVING_FILE),
     )?)
+}
+
+/// The annotations that only a `Directory` version can have.
+pub(crate) fn directory_annotations(all: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let names = [
+        CRASH_SAFE_ANNOTATION,
+        QUIET_TIME_ANNOTATION,
+        STATE_LOGS_ANNOTATION,
+        STOP_GRACE_ANNOTATION,
+    ];
+    let mut kept = all.clone();
+    kept.retain(|name, _| names.contains(&name.as_str()));
+    kept
 }
 
 /// `restartEvery` as a service's record has it.

@@ -18,7 +18,7 @@ use crate::paths::ReplicaDirectory;
 use crate::paths::{NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
 use crate::project::{self, Base, Scan, Stage};
 use crate::reconfiguration::Local;
-use crate::versions::{Description, discard_next};
+use crate::versions::{Description, directory_annotations, discard_next};
 use crate::{files, output};
 
 /// In the data directory, the descriptions; in a replica's directory, the data of versions that are
@@ -177,6 +177,7 @@ impl Description {
             in_copy: plan.project.wants_copy(),
             restart_at_most: plan.service.additions().restart_at_most,
             secret_generation: plan.service.additions().secret_generation,
+            annotations: directory_annotations(&plan.service.metadata.annotations),
         }
     }
 
@@ -237,6 +238,9 @@ impl Description {
     ) -> Result<Version, CliError> {
         let mut plan = plan.clone();
         self.add_to(plan.service.additions_mut());
+        if self.app.state.kind != plan.service.spec.app.state.kind {
+            plan.service.metadata.annotations.extend(self.annotations);
+        }
         plan.command = Template::recorded(PathBuf::from(self.program), self.command);
         (plan.service.spec.app, plan.service.spec.overrides) = (self.app, self.overrides);
         let base =

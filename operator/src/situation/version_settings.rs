@@ -8,8 +8,12 @@ use std::borrow::Cow;
 
 use byzantine_config::{Seal, SecretName};
 use byzantine_proof::Membership;
-use byzantine_resource::{MAX_REPLICAS, State, StateType};
+use byzantine_resource::{
+    CONFIRM_CONVERSION_ANNOTATION, CRASH_SAFE_ANNOTATION, MAX_REPLICAS, STATE_LOGS_ANNOTATION,
+    STOP_GRACE_ANNOTATION, State, StateType,
+};
 use byzantine_switch::{Settings, Terms};
+use kube::ResourceExt as _;
 use serde_json::Value;
 
 use crate::crd::ByzantineService;
@@ -84,6 +88,8 @@ struct Rendered {
     settings: Settings,
     has_launcher: bool,
     user: Option<u32>,
+    /// Those that a spec with another state type must not have.
+    annotations: Vec<(String, String)>,
 }
 
 impl Rendered {
@@ -95,6 +101,9 @@ impl Rendered {
         if service.spec.app.state.kind != state.kind {
             service.spec.0.app.state.clone_from(state);
             service.spec.0.app.launcher = self.has_launcher;
+            for (name, value) in self.annotations.iter().cloned() {
+                service.annotations_mut().insert(name, value);
+            }
         }
     }
 
@@ -145,7 +154,24 @@ fn rendered(revision: &Revision) -> Option<Rendered> {
         settings: Settings::new(&state, &additions),
         has_launcher: config["launcher"].is_string(),
         user: user.and_then(|it| u32::try_from(it).ok()),
+        annotations: annotations(directory),
     })
+}
+
+/// The annotations that give this section `directory` of a sidecar's configuration.
+fn annotations(directory: &Value) -> Vec<(String, String)> {
+    let text = |field: &str| directory[field].as_str().map(str::to_owned);
+    let logs = serde_json::from_value::<Vec<String>>(directory["logs"].clone()).ok();
+    let crash_safe = directory["crashSafe"].as_bool().map(|it| it.to_string());
+    let all = [
+        (CONFIRM_CONVERSION_ANNOTATION, text("confirmedConversion")),
+        (CRASH_SAFE_ANNOTATION, crash_safe),
+        (STATE_LOGS_ANNOTATION, logs.map(|it| it.join(","))),
+        (STOP_GRACE_ANNOTATION, text("stopGrace")),
+    ];
+    all.into_iter()
+        .filter_map(|(name, value)| Some((name.to_owned(), value?)))
+        .collect()
 }
 
 /// Whether a member is still to be replaced or removed. It must not get to see the next secret.

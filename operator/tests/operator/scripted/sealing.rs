@@ -297,6 +297,29 @@ fn a_detour_through_another_state_type_changes_nothing_in_the_serving_version() 
 }
 
 #[test]
+fn a_directory_version_keeps_its_annotations_while_memory_is_asked_for() {
+    let mut world = World::new(as_directory);
+    let all = [
+        ("byzantine.dev/crash-safe", "true"),
+        ("byzantine.dev/state-logs", "*.log, logs/"),
+        ("byzantine.dev/stop-grace", "90s"),
+    ];
+    let annotations = world.observed.service.annotations_mut();
+    annotations.extend(all.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    world.settle();
+    let before = config(&world.observed, 0);
+    assert_eq!(before["directory"]["crashSafe"], true);
+
+    for (name, _) in all {
+        world.observed.service.annotations_mut().remove(name);
+    }
+    world.spec().app.state = State::default();
+    world.settle();
+    assert_held(&world, "set spec.rollout.replay");
+    assert_eq!(config(&world.observed, 0), before);
+}
+
+#[test]
 fn several_clusters_rotate_once_a_quorum_has_copied_the_secret() {
     let mut consortium = Consortium::started([&[2, 3], &[0, 1]]);
     for site in 0..2 {
