@@ -7,13 +7,14 @@ use tokio::runtime::Builder;
 
 use crate::measuring::Results;
 use crate::{
-    audit, compare, determinism, endurance, failover, fairness, history, ingress, large_bodies,
-    packet_loss, reads, restarts, signatures, soak, tentative, throughput,
+    audit, backup, compare, determinism, endurance, failover, fairness, history, ingress,
+    large_bodies, packet_loss, reads, restarts, signatures, soak, tentative, throughput,
 };
 
 #[derive(Subcommand)]
 pub(crate) enum Case {
     Audit(audit::Arguments),
+    Backup(backup::Arguments),
     Compare(compare::Arguments),
     Determinism(determinism::Arguments),
     Endurance(endurance::Arguments),
@@ -65,6 +66,7 @@ impl Case {
     pub(crate) async fn measure(self, baseline: Option<&Path>) -> Result<Results, String> {
         match self {
             Self::Audit(it) => audit::run(it).await,
+            Self::Backup(it) => backup::run(it).await,
             Self::Compare(it) => compare::run(it, baseline).await,
             Self::Determinism(it) => determinism::run(it).await,
             Self::Endurance(it) => endurance::run(it).await,

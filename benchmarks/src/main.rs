@@ -1,6 +1,7 @@
 //! The benchmarks of `cargo xtask bench`, in one program so that they are linked once.
 
 mod audit;
+mod backup;
 mod case;
 mod compare;
 mod determinism;

@@ -24,6 +24,7 @@ use crate::evidence::EvidenceArguments;
 use crate::keygen::KeygenArguments;
 #[cfg(target_os = "linux")]
 use crate::migrate::MigrateArguments;
+use crate::online_backup::OnlineBackupArguments;
 use crate::output::printable;
 use crate::policy::PolicyArguments;
 use crate::proxy::ProxyArguments;
@@ -40,8 +41,11 @@ use crate::unsupported::{
     Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
     Ignored as GuardArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
     Ignored as RecoverArguments, Ignored as RunArguments, Ignored as SidecarArguments,
+    Ignored as VerifyBackupArguments,
 };
 use crate::verify::VerifyArguments;
+#[cfg(target_os = "linux")]
+use crate::verify_backup::VerifyBackupArguments;
 use crate::void::VoidArguments;
 
 /// Run, call and inspect HTTP services that tolerate crashed and malicious replicas.
@@ -132,6 +136,10 @@ pub(crate) enum Command {
     Void(VoidArguments),
     /// Replace a replica on Kubernetes with new volumes on another node
     Replace(ReplaceArguments),
+    /// Make an encrypted backup of a service while it serves
+    OnlineBackup(OnlineBackupArguments),
+    /// Verify an online backup offline
+    VerifyBackup(VerifyBackupArguments),
     /// Copy the volumes, keys and manifest of a service on Kubernetes
     Backup(BackupArguments),
     /// Create a service on Kubernetes from a backup

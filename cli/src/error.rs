@@ -191,6 +191,11 @@ pub(crate) enum CliError {
          and that its sidecars are of release 0.2.0 or later"
     )]
     NoVoidStatus { attempts: String },
+    #[error("no replica has made a backup\n{attempts}")]
+    NoBackup { attempts: String },
+    #[cfg(target_os = "linux")]
+    #[error("{0}")]
+    Backup(#[from] byzantine_sidecar::backup::BackupError),
     #[error("cannot reconfigure: {0}")]
     Succession(SuccessionError),
     #[error(

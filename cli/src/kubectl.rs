@@ -39,6 +39,9 @@ pub(crate) const STOPPED: &str = "byzantine.dev/stopped";
 /// The first process of a container, whatever its image calls it.
 pub(crate) const CONTAINER_PROGRAM: &str = "/proc/1/exe";
 
+/// Where the operator mounts a sidecar's configuration.
+pub(crate) const POD_CONFIG: &str = "--config=/etc/byzantine/sidecar.yaml";
+
 /// For one request to the API server, which may include a login.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 

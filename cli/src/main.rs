@@ -53,6 +53,7 @@ mod manifest;
 mod membership;
 #[cfg(target_os = "linux")]
 mod migrate;
+mod online_backup;
 mod output;
 mod pace;
 mod pasted;
@@ -78,9 +79,13 @@ mod signals;
 mod spool;
 mod status;
 mod target;
+#[cfg(target_os = "linux")]
+mod unpacking;
 #[cfg(not(target_os = "linux"))]
 mod unsupported;
 mod verify;
+#[cfg(target_os = "linux")]
+mod verify_backup;
 #[cfg(target_os = "linux")]
 mod versions;
 mod void;
@@ -133,6 +138,9 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Recover(arguments) => recover::execute(&arguments),
         Command::Void(arguments) => block_on(void::execute(arguments)),
         Command::Replace(arguments) => block_on(replace::execute(arguments)),
+        Command::OnlineBackup(arguments) => block_on(online_backup::execute(arguments)),
+        #[cfg(target_os = "linux")]
+        Command::VerifyBackup(arguments) => block_on(verify_backup::execute(arguments)),
         Command::Backup(arguments) => block_on(backup::backup(arguments)),
         Command::Restore(arguments) => block_on(backup::restore(arguments)),
         Command::Completions(arguments) => {

@@ -7,8 +7,9 @@ use crate::command::{command, run as run_command, target};
 use crate::{Done, options, releases};
 
 /// Each case, and the Cargo profile that it measures.
-const CASES: [(&str, &str); 16] = [
+const CASES: [(&str, &str); 17] = [
     ("audit", "release"),
+    ("backup", "release"),
     ("compare", "release"),
     ("determinism", "release"),
     ("endurance", "dist"),

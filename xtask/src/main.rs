@@ -57,6 +57,7 @@ Usage: cargo xtask TASK
     ingress                      thousands of connections from one address
     large-bodies                 50 MB and 500 MB up and down, beside small requests
     audit                        time and memory of an audit by replay as the log grows
+    backup                       how long clients wait during an online backup
     restarts                     restart time of Directory apps as their history grows
     reads                        latency of unordered and of ordered reads
     signatures                   throughput of signed and of unsigned writes

@@ -52,6 +52,7 @@ const STEPS: &[Step] = &[
     step("lost-quorum", 40, "cargo xtask acceptance recovery::survivors:: --ignored"),
     step("switches", 300, "cargo xtask acceptance run_switch:: --ignored"),
     step("audit", 60, "cargo xtask bench audit --against-release"),
+    step("backup", 60, "cargo xtask bench backup"),
     step("regret", 30, "python3 -B examples/index/python/regret.py"),
     step("index-keys", 40, "cargo xtask demo index --keys 1000"),
     step("restarts", 240, "cargo xtask bench restarts --against-release"),

@@ -13,16 +13,13 @@ use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
 use crate::kubectl::resource::{pods, resource_name_or};
-use crate::kubectl::{Kubectl, REQUEST_TIMEOUT};
+use crate::kubectl::{Kubectl, POD_CONFIG, REQUEST_TIMEOUT};
 use crate::paths::ReplicaDirectory;
 use crate::target::TargetArguments;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 const PAGE: &str = "/voids";
-
-/// Where the operator mounts a sidecar's configuration.
-const POD_CONFIG: &str = "--config=/etc/byzantine/sidecar.yaml";
 
 /// Which replicas the command is for.
 #[derive(Debug, Args)]

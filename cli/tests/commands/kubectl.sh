@@ -1,6 +1,7 @@
 #!/bin/sh
 # A stand-in for kubectl. It answers from the file VERB-OBJECT in the working directory, where
-# "hang" never answers and "error: ..." fails. Without the file, only `get` and `exec` succeed.
+# "hang" never answers, "error: ..." fails and "file:NAME" prints that file. Without an answer, only
+# `get` and `exec` succeed.
 echo "$$ $*" >>runs
 verb='' object=''
 for word; do
@@ -18,6 +19,7 @@ elif [ "$verb" != get ] && [ "$verb" != exec ]; then
 fi
 case $answer in
 hang) exec sleep 120 ;;
+file:*) exec cat "${answer#file:}" ;;
 error:*)
     printf '%s\n' "$answer" >&2
     exit 1

@@ -22,6 +22,8 @@ mod kubernetes;
 mod large_bodies;
 #[cfg(target_os = "linux")]
 mod local;
+#[cfg(target_os = "linux")]
+mod online_backups;
 mod proxy_variables;
 #[cfg(target_os = "linux")]
 mod replace;

@@ -3,6 +3,7 @@
 
 mod apps;
 mod backup;
+mod online_backup;
 
 use byzantine_e2e::cluster::eventually;
 use byzantine_e2e::service::LIMIT;

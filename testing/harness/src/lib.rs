@@ -10,6 +10,7 @@
     reason = "nobody else links this: a comment stands where a name does not say it"
 )]
 
+pub mod backups;
 pub mod banks;
 pub mod client;
 pub mod comeback;

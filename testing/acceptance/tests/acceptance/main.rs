@@ -25,6 +25,7 @@ mod kept_app;
 mod keys;
 mod large_bodies;
 mod nondeterminism;
+mod online_backups;
 mod parsing;
 mod projects;
 mod proxy;

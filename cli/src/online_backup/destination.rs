@@ -1,0 +1,98 @@
+//! Where a backup is stored. A file gets its name only when it is complete and durable.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use tempfile::NamedTempFile;
+
+use crate::error::CliError;
+use crate::files::{self, read_error, write_error};
+
+/// Begins the name of a file that is being written.
+const PART: &str = ".byz-backup-";
+
+/// No backup takes this long, so an older part is that of a killed process.
+const ABANDONED: Duration = Duration::from_hours(24);
+
+/// The time in a file's name, with a zero for each digit. Such names sort by age.
+const TIME: &str = "00000000T000000.000Z";
+
+pub(super) struct Destination {
+    directory: PathBuf,
+    /// Absent if the name is generated.
+    file: Option<PathBuf>,
+    keep: Option<u32>,
+}
+
+impl Destination {
+    pub(super) fn new(path: &Path, keep: Option<u32>) -> Result<Self, CliError> {
+        let refused = |problem: &str, next| CliError::Usage {
+            problem: format!("{} {problem}", path.display()),
+            next,
+        };
+        let (directory, file) = if path.is_dir() {
+            (path.to_owned(), None)
+        } else if path.symlink_metadata().is_ok() {
+            return Err(refused("exists", "name a new file, or a directory"));
+        } else if keep.is_some() || path.to_string_lossy().ends_with(std::path::is_separator) {
+            return Err(refused("is not a directory", "create it first"));
+        } else {
+            let parent = Path::new(".").join(path.with_file_name(""));
+            (parent, Some(path.to_owned()))
+        };
+        Ok(Self {
+            directory,
+            file,
+            keep,
+        })
+    }
+
+    /// A file that is removed unless it is finished.
+    pub(super) fn begin(&self) -> Result<NamedTempFile, CliError> {
+        let part = NamedTempFile::with_prefix_in(PART, &self.directory);
+        Ok(part.map_err(write_error(&self.directory))?)
+    }
+
+    pub(super) fn finish(&self, part: NamedTempFile, service: &str) -> Result<PathBuf, CliError> {
+        let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+        let name = format!("{service}-{}.age", time.replace(['-', ':'], ""));
+        let path = self.file.clone();
+        let path = path.unwrap_or_else(|| self.directory.join(&name));
+        let synced = part.as_file().sync_all();
+        synced
+            .and_then(|()| part.persist_noclobber(&path).map_err(|it| it.error))
+            .and_then(|_| byzantine_files::sync_directory(&self.directory))
+            .map_err(write_error(&path))?;
+        if let Some(keep) = self.keep {
+            self.remove_old(service, &name, keep)?;
+        }
+        Ok(path)
+    }
+
+    /// The `new` one stays even if the clock has gone back.
+    fn remove_old(&self, service: &str, new: &str, keep: u32) -> Result<(), CliError> {
+        let entries = fs::read_dir(&self.directory).map_err(read_error(&self.directory))?;
+        let mut others = Vec::new();
+        for entry in entries.flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+            if name.starts_with(PART) && age() > Some(ABANDONED) {
+                files::remove(&entry.path())?;
+            } else if name != new && is_backup_of(service, &name) {
+                others.push(entry.path());
+            }
+        }
+        others.sort_unstable();
+        let mut old = others.iter().rev().skip(keep as usize - 1);
+        Ok(old.try_for_each(|it| files::remove(it))?)
+    }
+}
+
+fn is_backup_of(service: &str, name: &str) -> bool {
+    let time = name
+        .strip_prefix(service)
+        .and_then(|it| it.strip_prefix('-'));
+    let time = time.and_then(|it| it.strip_suffix(".age"));
+    time.is_some_and(|it| it.replace(|letter: char| letter.is_ascii_digit(), "0") == TIME)
+}

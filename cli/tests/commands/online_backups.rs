@@ -1,0 +1,190 @@
+//! `byz online-backup` against the stand-in for `kubectl`, and `byz verify-backup` on the fixtures.
+
+use std::fs;
+use std::path::Path;
+
+use byzantine_proof::Digest;
+use serde_json::{Value, json};
+
+use crate::stand_in::{Cluster, until};
+
+const FIXTURES: &str = "../testing/acceptance/fixtures/online-backup-1";
+
+/// A cluster with the fixtures, and an empty directory `out`.
+fn cluster() -> (Cluster, String) {
+    let cluster = Cluster::new();
+    for file in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(FIXTURES)).unwrap() {
+        let file = file.unwrap();
+        fs::copy(
+            file.path(),
+            cluster.path(file.file_name().to_str().unwrap()),
+        )
+        .unwrap();
+    }
+    fs::create_dir(cluster.path("out")).unwrap();
+    let identity = fs::read_to_string(cluster.path("identity")).unwrap();
+    let recipient = identity
+        .split_whitespace()
+        .find(|it| it.starts_with("age1"));
+    let line = format!("online-backup out wallet -n shop -r {}", recipient.unwrap());
+    (cluster, line)
+}
+
+fn respond(cluster: &Cluster, replica: usize, response: &str) {
+    cluster.write(&format!("response-{replica}"), response);
+    cluster.write(
+        &format!("exec-wallet-{replica}-0"),
+        &format!("file:response-{replica}"),
+    );
+}
+
+fn complete(bytes: &str) -> String {
+    let done = json!({"done": {"sequence": 9, "sha256": Digest::of(b"sealed").to_string()}});
+    format!("{{\"data\":6}}\n{bytes}{{\"progress\":[9,9]}}\n{done}\n")
+}
+
+fn stored(cluster: &Cluster) -> Vec<String> {
+    let files = fs::read_dir(cluster.path("out")).unwrap();
+    let mut names: Vec<_> = files
+        .map(|it| it.unwrap().file_name().into_string().unwrap())
+        .collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn a_failed_backup_names_each_cause_and_deletes_no_earlier_one() {
+    let (cluster, line) = cluster();
+    let earlier = [
+        "wallet-2-20200101T000000.000Z.age",
+        "wallet-20200101T000000.000Z.age",
+        "wallet-20210101T000000.000Z.age",
+        "wallet-yearly.age",
+    ];
+    for name in earlier {
+        cluster.write(&format!("out/{name}"), "earlier");
+    }
+    cluster.write("exec-wallet-0-0", "error: pods/exec is forbidden");
+    respond(&cluster, 1, "{\"data\":6}\nseal");
+    respond(&cluster, 2, &complete("sealet"));
+    respond(
+        &cluster,
+        3,
+        "{\"data\":6}\nsealed{\"failed\":\"its disk is full\"}\n",
+    );
+    let text = cluster.check(
+        &format!("{line} --keep 2"),
+        1,
+        "no replica has made a backup",
+    );
+    for cause in [
+        "replica 0: kubectl exec failed: error: pods/exec is forbidden",
+        "replica 1: the connection has ended early",
+        "replica 2: the backup was altered on its way",
+        "replica 3: its disk is full",
+    ] {
+        assert!(text.contains(cause), "{text}");
+    }
+    assert_eq!(stored(&cluster), earlier);
+
+    respond(&cluster, 2, &complete("sealed"));
+    cluster.check(
+        &format!("{line} --keep 2"),
+        0,
+        "backed up replica 2 up to sequence 9",
+    );
+    let mut names = stored(&cluster);
+    let new = cluster.path("out").join(names.remove(2));
+    assert_eq!(names, [earlier[0], earlier[2], earlier[3]]);
+    assert_eq!(fs::read(new).unwrap(), b"sealed");
+    let exec = "exec --stdin wallet-2-0 --container=sidecar -- /proc/1/exe backup \
+        --config=/etc/byzantine/sidecar.yaml --replica=2";
+    assert!(cluster.runs().contains(exec), "{}", cluster.runs());
+}
+
+#[test]
+fn bad_input_and_an_interruption_leave_nothing() {
+    let (cluster, line) = cluster();
+    let text = cluster.check(
+        "online-backup out wallet -r AGE-SECRET-KEY-1QQ",
+        2,
+        "never the identity",
+    );
+    assert!(!text.contains("1QQ"), "{text}");
+    cluster.check(&line.replace(" out ", " identity "), 2, "identity exists");
+    cluster.check(&line.replace(" out ", " absent/ "), 2, "is not a directory");
+    assert_eq!(cluster.runs(), "");
+    cluster.check(&format!("{line} --from 4"), 1, "wallet has no replica 4");
+
+    cluster.write("exec-wallet-1-0", "hang");
+    let mut byz = cluster.byz(&format!("{line} --from 1")).spawn().unwrap();
+    until("kubectl exec", || !cluster.running("exec").is_empty());
+    let id = nix::unistd::Pid::from_raw(byz.id().try_into().unwrap());
+    nix::sys::signal::kill(id, nix::sys::signal::SIGTERM).unwrap();
+    assert_eq!(byz.wait().unwrap().code(), Some(1));
+    assert_eq!((stored(&cluster).len(), cluster.running("").len()), (0, 0));
+}
+
+#[test]
+fn the_fixtures_verify() {
+    let (cluster, _) = cluster();
+    for (name, version) in [("durable", "v2"), ("directory", "initial")] {
+        let line = format!("verify-backup {name}.age -i identity --policy {name}.policy");
+        // A configuration names the snapshot with which a later version began.
+        let text = cluster.check(&line, 0, "verified: a backup of");
+        assert_eq!(text.contains("the snapshot's content"), name == "directory");
+        let report = cluster.check(&format!("{line} --output json --unpack {name}"), 0, "");
+        let report: Value = serde_json::from_str(&report).unwrap();
+        assert!(
+            report["version"].as_str().unwrap().starts_with(version),
+            "{report}"
+        );
+        assert!(report["snapshot"].as_u64() > Some(0), "{report}");
+        assert!(cluster.path(name).join("shared/service.json").exists());
+        cluster.check(&format!("{line} --unpack {name}"), 1, "exists");
+        assert!(cluster.path(name).join("membership").exists());
+    }
+}
+
+#[test]
+fn a_damaged_or_foreign_backup_is_refused_with_its_cause() {
+    let (cluster, _) = cluster();
+    let whole = fs::read(cluster.path("durable.age")).unwrap();
+    let mut flipped = whole.clone();
+    flipped[1000] ^= 1;
+    fs::write(cluster.path("flipped.age"), flipped).unwrap();
+    fs::write(cluster.path("short.age"), &whole[..whole.len() - 1]).unwrap();
+    for (words, cause) in [
+        (
+            "flipped.age -i identity --policy durable.policy",
+            "is altered between bytes",
+        ),
+        (
+            "short.age -i identity --policy durable.policy",
+            "is truncated after",
+        ),
+        (
+            "identity -i identity --policy durable.policy",
+            "not encrypted with age",
+        ),
+        (
+            "durable.age -i other-identity --policy durable.policy",
+            "not encrypted to this identity",
+        ),
+        (
+            "durable.age -i durable.policy --policy durable.policy",
+            "no X25519 identity",
+        ),
+        (
+            "durable.age -i identity --policy directory.policy",
+            "and the policy is of",
+        ),
+    ] {
+        cluster.check(
+            &format!("verify-backup {words} --unpack out/plain"),
+            1,
+            cause,
+        );
+        assert_eq!(stored(&cluster), [""; 0]);
+    }
+}

@@ -1,0 +1,62 @@
+//! Online backups through `kubectl exec`, with no more rights than the scheduled job has.
+
+use std::fs;
+
+use byzantine_e2e::Namespace;
+use byzantine_e2e::customer::Customer;
+use byzantine_harness::backups;
+use byzantine_harness::programs::{byz, repository};
+
+use super::apps::{self, App};
+use super::kubectl;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn backed_up_while_it_serves() {
+    let namespace = Namespace::new("e2e-online-backup");
+    let mut manifest = apps::durable();
+    manifest["metadata"]["name"] = "wallet".into();
+    let apps = App::start(&namespace, [manifest]).await;
+    let (service, desk) = (
+        &apps[0].service,
+        tempfile::tempdir().expect("there is a directory"),
+    );
+    let example = repository().join("examples/kubernetes/backup-schedule.yaml");
+    kubectl(
+        &namespace,
+        &["apply", "--filename", &example.to_string_lossy()],
+    );
+
+    let path = |name: &str| desk.path().join(name).display().to_string();
+    let config = kubectl(
+        &namespace,
+        &["config", "view", "--minify", "--flatten", "--output=json"],
+    );
+    let mut config: serde_json::Value = serde_json::from_str(&config).expect("it prints JSON");
+    let token = kubectl(&namespace, &["create", "token", "wallet-backup"]);
+    config["users"][0]["user"] = serde_json::json!({"token": token.trim()});
+    fs::write(path("kubeconfig"), config.to_string()).expect("it can be written");
+    let back_up = |replica| {
+        let (file, config, recipient) =
+            (path("wallet.age"), path("kubeconfig"), backups::recipient());
+        let words = ["online-backup", &file, "wallet", "-n", namespace.name()];
+        let options = ["--kubeconfig", &config, "-r", &recipient, "--from", replica];
+        tokio::task::block_in_place(|| byz([&words[..], &options].concat()))
+    };
+
+    let refused = back_up("1");
+    assert!(refused.errors.contains("forbidden"), "{refused:?}");
+    let mut customer = Customer::start(service.endpoint(), service.policy(), "backup");
+    customer.more(50).await;
+    let taken = back_up("3");
+    assert_eq!(taken.code, Some(0), "{taken:?}");
+    customer.more(10).await;
+    let tally = customer.satisfied().await;
+    assert!(tally.refusals.is_empty(), "{:?}", tally.refusals);
+
+    fs::write(path("policy"), service.policy().to_string()).expect("it can be written");
+    let [file, policy, plain] = ["wallet.age", "policy", "plain"].map(|it| desk.path().join(it));
+    let report = backups::unpack(&file, &policy, &plain);
+    assert!(report["sequence"].as_u64() >= Some(50), "{report}");
+    assert!(plain.join("shared/resource.json").exists() && !plain.join("data/journal").exists());
+}

@@ -1,0 +1,124 @@
+//! Online backups of running services, and services that start from nothing but one of them.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use byzantine_harness::eventually::until;
+use byzantine_harness::programs::{program, repository};
+use byzantine_harness::wallet::Wallet;
+use byzantine_harness::{Call, Launch, Load, Service, backups};
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+/// Unpacks a backup beside the service's data directory.
+fn unpack(service: &Service, file: &Path) -> (Value, PathBuf) {
+    let directory = file.with_extension("plain");
+    let report = backups::unpack(file, &service.policy_file(), &directory);
+    (report, directory)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_under_load_fails_no_request_and_has_every_earlier_one() {
+    let service = Launch::wallet_with("  consensus: {checkpointInterval: 16}")
+        .start()
+        .await;
+    let client = service.client();
+    let mut wallet = Wallet::open(&client, 4).await;
+    let large = Call::post("/accounts", &json!("x".repeat(100_000)), "large");
+    let (acknowledged, _) = client.call(&large, 0).await.leaf();
+    let (stop, stopped) = watch::channel(false);
+    let mut load = wallet.keep_paying(Duration::ZERO, stopped);
+    let (refusals, mut files) = (client.refusals(), Vec::new());
+    for replica in service.replicas() {
+        load.more(60).await;
+        files.push(backups::take(&service, replica).await);
+    }
+    stop.send_replace(true);
+    wallet.finish(load).await;
+    assert_eq!(client.refusals(), refusals);
+    wallet.check("after").await;
+    let secret = fs::read(service.data().join("secret")).unwrap();
+    for (replica, file) in files.iter().enumerate() {
+        let (report, directory) = unpack(&service, file);
+        assert!(report["sequence"].as_u64() > Some(acknowledged), "{report}");
+        assert_eq!(report["replica"], replica);
+        assert_eq!(
+            fs::read_dir(directory.join("data/blobs")).unwrap().count(),
+            1
+        );
+        assert_eq!(fs::read(directory.join("shared/secret")).unwrap(), secret);
+        let keys = fs::read_dir(directory.join("keys")).unwrap();
+        let mut keys = keys.map(|it| it.unwrap().file_name().into_string().unwrap());
+        assert!(keys.all(|it| ["behavior", "configurations", "start"].contains(&&*it)));
+        assert!(!fs::read(file).unwrap().windows(64).any(|it| it == secret));
+    }
+}
+
+/// `kubectl`, with one pod whose sidecar has the configuration `$CONFIG`.
+const KUBECTL: &str = r#"#!/bin/sh
+case "$*" in
+*" exec "*) exec "$SIDECAR" backup --config "$CONFIG" ;;
+*configmaps*) echo '{"items": [{"metadata": {"name": "tally-adoption"}}]}' ;;
+*" get "*) echo '{"status": {"members": [{"pod": "tally-0-0"}]}}' ;;
+*) exit 1 ;;
+esac
+"#;
+
+/// Backs up replica 0 as if it were in a pod.
+fn through_kubectl(service: &Service) -> PathBuf {
+    let [kubectl, file] = ["kubectl", "pod.age"].map(|it| service.data().with_file_name(it));
+    fs::write(&kubectl, KUBECTL).unwrap();
+    fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o755)).unwrap();
+    let mut byz = Command::new(program("byz"));
+    byz.env("PATH", kubectl.with_file_name(""))
+        .env("SIDECAR", program("byzantine-sidecar"))
+        .env("CONFIG", service.replica_directory(0).join("sidecar.json"));
+    byz.arg("online-backup").arg(&file);
+    let ran = byz
+        .args(["tally", "-n", "shop", "-r", &backups::recipient()])
+        .output();
+    assert!(ran.as_ref().unwrap().status.success(), "{ran:?}");
+    file
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_app_is_backed_up_with_a_certified_snapshot_and_its_base() {
+    let project = repository().join("testing/acceptance/apps/projects/tally");
+    let launch = Launch::command(&["python3", "-S", "app.py"]).in_project(&project);
+    let options = [
+        "--state",
+        "directory",
+        "--restart-every",
+        "10",
+        "--restart-at-most",
+        "10",
+    ];
+    let service = launch.with_options(&options).start().await;
+    let write = |number| Call::post("/", &json!(number), format!("row-{number}"));
+    Load::start(&service.client(), (0..25).map(write).collect(), 4)
+        .finish()
+        .await;
+    let status = async || service.status(0).await.and_then(|it| it.directory);
+    let is_certified = |it: &Option<_>| {
+        let status: Option<&byzantine_sidecar::telemetry::status::DirectoryStatus> = it.as_ref();
+        status.is_some_and(|it| it.certified_ordinal == Some(20))
+    };
+    until("a certified snapshot", status, is_certified).await;
+
+    let (report, directory) = unpack(&service, &through_kubectl(&service));
+    assert!(report["snapshot"].as_u64() > Some(0), "{report}");
+    let base = fs::read(directory.join("bases/app/app.py")).unwrap();
+    assert_eq!(base, fs::read(project.join("app.py")).unwrap());
+    let read = |name| fs::read_to_string(directory.join("shared").join(name)).unwrap();
+    assert!(read("resource.json").contains("tally-0-0"));
+    assert!(read("configmaps.json").contains("tally-adoption"));
+
+    let (_, directory) = unpack(&service, &backups::take(&service, 0).await);
+    let mut stored = fs::read_dir(directory.join("shared/base/files")).unwrap();
+    assert!(stored.any(|it| fs::read(it.unwrap().path()).unwrap() == base));
+    assert!(!directory.join("bases").exists());
+}
