@@ -135,7 +135,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
         #[cfg(target_os = "linux")]
-        Command::Recover(arguments) => recover::execute(&arguments),
+        Command::Recover(arguments) => block_on(recover::execute(&arguments)),
         Command::Void(arguments) => block_on(void::execute(arguments)),
         Command::Replace(arguments) => block_on(replace::execute(arguments)),
         Command::OnlineBackup(arguments) => block_on(online_backup::execute(arguments)),

@@ -1,5 +1,6 @@
 //! `byz recover`: a new epoch from the survivors of a lost quorum.
 
+mod backup;
 mod host;
 mod local;
 
@@ -28,6 +29,7 @@ Clients refuse the new epoch until they accept the printed digest with `byz poli
 
 Examples:
   byz recover --data .byzantine/wallet
+  byz recover --data wallet --backup wallet.age --identity identity --policy policy
   byz recover inspect --config sidecar.json report-0
   byz recover plan --config sidecar.json report-0 report-1 report-2 report-3
   byz recover install --config sidecar.json --accept-recovery DIGEST --from copy report-*"
@@ -38,6 +40,8 @@ pub(crate) struct RecoverArguments {
     /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    #[command(flatten)]
+    backup: backup::BackupArguments,
     /// Do not ask, if no acknowledged request can be lost
     #[arg(short, long)]
     yes: bool,
@@ -85,7 +89,8 @@ struct Decision {
     reports: Vec<PathBuf>,
 }
 
-pub(crate) fn execute(arguments: &RecoverArguments) -> Result<ExitCode, CliError> {
+pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, CliError> {
+    arguments.backup.restore(arguments.data.as_deref()).await?;
     match &arguments.step {
         None => local::recover(arguments)?,
         Some(Step::Inspect { replica, report }) => host::inspect(replica, report)?,

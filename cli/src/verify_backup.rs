@@ -11,6 +11,7 @@ use serde_json::json;
 use crate::error::CliError;
 use crate::files::write_error;
 use crate::output::{self, OutputFormat};
+use crate::unpacking::Scratch;
 use crate::{input, unpacking};
 
 /// The last millisecond of the year 9999, after which a time cannot be shown.
@@ -60,15 +61,6 @@ pub(crate) async fn execute(arguments: VerifyBackupArguments) -> Result<ExitCode
         arguments.output,
     );
     Ok(ExitCode::SUCCESS)
-}
-
-/// Is removed even with read-only directories in it, as an app's base may have.
-struct Scratch(tempfile::TempDir);
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        crate::files::remove_all(self.0.path()).unwrap_or_else(output::warn);
-    }
 }
 
 fn report(backup: &Unpacked, format: OutputFormat) {

@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::until;
-use byzantine_harness::programs::{program, repository};
+use byzantine_harness::programs::{byz, program, repository};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Launch, Load, Service, backups};
+use byzantine_proof::Digest;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
@@ -21,12 +23,42 @@ fn unpack(service: &Service, file: &Path) -> (Value, PathBuf) {
     (report, directory)
 }
 
+/// Backs up a replica, deletes the whole data directory, and starts the service from the backup.
+/// Returns the digest of the recovery.
+async fn destroy_and_restore(service: &mut Service) -> Digest {
+    caught_up(service, 2).await;
+    let (backup, policy) = (
+        backups::take(service, 2).await,
+        service.data().with_file_name("policy"),
+    );
+    fs::copy(service.policy_file(), &policy).unwrap();
+    service.stop().await;
+    let paths = [service.data(), backup, backups::identity(), policy];
+    let options = ["--data", "--backup", "--identity", "--policy"]
+        .into_iter()
+        .zip(&paths);
+    let options = options.flat_map(|(option, path)| [option, path.to_str().unwrap()]);
+    let words: Vec<_> = ["recover", "--accept-loss"]
+        .into_iter()
+        .chain(options)
+        .collect();
+    let refused = byz(words.clone());
+    assert!(refused.errors.contains("is not empty"), "{refused:?}");
+    fs::remove_dir_all(service.data()).unwrap();
+    let ran = byz(words);
+    assert!(
+        ran.code == Some(0) && ran.output.contains("MAY BE LOST"),
+        "{ran:#?}"
+    );
+    service.start().await;
+    let digest = ran.output.lines().find_map(|it| it.strip_prefix("digest "));
+    digest.and_then(Digest::from_hex).unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_under_load_fails_no_request_and_has_every_earlier_one() {
-    let service = Launch::wallet_with("  consensus: {checkpointInterval: 16}")
-        .start()
-        .await;
-    let client = service.client();
+async fn a_backup_under_load_fails_no_request_and_restores_the_service() {
+    let mut service = Launch::wallet().start().await;
+    let client = service.following(None);
     let mut wallet = Wallet::open(&client, 4).await;
     let large = Call::post("/accounts", &json!("x".repeat(100_000)), "large");
     let (acknowledged, _) = client.call(&large, 0).await.leaf();
@@ -46,16 +78,22 @@ async fn a_backup_under_load_fails_no_request_and_has_every_earlier_one() {
         let (report, directory) = unpack(&service, file);
         assert!(report["sequence"].as_u64() > Some(acknowledged), "{report}");
         assert_eq!(report["replica"], replica);
-        assert_eq!(
-            fs::read_dir(directory.join("data/blobs")).unwrap().count(),
-            1
-        );
+        let body = directory.join(format!("data/blobs/{}", Digest::of(&large.body)));
+        assert_eq!(fs::read(body).unwrap(), large.body);
         assert_eq!(fs::read(directory.join("shared/secret")).unwrap(), secret);
         let keys = fs::read_dir(directory.join("keys")).unwrap();
         let mut keys = keys.map(|it| it.unwrap().file_name().into_string().unwrap());
         assert!(keys.all(|it| ["behavior", "configurations", "start"].contains(&&*it)));
         assert!(!fs::read(file).unwrap().windows(64).any(|it| it == secret));
     }
+
+    client
+        .accept_recovery(destroy_and_restore(&mut service).await)
+        .await;
+    wallet.check("restored").await;
+    wallet.repeat(10).await;
+    wallet.pay("later", 10).await;
+    wallet.check("later").await;
 }
 
 /// `kubectl`, with one pod whose sidecar has the configuration `$CONFIG`.
@@ -97,7 +135,7 @@ async fn a_directory_app_is_backed_up_with_a_certified_snapshot_and_its_base() {
         "--restart-at-most",
         "10",
     ];
-    let service = launch.with_options(&options).start().await;
+    let mut service = launch.with_options(&options).start().await;
     let write = |number| Call::post("/", &json!(number), format!("row-{number}"));
     Load::start(&service.client(), (0..25).map(write).collect(), 4)
         .finish()
@@ -121,4 +159,23 @@ async fn a_directory_app_is_backed_up_with_a_certified_snapshot_and_its_base() {
     let mut stored = fs::read_dir(directory.join("shared/base/files")).unwrap();
     assert!(stored.any(|it| fs::read(it.unwrap().path()).unwrap() == base));
     assert!(!directory.join("bases").exists());
+
+    let client = service.following(None);
+    let before = client.call(&Call::get("/", "before"), 2).await.json();
+    client
+        .accept_recovery(destroy_and_restore(&mut service).await)
+        .await;
+    assert_eq!(
+        client.call(&Call::get("/", "after"), 0).await.json(),
+        before
+    );
+    // The old policy does not accept the recovery that a new backup has.
+    let (file, identity) = (backups::take(&service, 0).await, backups::identity());
+    let paths = [file, identity, service.policy_file()];
+    let [file, identity, policy] = paths.each_ref().map(|it| it.to_str().unwrap());
+    let words = ["verify-backup", file, "-i", identity, "--policy", policy];
+    assert!(byz(words).errors.contains("does not accept"));
+    let current = byz(["policy", "--data", service.data().to_str().unwrap()]).output;
+    fs::write(policy, current).unwrap();
+    assert_eq!(byz(words).code, Some(0));
 }
