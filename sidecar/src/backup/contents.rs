@@ -38,6 +38,31 @@ const BESIDE_SECRET: [&str; 6] = [
 /// Begins the names of the secrets that rotations have created.
 const LATER_SECRET: &str = "secret-g";
 
+/// Stands for any other name of the configured secret, so that a backup cannot choose one.
+const OTHER_SECRET: &str = "configured-secret";
+
+/// What describes a service. `shared` becomes the data directory of `byz run` in a restore.
+const DESCRIPTIONS: [&str; 12] = [
+    "sidecar.json",
+    "resource.json",
+    "configmaps.json",
+    "service.json",
+    "options.json",
+    "versions/serving.json",
+    "versions/next.json",
+    "versions/unproven",
+    "base/record.json",
+    "base/fallback.json",
+    "base/served.json",
+    "base/next.json",
+];
+
+/// Has the files of a recorded project.
+const STORE: &str = "base/files";
+
+/// A request may name these in place of their files.
+const SHARED_DIRECTORIES: [&str; 3] = ["versions", "base", STORE];
+
 const MAX_PATH_BYTES: usize = 1024;
 
 /// By their paths in the backup, the files that it includes if they exist.
@@ -54,13 +79,14 @@ pub(super) fn files(config: &Config, request: &BackupRequest) -> Result<BTreeMap
     }
     let shared = Path::new(".").join(config.app.secret.with_file_name(""));
     let mut names = Vec::from(BESIDE_SECRET.map(str::to_owned));
-    names.push(secret_name(config));
     // A sidecar may be allowed to read its secret, and not to list the directory.
     let beside = files_in(&shared).unwrap_or_default();
     names.extend(beside.into_iter().filter(|it| it.starts_with(LATER_SECRET)));
-    for name in request.files.iter().chain(request.documents.keys()) {
-        if !is_relative(name) {
-            let why = format!("{name:?} is not a plain relative path");
+    let asked = request.files.iter();
+    let asked = asked.filter(|it| !SHARED_DIRECTORIES.contains(&it.as_str()));
+    for name in asked.chain(request.documents.keys()) {
+        if !is_shared(name) {
+            let why = format!("{name:?} is not a file that a backup may have");
             return Err(refused(why, "use `byz online-backup`"));
         }
     }
@@ -72,10 +98,12 @@ pub(super) fn files(config: &Config, request: &BackupRequest) -> Result<BTreeMap
             names.push(name.clone());
         }
     }
-    names.retain(|it| is_relative(it) && !request.documents.contains_key(it));
+    names.retain(|it| is_shared(it) && !request.documents.contains_key(it));
     for name in names {
         add(SHARED, &shared, &name);
     }
+    let secret = format!("{SHARED}/{}", secret_name(config));
+    files.insert(secret, config.app.secret.clone());
     Ok(files)
 }
 
@@ -94,9 +122,11 @@ pub(super) fn trees(config: &Config, request: &BackupRequest) -> BTreeMap<String
     bases.collect()
 }
 
+/// The name of the configured secret in a backup.
 pub(super) fn secret_name(config: &Config) -> String {
     let name = config.app.secret.file_name().unwrap_or_default();
-    name.to_string_lossy().into_owned()
+    let name = name.to_str().filter(|it| is_secret(it));
+    name.unwrap_or(OTHER_SECRET).to_owned()
 }
 
 /// Whether a backup of the app version `label` may have a file at this path.
@@ -104,7 +134,7 @@ pub(super) fn admits_file(path: &str, label: &str) -> bool {
     match path.split_once('/').filter(|_| is_relative(path)) {
         Some((KEYS, name)) => BESIDE_KEYS.contains(&name),
         Some((DATA, name)) => in_data(label).any(|it| it == name),
-        Some((SHARED, _)) => true,
+        Some((SHARED, name)) => is_shared(name),
         _ => false,
     }
 }
@@ -113,6 +143,17 @@ pub(super) fn admits_file(path: &str, label: &str) -> bool {
 pub(super) fn admits_tree(path: &str) -> bool {
     let is_base = matches!(path.split_once('/'), Some((BASES, name)) if !name.contains('/'));
     path == SEED || (is_base && is_relative(path))
+}
+
+fn is_shared(name: &str) -> bool {
+    let is_stored = matches!(name.rsplit_once('/'), Some((STORE, _)));
+    let is_listed = BESIDE_SECRET.contains(&name) || DESCRIPTIONS.contains(&name);
+    is_relative(name) && (is_listed || is_stored || is_secret(name))
+}
+
+fn is_secret(name: &str) -> bool {
+    let is_later = name.starts_with(LATER_SECRET) && !name.contains('/');
+    is_later || matches!(name, "secret" | OTHER_SECRET)
 }
 
 fn in_data(label: &str) -> impl Iterator<Item = String> {
@@ -139,6 +180,22 @@ fn files_in(directory: &Path) -> Result<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn shared_has_only_secrets_and_descriptions() {
+        let admits = |name: &str| admits_file(&format!("shared/{name}"), "");
+        let admitted = "secret secret-g1e0 configured-secret restart-at-most behavior start \
+            replaces base-digests sidecar.json service.json options.json resource.json \
+            configmaps.json versions/serving.json base/record.json base/files/ab";
+        for name in admitted.split(' ') {
+            assert!(admits(name), "{name}");
+        }
+        let refused = "replica-1/keys/recovery/a.key recovery/reports/0 policy recoveries \
+            starting membership secret-g1e0/a base/files base/files/a/b base/files/.. versions/a";
+        for name in refused.split(' ') {
+            assert!(!admits(name), "{name}");
+        }
+    }
 
     #[test]
     fn no_path_leaves_the_directory_or_plants_a_key_or_an_approval() {

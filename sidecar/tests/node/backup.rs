@@ -345,3 +345,17 @@ fn a_sidecar_makes_one_backup_at_a_time_and_outlives_its_client() {
     replicas[0].process.stop();
     assert!(!socket.exists());
 }
+
+#[test]
+fn a_request_cannot_export_keys_or_add_unlisted_files() {
+    let replica = Replica::pruned();
+    let source = replica.source(replica.directory.path());
+    let (mut keys, mut policy) = (request(), request());
+    keys.files.push("replica-1/keys".to_owned());
+    policy.documents.insert("policy".to_owned(), String::new());
+    for asked in [keys, policy] {
+        let taken = source.take(&asked, io::sink(), |_, _| Ok(()));
+        let error = taken.unwrap_err().to_string();
+        assert!(error.contains("that a backup may have"), "{error}");
+    }
+}
