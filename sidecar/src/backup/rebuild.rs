@@ -3,12 +3,14 @@
 use byzantine_config::StateKind;
 use byzantine_consensus::{Batch, Content, LedgerState, Sequence};
 use byzantine_proof::{Chain, Digest};
-use byzantine_recovery::Floor;
+use byzantine_recovery::{Floor, key_expiry};
 
 use super::Result;
 use crate::storage::directory_snapshots::Summary;
 use crate::storage::ledger::Ledger;
 use crate::storage::snapshots::Manifest;
+
+pub(super) const LACKS_KEYS: &str = "its log lacks idempotency keys that are still remembered";
 
 /// Where a snapshot of either kind stands in the log.
 #[derive(Debug, Clone, Copy)]
@@ -55,6 +57,7 @@ impl Extent<'_> {
             snapshot.map_or(Sequence(0), |it| it.sequence),
         );
         Ok(Some(match snapshot {
+            _ if lacks_keys(self.chain, &self.ledger.anchor(), self.end) => LACKS_KEYS,
             None if self.state == StateKind::None => return Ok(None),
             None if floor.is_some() => "its version began with a snapshot, and none is verified",
             _ if start > self.end.sequence => "the snapshot is beyond the end of the log",
@@ -82,6 +85,11 @@ impl Extent<'_> {
             _ => calls == snapshot.ordinal,
         })
     }
+}
+
+/// Whether a request up to `anchor` may still be remembered at `end`. A recovery refuses such a log.
+pub(super) fn lacks_keys(chain: &Chain, anchor: &LedgerState, end: &LedgerState) -> bool {
+    anchor.sequence.0 > 0 && key_expiry(chain, anchor.sequence, anchor.time) >= end.time
 }
 
 /// Whether an encoded batch is a RECONFIGURE, after which a log is of no use without its proof.

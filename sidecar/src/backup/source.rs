@@ -15,7 +15,7 @@ use byzantine_status::BackupRequest;
 use super::age::{Encryptor, Recipient};
 use super::error::{failed, refused};
 use super::format::{Description, Record, Writer};
-use super::rebuild::{Extent, Point, reconfigures};
+use super::rebuild::{Extent, LACKS_KEYS, Point, lacks_keys, reconfigures};
 use super::{BackupError, Result, contents};
 use crate::error::SidecarError;
 use crate::storage::archive;
@@ -80,6 +80,9 @@ impl Source {
         let end = self.ledger.tip();
         let chain = self.chain(&end)?;
         let key = self.key(&chain)?;
+        if lacks_keys(&chain, &self.ledger.anchor(), &end) {
+            return Err(refused(LACKS_KEYS, "back up another replica"));
+        }
         let mut extent = Extent {
             ledger: &self.ledger,
             chain: &chain,
@@ -102,7 +105,7 @@ impl Source {
         }
         self.put_files(&mut writer, request)?;
         let mut copied = |sequence| progress(sequence, end.sequence);
-        extent.first_bodies = self.put_log(&mut writer, &hold, end.sequence, &mut copied)?;
+        extent.first_bodies = self.put_log(&mut writer, &hold, (&chain, &end), &mut copied)?;
         let needed = point.map_or(Sequence(0), |it| it.sequence).next();
         if extent.state != StateKind::None && needed < extent.first_bodies {
             return Err(overtaken());
@@ -226,10 +229,11 @@ impl Source {
         &self,
         writer: &mut Writer<impl Write>,
         hold: &Hold<'_>,
-        end: Sequence,
+        (chain, end): (&Chain, &LedgerState),
         copied: &mut impl FnMut(Sequence) -> io::Result<()>,
     ) -> Result<Sequence> {
-        let mut next = self.put_anchor(writer, end)?.next();
+        let mut next = self.put_anchor(writer, chain, end)?.next();
+        let end = end.sequence;
         let (mut first_bodies, mut included) = (next, HashSet::new());
         while next <= end {
             let (piece, is_whole) = self.piece(next, end)?;
@@ -255,9 +259,9 @@ impl Source {
     }
 
     /// Returns the horizon.
-    fn put_anchor(&self, writer: &mut Writer<impl Write>, end: Sequence) -> Result<Sequence> {
+    fn put_anchor(&self, writer: &mut Writer<impl Write>, chain: &Chain, end: &LedgerState) -> Result<Sequence> {
         let anchor = self.ledger.anchor();
-        if anchor.sequence > end {
+        if anchor.sequence > end.sequence || lacks_keys(chain, &anchor, end) {
             return Err(overtaken());
         }
         if let Some(certificate) = anchor.checkpoint {

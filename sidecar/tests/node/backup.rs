@@ -359,3 +359,51 @@ fn a_request_cannot_export_keys_or_add_unlisted_files() {
         assert!(error.contains("that a backup may have"), "{error}");
     }
 }
+
+#[test]
+fn a_replica_that_has_just_adopted_an_anchor_makes_no_backup() {
+    let mut replica = Replica::new();
+    replica.append(1, 8);
+    let joined = replica.chain.open(&replica.path("joined")).unwrap();
+    let members = (*replica.chain.members.membership).clone();
+    joined.sign_by(&byzantine_proof::Chain::new(members, HttpSettings::placeholder()));
+    joined.adopt(replica.ledger.tip()).unwrap();
+    replica.ledger = Arc::new(joined);
+    replica.snapshot(8, true);
+    let error = replica.take().unwrap_err().to_string();
+    assert!(error.contains("idempotency keys"), "{error}");
+}
+
+/// Runs a function before its first write, and discards all bytes.
+struct BeforeWriting<F>(Option<F>);
+
+impl<F: FnOnce()> Write for BeforeWriting<F> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if let Some(run) = self.0.take() {
+            run();
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_backup_fails_if_the_horizon_passes_keys_that_its_end_remembers() {
+    let mut replica = Replica::new();
+    replica.append(10, 32);
+    replica.snapshot(300, true);
+    // This file system has no free space, so pruning does not wait.
+    let source = replica.source(Path::new("/proc"));
+    let output = BeforeWriting(Some(|| {
+        replica.chain.idle += EXPIRY;
+        replica.append(1, 1);
+        replica.prune(300);
+    }));
+    let taken = source.take(&request(), output, |_, _| Ok(()));
+    assert_eq!(replica.ledger.horizon(), Sequence(288));
+    let error = taken.unwrap_err().to_string();
+    assert!(error.contains("nearly full"), "{error}");
+}
