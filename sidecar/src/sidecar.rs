@@ -121,7 +121,7 @@ pub async fn serve_until(
     let listeners = Listeners::bind(&foundation.config, admin)?;
     let running = foundation.start(opened, listeners, inputs, Arc::from(interposer))?;
     let _upkeep = foundation.stores.upkeep(&foundation.config, &chain);
-    let _backups = foundation.serve_backups(&chain);
+    let _backups = foundation.serve_backups(&chain, &running.shared);
     running.until(&foundation, stop).await
 }
 

@@ -41,7 +41,11 @@ pub struct Source {
     blobs: Arc<BlobStore>,
     snapshots: Arc<Snapshots>,
     disk: Arc<DiskMonitor>,
+    staleness: Staleness,
 }
+
+/// Says why the replica's ledger may be far behind the service.
+pub(crate) type Staleness = Box<dyn Fn() -> Option<&'static str> + Send + Sync>;
 
 enum Snapshot<'a> {
     /// The open file outlasts a deletion.
@@ -64,7 +68,13 @@ impl Source {
             blobs,
             snapshots,
             disk,
+            staleness: Box::new(|| None),
         }
+    }
+
+    /// Refuses backups while `staleness` names a cause.
+    pub(crate) fn unless_stale(self, staleness: Staleness) -> Self {
+        Self { staleness, ..self }
     }
 
     /// Writes the encrypted backup, and returns its last sequence. `progress` is told the last
@@ -76,6 +86,10 @@ impl Source {
         mut progress: impl FnMut(Sequence, Sequence) -> io::Result<()>,
     ) -> Result<Sequence> {
         let recipients = recipients(request)?;
+        if let Some(why) = (self.staleness)() {
+            let why = format!("its ledger may be out of date: {why}");
+            return Err(refused(why, "try again when `byz status` is healthy"));
+        }
         let hold = self.ledger.hold(Arc::clone(&self.disk));
         let end = self.ledger.tip();
         let chain = self.chain(&end)?;

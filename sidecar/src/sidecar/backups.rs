@@ -6,11 +6,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use byzantine_config::Config;
-use byzantine_proof::Chain;
+use byzantine_proof::{Chain, Membership};
 use clap::Parser;
 
-use super::Foundation;
+use super::{Foundation, Shared};
 use crate::backup::{self, MAX_REQUEST_BYTES, Server, Source};
+use crate::driver::Snapshot;
 
 /// Pass a request of `byz online-backup` to the running sidecar, and print the response.
 #[derive(Debug, Parser)]
@@ -26,7 +27,7 @@ struct Command {
 
 impl Foundation {
     /// A replica also serves on a file system that has no sockets.
-    pub(super) fn serve_backups(&self, chain: &Chain) -> Option<Server> {
+    pub(super) fn serve_backups(&self, chain: &Chain, shared: &Shared) -> Option<Server> {
         let stores = self.stores.clone();
         let source = Source::new(
             Arc::clone(&self.config),
@@ -34,10 +35,36 @@ impl Foundation {
             (stores.ledger, stores.blobs, stores.snapshots),
             stores.disk,
         );
+        let (status, latest) = (shared.snapshot.subscribe(), shared.chain.subscribe());
+        let ledger = Arc::clone(&self.stores.ledger);
+        let tolerated = self.config.consensus.checkpoint_interval;
+        let source = source.unless_stale(Box::new(move || {
+            if ledger.is_stranded() {
+                return Some("the others have pruned the entries that it needs next");
+            }
+            let snapshot = status.borrow().clone();
+            staleness(&snapshot, latest.borrow().current().membership(), tolerated)
+        }));
         let server = Server::start(&self.config.data, source);
         let warn = |error: &io::Error| tracing::warn!(%error, "cannot create the backup socket");
         server.inspect_err(warn).ok()
     }
+}
+
+/// Why a replica may be more than `tolerated` sequences behind. The age of its last entry does not
+/// count, because a service may be idle.
+fn staleness(snapshot: &Snapshot, members: &Membership, tolerated: u64) -> Option<&'static str> {
+    let Some(standing) = snapshot.standing.filter(|_| !snapshot.catching_up) else {
+        return Some("it is catching up");
+    };
+    let connected = snapshot.peers.iter().filter(|it| it.connected).count();
+    if connected + 1 < members.order_quorum() {
+        return Some("it is not connected to a quorum");
+    }
+    let limit = standing.certified.0.saturating_add(tolerated);
+    let ahead = snapshot.peers.iter().filter(|it| it.report.certified.0 > limit);
+    // Faulty replicas alone cannot invent a lag.
+    (ahead.count() > members.f()).then_some("it lags behind the others")
 }
 
 /// Runs the subcommand `backup`, if the process was started with it.

@@ -177,6 +177,14 @@ fn request() -> BackupRequest {
     request
 }
 
+/// The last line of a sidecar's response.
+fn last_line(socket: &Path, request: &[u8]) -> String {
+        let mut stream = UnixStream::connect(socket).unwrap();
+        let _ = stream.write_all(&[request, b"\n"].concat());
+        let lines = BufReader::new(stream).split(b'\n').map_while(Result::ok);
+        String::from_utf8_lossy(&lines.last().unwrap()).into_owned()
+}
+
 /// The places of the records before the signature.
 fn records(plain: &[u8]) -> Vec<std::ops::Range<usize>> {
     let (mut all, mut start) = (Vec::new(), FORMAT_BYTES);
@@ -328,18 +336,12 @@ fn a_faulty_member_can_change_neither_the_log_nor_a_chunk_of_the_snapshot() {
 fn a_sidecar_makes_one_backup_at_a_time_and_outlives_its_client() {
     let (directory, mut replicas) = crate::service::serving();
     let socket = directory.path().join("replica-0/data/backup.sock");
-    let last_line = |request: &[u8]| {
-        let mut stream = UnixStream::connect(&socket).unwrap();
-        let _ = stream.write_all(&[request, b"\n"].concat());
-        let lines = BufReader::new(stream).split(b'\n').map_while(Result::ok);
-        String::from_utf8_lossy(&lines.last().unwrap()).into_owned()
-    };
     let request = serde_json::to_vec(&request()).unwrap();
     let silent = UnixStream::connect(&socket).unwrap();
-    assert!(last_line(&request).contains("another backup is being taken"));
+    assert!(last_line(&socket, &request).contains("another backup is being taken"));
     drop(silent);
-    eventually("a backup", || last_line(&request).contains("{\"done\":"));
-    assert!(last_line(b"{}").contains("1 to 16 recipients"));
+    eventually("a backup", || last_line(&socket, &request).contains("{\"done\":"));
+    assert!(last_line(&socket, b"{}").contains("1 to 16 recipients"));
     let _silent = UnixStream::connect(&socket).unwrap();
     assert!(replicas[0].answers());
     replicas[0].process.stop();
@@ -406,4 +408,15 @@ fn a_backup_fails_if_the_horizon_passes_keys_that_its_end_remembers() {
     assert_eq!(replica.ledger.horizon(), Sequence(288));
     let error = taken.unwrap_err().to_string();
     assert!(error.contains("nearly full"), "{error}");
+}
+
+#[test]
+fn a_replica_makes_backups_only_while_it_reaches_a_quorum() {
+    let (directory, [_first, _second, third, fourth]) = crate::service::serving();
+    let socket = directory.path().join("replica-0/data/backup.sock");
+    let request = serde_json::to_vec(&request()).unwrap();
+    drop(fourth);
+    eventually("a backup", || last_line(&socket, &request).contains("{\"done\":"));
+    drop(third);
+    eventually("a refusal", || last_line(&socket, &request).contains("not connected to a quorum"));
 }
