@@ -1,6 +1,7 @@
 //! Makes a data directory of `byz run` from an online backup. Its one survivor has no keys or journal.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_sidecar::backup::Unpacked;
@@ -68,6 +69,8 @@ fn arrange(plain: &Path, unpacked: &Unpacked) -> Result<PathBuf, CliError> {
             "unpack it with `byz verify-backup --unpack`, and recover as on plain hosts",
         ));
     }
+    // It leaves the private directory in which it was unpacked.
+    fs::set_permissions(&service, Permissions::from_mode(0o700)).map_err(write_error(&service))?;
     let replica = ReplicaDirectory::of(&service, unpacked.replica.0.into());
     for (from, to) in [
         (plain.join("membership"), service.join("membership")),

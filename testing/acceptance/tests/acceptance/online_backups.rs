@@ -50,6 +50,8 @@ async fn destroy_and_restore(service: &mut Service) -> Digest {
         ran.code == Some(0) && ran.output.contains("MAY BE LOST"),
         "{ran:#?}"
     );
+    let mode = fs::metadata(service.data()).unwrap().permissions().mode();
+    assert_eq!(mode & 0o777, 0o700);
     service.start().await;
     let digest = ran.output.lines().find_map(|it| it.strip_prefix("digest "));
     digest.and_then(Digest::from_hex).unwrap()
