@@ -4,7 +4,7 @@ mod log;
 mod snapshot;
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{Read, Write as _};
+use std::io::{self, Read, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
@@ -246,10 +246,7 @@ impl Target<'_> {
         }
         for (digest, file, name) in trees {
             let root = self.directory.join(name);
-            fs::create_dir_all(&root)
-                .and_then(|()| archive::import(&root, File::open(&file)?, &digest.to_string()))
-                .and_then(|()| fs::remove_file(&file))
-                .map_err(failed(&root))?;
+            unpack_tree(&file, digest, &root).map_err(failed(&root))?;
         }
         Configurations::new(&self.directory.join(KEYS)).store(&self.chain, 0)?;
         let (path, first) = (self.directory.join("membership"), self.chain.at(0));
@@ -260,6 +257,15 @@ impl Target<'_> {
             })
             .map_err(failed(&path))
     }
+}
+
+/// Replaces the archive `file` by the new directory `root`. Nothing is staged, because only the
+/// superuser can move a read-only directory.
+fn unpack_tree(file: &Path, digest: Digest, root: &Path) -> io::Result<()> {
+    fs::create_dir_all(root.with_file_name(""))?;
+    fs::create_dir(root)?;
+    archive::unpack(root, File::open(file)?, &digest.to_string())?;
+    fs::remove_file(file)
 }
 
 /// Writes the data of the last record to a new file.
@@ -285,4 +291,28 @@ fn write_body(reader: &mut Reader<impl Read>, path: &Path, blob: Blob) -> Result
         )));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_base_with_a_read_only_directory_is_unpacked() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        fs::create_dir_all(path("base/lib")).unwrap();
+        fs::write(path("base/lib/a"), "code").unwrap();
+        fs::set_permissions(path("base/lib"), fs::Permissions::from_mode(0o555)).unwrap();
+        let mut bytes = Vec::new();
+        archive::export(&path("base"), &mut bytes).unwrap();
+        fs::write(path("0.tar"), &bytes).unwrap();
+        unpack_tree(&path("0.tar"), Digest::of(&bytes), &path("bases/app")).unwrap();
+        assert_eq!(fs::read(path("bases/app/lib/a")).unwrap(), b"code");
+        let unpacked = fs::metadata(path("bases/app/lib")).unwrap();
+        assert!(unpacked.permissions().readonly());
+        byzantine_files::remove_all(directory.path()).unwrap();
+    }
 }

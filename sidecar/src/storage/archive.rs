@@ -81,7 +81,8 @@ pub(crate) fn import(root: &Path, input: impl Read, sha256: &str) -> io::Result<
     volume.sync_all()
 }
 
-fn unpack(directory: &Path, input: impl Read, sha256: &str) -> io::Result<()> {
+/// Unpacks in place, and leaves what it has written after an error.
+pub(crate) fn unpack(directory: &Path, input: impl Read, sha256: &str) -> io::Result<()> {
     let mut archive = tar::Archive::new(Hashed::new(input));
     archive.set_preserve_permissions(true);
     let mut directories = Vec::new();
