@@ -8,6 +8,7 @@ use tempfile::NamedTempFile;
 
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
+use crate::output;
 
 /// Begins the name of a file that is being written.
 const PART: &str = ".byz-backup-";
@@ -41,6 +42,7 @@ impl Destination {
             let parent = Path::new(".").join(path.with_file_name(""));
             (parent, Some(path.to_owned()))
         };
+        remove_abandoned(&directory);
         Ok(Self {
             directory,
             file,
@@ -76,16 +78,23 @@ impl Destination {
         let mut others = Vec::new();
         for entry in entries.flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
-            if name.starts_with(PART) && age() > Some(ABANDONED) {
-                files::remove(&entry.path())?;
-            } else if name != new && is_backup_of(service, &name) {
+            if name != new && is_backup_of(service, &name) {
                 others.push(entry.path());
             }
         }
         others.sort_unstable();
         let mut old = others.iter().rev().skip(keep as usize - 1);
         Ok(old.try_for_each(|it| files::remove(it))?)
+    }
+}
+
+/// Parts may have filled the disk, so this does not wait for a backup to succeed.
+fn remove_abandoned(directory: &Path) {
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+        if entry.file_name().to_string_lossy().starts_with(PART) && age() > Some(ABANDONED) {
+            files::remove(&entry.path()).unwrap_or_else(output::warn);
+        }
     }
 }
 

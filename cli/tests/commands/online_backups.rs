@@ -126,6 +126,18 @@ fn bad_input_and_an_interruption_leave_nothing() {
 }
 
 #[test]
+fn abandoned_parts_are_removed_even_if_the_backup_fails() {
+    let (cluster, line) = cluster();
+    cluster.write("out/.byz-backup-current", "part");
+    for name in ["out/.byz-backup-abandoned", "out/other"] {
+        let file = fs::File::create(cluster.path(name)).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+    }
+    cluster.check(&format!("{line} --from 4"), 1, "wallet has no replica 4");
+    assert_eq!(stored(&cluster), [".byz-backup-current", "other"]);
+}
+
+#[test]
 fn the_fixtures_verify() {
     let (cluster, _) = cluster();
     for (name, version) in [("durable", "v2"), ("directory", "initial")] {
