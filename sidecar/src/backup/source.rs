@@ -273,7 +273,12 @@ impl Source {
     }
 
     /// Returns the horizon.
-    fn put_anchor(&self, writer: &mut Writer<impl Write>, chain: &Chain, end: &LedgerState) -> Result<Sequence> {
+    fn put_anchor(
+        &self,
+        writer: &mut Writer<impl Write>,
+        chain: &Chain,
+        end: &LedgerState,
+    ) -> Result<Sequence> {
         let anchor = self.ledger.anchor();
         if anchor.sequence > end.sequence || lacks_keys(chain, &anchor, end) {
             return Err(overtaken());

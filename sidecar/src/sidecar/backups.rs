@@ -62,7 +62,10 @@ fn staleness(snapshot: &Snapshot, members: &Membership, tolerated: u64) -> Optio
         return Some("it is not connected to a quorum");
     }
     let limit = standing.certified.0.saturating_add(tolerated);
-    let ahead = snapshot.peers.iter().filter(|it| it.report.certified.0 > limit);
+    let ahead = snapshot
+        .peers
+        .iter()
+        .filter(|it| it.report.certified.0 > limit);
     // Faulty replicas alone cannot invent a lag.
     (ahead.count() > members.f()).then_some("it lags behind the others")
 }

@@ -179,10 +179,10 @@ fn request() -> BackupRequest {
 
 /// The last line of a sidecar's response.
 fn last_line(socket: &Path, request: &[u8]) -> String {
-        let mut stream = UnixStream::connect(socket).unwrap();
-        let _ = stream.write_all(&[request, b"\n"].concat());
-        let lines = BufReader::new(stream).split(b'\n').map_while(Result::ok);
-        String::from_utf8_lossy(&lines.last().unwrap()).into_owned()
+    let mut stream = UnixStream::connect(socket).unwrap();
+    let _ = stream.write_all(&[request, b"\n"].concat());
+    let lines = BufReader::new(stream).split(b'\n').map_while(Result::ok);
+    String::from_utf8_lossy(&lines.last().unwrap()).into_owned()
 }
 
 /// The places of the records before the signature.
@@ -340,7 +340,9 @@ fn a_sidecar_makes_one_backup_at_a_time_and_outlives_its_client() {
     let silent = UnixStream::connect(&socket).unwrap();
     assert!(last_line(&socket, &request).contains("another backup is being taken"));
     drop(silent);
-    eventually("a backup", || last_line(&socket, &request).contains("{\"done\":"));
+    eventually("a backup", || {
+        last_line(&socket, &request).contains("{\"done\":")
+    });
     assert!(last_line(&socket, b"{}").contains("1 to 16 recipients"));
     let _silent = UnixStream::connect(&socket).unwrap();
     assert!(replicas[0].answers());
@@ -368,7 +370,10 @@ fn a_replica_that_has_just_adopted_an_anchor_makes_no_backup() {
     replica.append(1, 8);
     let joined = replica.chain.open(&replica.path("joined")).unwrap();
     let members = (*replica.chain.members.membership).clone();
-    joined.sign_by(&byzantine_proof::Chain::new(members, HttpSettings::placeholder()));
+    joined.sign_by(&byzantine_proof::Chain::new(
+        members,
+        HttpSettings::placeholder(),
+    ));
     joined.adopt(replica.ledger.tip()).unwrap();
     replica.ledger = Arc::new(joined);
     replica.snapshot(8, true);
@@ -416,7 +421,11 @@ fn a_replica_makes_backups_only_while_it_reaches_a_quorum() {
     let socket = directory.path().join("replica-0/data/backup.sock");
     let request = serde_json::to_vec(&request()).unwrap();
     drop(fourth);
-    eventually("a backup", || last_line(&socket, &request).contains("{\"done\":"));
+    eventually("a backup", || {
+        last_line(&socket, &request).contains("{\"done\":")
+    });
     drop(third);
-    eventually("a refusal", || last_line(&socket, &request).contains("not connected to a quorum"));
+    eventually("a refusal", || {
+        last_line(&socket, &request).contains("not connected to a quorum")
+    });
 }
