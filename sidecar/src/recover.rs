@@ -12,11 +12,12 @@ mod error;
 mod files;
 mod holdings;
 mod install;
+mod pins;
 mod plan;
 mod report;
 mod survivor;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use byzantine_config::Config;
 use byzantine_proof::{Chain, Digest, Membership, ReplicaId};
@@ -37,6 +38,8 @@ pub struct Service {
     /// Configuration 0, which accepts the earlier recoveries.
     first: Chain,
     is_stateless: bool,
+    /// The pins that a new replica would take from beside the secret.
+    beside_secret: pins::Pins,
 }
 
 /// Where one replica's files are.
@@ -54,13 +57,18 @@ impl Service {
         Self {
             first: Chain::new(first.membership().clone(), first.http().clone()),
             is_stateless: state == StateKind::None,
+            beside_secret: Vec::new(),
         }
     }
 
     /// The one of a sidecar's configuration. `first` is the membership of epoch 0.
     pub fn configured(config: &Config, first: Membership) -> Result<Self> {
         let http = Behavior::configured(config)?.http_settings(&config.http);
-        Ok(Self::new(&Chain::new(first, http), config.app.state.kind))
+        let shared = config.app.secret.parent().unwrap_or(Path::new("."));
+        Ok(Self {
+            beside_secret: pins::read(shared, &pins::BESIDE_SECRET)?,
+            ..Self::new(&Chain::new(first, http), config.app.state.kind)
+        })
     }
 
     /// The same after the earlier recoveries with these digests.

@@ -1,5 +1,5 @@
 //! Builds a new member's data directory from the survivors'. The ledger is written anew from entries
-//! that certificates prove, so no table of a survivor is trusted. Snapshots are copied as they are.
+//! that certificates prove, so no table of a survivor is trusted. Only intact snapshots are copied.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use byzantine_consensus::{
     Answer, Batch, Blob, Certified, Content, Ending, Entries, Entry, Follower, LedgerState,
     Members, Record, Sequence, request_id,
 };
-use byzantine_proof::{ReplicaId, Step};
+use byzantine_proof::{Digest, ReplicaId, Step};
 
 use super::error::{LEAVE_OUT, refused};
 use super::files::{self, BLOBS};
@@ -19,7 +19,7 @@ use super::{Plan, RecoveryError, Result, Survivor};
 use crate::config::Behavior;
 use crate::driver::Opening;
 use crate::storage::directory::{self, LEDGER};
-use crate::storage::directory_snapshots::{RECORDS, STORE};
+use crate::storage::directory_snapshots::{CHUNKS, RECORDS, STORE, intact_chunk};
 use crate::storage::ledger::Ledger;
 use crate::storage::ledger_copy::verifier;
 use crate::storage::versions::{self, SNAPSHOTS};
@@ -27,8 +27,8 @@ use crate::storage::versions::{self, SNAPSHOTS};
 /// The small files of a data directory that are about the service, and not about one replica.
 pub(super) const SHARED_RECORDS: [&str; 3] = ["FORMAT", "first-seal", "confirmed-conversion"];
 
-/// The same in a store of directory snapshots, and the snapshots' content.
-const SHARED_IN_STORE: [&str; 3] = ["chunks", "restart-rule", "skipped-points"];
+/// The same in a store of directory snapshots.
+const SHARED_IN_STORE: [&str; 2] = ["restart-rule", "skipped-points"];
 
 const COPY_MORE: &str = "add --from with a copy of the data directory of each survivor that the \
      plan names";
@@ -195,6 +195,7 @@ impl Assembly<'_> {
         }
         if from.join(STORE).is_dir() {
             files::create(&to.join(STORE))?;
+            copy_chunks(&from.join(STORE).join(CHUNKS), &to.join(STORE).join(CHUNKS))?;
             for name in SHARED_IN_STORE {
                 files::copy(&from.join(STORE).join(name), &to.join(STORE).join(name))?;
             }
@@ -211,6 +212,18 @@ impl Assembly<'_> {
         };
         Ok(log.compact(&[&[Record::Base(self.plan.end.sequence)], &carried[..]].concat())?)
     }
+}
+
+/// Leaves corrupt chunks out, because the next snapshot would use them again.
+fn copy_chunks(from: &Path, to: &Path) -> Result<()> {
+    files::create(to)?;
+    for name in files::names(from)? {
+        let digest = name.to_str().and_then(Digest::from_hex);
+        if digest.is_some_and(|it| intact_chunk(from, &it).is_some()) {
+            files::copy(&from.join(&name), &to.join(name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Rule 39: the entry of a RECONFIGURE, from its proof.

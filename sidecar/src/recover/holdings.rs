@@ -42,7 +42,18 @@ impl Goal<'_> {
     /// The place in `all` of the survivor to begin with. Otherwise why each one is not enough.
     pub(super) fn base(&self, all: &[&Holdings]) -> Result<usize, Vec<&'static str>> {
         let fitting = (0..all.len()).filter(|it| self.obstacle(all[*it], all).is_none());
-        let rank = |it: &Holdings| (it.first_bodies, it.horizon.0, Reverse(it.end.sequence()));
+        let rank = |it: &Holdings| {
+            let mut certified = it.snapshots.iter().filter(|one| !one.is_provisional);
+            let has_certified = certified.any(|one| self.serves(it, one));
+            let is_doubtful = !has_certified && !self.needs_no_snapshot(it);
+            let history = (it.first_bodies, it.horizon.0);
+            (
+                is_doubtful,
+                history,
+                !has_certified,
+                Reverse(it.end.sequence()),
+            )
+        };
         let best = fitting.min_by_key(|it| rank(all[*it]));
         best.ok_or_else(|| all.iter().filter_map(|it| self.obstacle(it, all)).collect())
     }
@@ -87,12 +98,17 @@ impl Goal<'_> {
     }
 
     fn can_rebuild(&self, base: &Holdings) -> bool {
+        self.needs_no_snapshot(base) || base.snapshots.iter().any(|it| self.serves(base, it))
+    }
+
+    fn needs_no_snapshot(&self, base: &Holdings) -> bool {
+        self.is_stateless || (Floor::of(self.chain).is_none() && base.first_bodies.0 <= 1)
+    }
+
+    fn serves(&self, base: &Holdings, snapshot: &Snapshot) -> bool {
         let floor = Floor::of(self.chain).map(|it| it.sequence);
-        let serves = |it: &Snapshot| {
-            self.admits(it) && Some(it.sequence) >= floor && base.first_bodies <= it.sequence.next()
-        };
-        self.is_stateless
-            || (floor.is_none() && base.first_bodies.0 <= 1)
-            || base.snapshots.iter().any(serves)
+        self.admits(snapshot)
+            && Some(snapshot.sequence) >= floor
+            && base.first_bodies <= snapshot.sequence.next()
     }
 }

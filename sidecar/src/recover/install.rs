@@ -4,14 +4,14 @@
 //! and every step here can be repeated. Once it is gone, nothing is installed again: the replica may
 //! have voted since.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use byzantine_proof::Member;
+use byzantine_proof::{Digest, Member};
 
 use super::assemble::{SHARED_RECORDS, assemble};
 use super::error::{failed, refused};
 use super::files::{self, BLOBS, Scratch};
-use super::report::{NEW_KEYS, PINS};
+use super::report::NEW_KEYS;
 use super::{Plan, Result, Site, Survivor};
 use crate::storage::configurations::{Configurations, PROOFS};
 use crate::storage::directory::{self, JOURNAL, LEDGER, RECOVERING, VOTE_MARK};
@@ -32,19 +32,21 @@ const OLD_FILES: [&str; 7] = [
 /// Whether [`prepare`] has nothing left to do for a replica, and so needs no survivors.
 pub fn is_prepared(plan: &Plan, site: &Site) -> bool {
     let member = plan.member(site.replica);
-    prepared(plan, site).exists() || member.is_ok_and(|it| has_keys(&site.keys, it))
+    let installed = member.and_then(|it| is_installed(&site.keys, it, plan.digest()));
+    prepared(plan, site).exists() || installed.unwrap_or(false)
 }
 
 /// Builds a replica's new data from `survivors`, among which its own data directory must be if that
 /// has a ledger. It changes none of the replica's files.
 pub fn prepare(plan: &Plan, site: &Site, survivors: &[&Survivor]) -> Result<()> {
     let _lock = files::lock_out_recovery(&site.keys)?;
-    if is_prepared(plan, site) {
+    let member = plan.member(site.replica)?;
+    if prepared(plan, site).exists() || is_installed(&site.keys, member, plan.digest())? {
         return Ok(());
     }
     let _stopped = files::lock_out_sidecar(&site.data)?;
     directory::check_not_recovering(&site.data)?;
-    if !has_keys(&site.keys.join(NEW_KEYS), plan.member(site.replica)?) {
+    if !has_keys(&site.keys.join(NEW_KEYS), member) {
         let (replica, keys) = (site.replica, site.keys.display());
         return Err(refused(
             format!("the report of replica {replica} was not made with the key directory {keys}"),
@@ -100,7 +102,21 @@ fn prepared(plan: &Plan, site: &Site) -> PathBuf {
     site.data.join(format!("{RECOVERING}{digest:.16}"))
 }
 
-fn has_keys(directory: &std::path::Path, member: &Member) -> bool {
+/// Plans from repeated inspections have the same keys, so only the digest tells them apart.
+fn is_installed(keys: &Path, member: &Member, plan: Digest) -> Result<bool> {
+    if !has_keys(keys, member) {
+        return Ok(false);
+    }
+    if Configurations::new(keys).accepted()?.contains(&plan) {
+        return Ok(true);
+    }
+    Err(refused(
+        format!("replica {} has installed another plan", member.id),
+        "install that plan on every host: the file `recoveries` beside the keys ends with its digest",
+    ))
+}
+
+fn has_keys(directory: &Path, member: &Member) -> bool {
     Keystore::load(directory).is_ok_and(|it| it.member(member.id) == *member)
 }
 
@@ -156,12 +172,32 @@ fn write_records(plan: &Plan, site: &Site) -> Result<()> {
     configurations.withdraw()?;
     files::remove(&site.keys.join(PROOFS))?;
     configurations.store(&plan.chain, 0)?;
-    let usable = plan.reports.iter().filter(|it| it.remains.is_ok());
-    for (name, text) in usable.flat_map(|it| &it.pins) {
-        if PINS.contains(&name.as_str()) && !site.keys.join(name).exists() {
+    for (name, text) in &plan.pins {
+        if !site.keys.join(name).exists() {
             files::write(&site.keys.join(name), text)?;
         }
     }
     let number = plan.chain.current().number();
     files::write(&site.keys.join(VOTE_MARK), &format!("{number}\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_proof::ReplicaId;
+
+    use super::*;
+
+    #[test]
+    fn another_plan_with_the_same_keys_is_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let keys = directory.path().join("keys");
+        Keystore::generate(&keys).unwrap();
+        let member = Keystore::load(&keys).unwrap().member(ReplicaId(0));
+        let (one, other) = (Digest::of(b"one"), Digest::of(b"other"));
+        Configurations::new(&keys).accept(&[one]).unwrap();
+        assert!(is_installed(&keys, &member, one).unwrap());
+        assert!(!is_installed(directory.path(), &member, other).unwrap());
+        let error = is_installed(&keys, &member, other).unwrap_err();
+        assert!(error.to_string().contains("has installed another plan"));
+    }
 }

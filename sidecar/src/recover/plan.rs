@@ -10,9 +10,12 @@ use byzantine_proof::{
 
 use super::error::{LEAVE_OUT, refused};
 use super::holdings::Goal;
+use super::pins::{self, Pins};
 use super::report::Remains;
 use super::{Report, Result, Service};
 use crate::storage::ledger_copy::verifier;
+
+const NEVER_AGAIN: &str = "The lost members must never start again";
 
 /// A recovery, as the reports determine it.
 pub struct Plan {
@@ -25,6 +28,8 @@ pub struct Plan {
     pub(super) reports: Vec<Report>,
     /// The end of each log that a survivor has proved.
     pub(super) witnesses: Vec<LedgerState>,
+    /// What every new member gets beside its keys.
+    pub(super) pins: Pins,
     /// One line for each report.
     findings: Vec<String>,
     /// The survivors whose data an installation needs.
@@ -46,6 +51,7 @@ impl Plan {
         check_secrets(&reports)?;
         let longest = longest_chain(service, &reports)?;
         let (proved, findings) = verify(&longest, &reports);
+        check_proofs(&longest, &proved)?;
         let end = end_of_log(&longest, &proved)?;
         let chain = chain_up_to(&longest, &end)?;
         let old = chain.current().membership();
@@ -73,7 +79,13 @@ impl Plan {
         };
         Ok(Self {
             sources: sources(goal, &proved)?,
-            risks: risks(old, voters, &carried, is_newest),
+            risks: risks(
+                old.n() - old.order_quorum() + 1,
+                voters,
+                carried.obstacle,
+                is_newest,
+            ),
+            pins: pins::agreed(&reports, &service.beside_secret)?,
             chain: with_record(chain.clone(), &end, &carried, &reports)?,
             witnesses: proved.into_iter().map(|it| it.end).collect(),
             is_stateless: service.is_stateless,
@@ -250,6 +262,22 @@ fn verify<'a>(chain: &Chain, reports: &'a [Report]) -> (Vec<Proved<'a>>, Vec<Str
     (proved, findings)
 }
 
+/// A reconfiguration that keeps the keys leaves certificates valid, so only the ledger shows it.
+fn check_proofs(longest: &Chain, proved: &[Proved<'_>]) -> Result<()> {
+    let known = longest.current().number();
+    let Some(later) = proved.iter().find(|it| it.remains.configuration > known) else {
+        return Ok(());
+    };
+    let (name, found) = (later.report.name(), later.remains.configuration);
+    Err(refused(
+        format!(
+            "{name} has run in configuration {found}, and the proofs end at configuration {known}"
+        ),
+        "restore the directory `configurations` beside its keys from a backup or another member, \
+         and inspect it again; if that survivor is faulty, move its directories away",
+    ))
+}
+
 /// Rule 70: the highest certificate, or that of a RECONFIGURE which directly follows it.
 fn end_of_log(chain: &Chain, proved: &[Proved<'_>]) -> Result<LedgerState> {
     let Some(highest) = proved.iter().max_by_key(|it| it.end.sequence) else {
@@ -298,8 +326,10 @@ fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<String>> {
         let mut needed = needed.filter(|record| super::survivor::large_bodies(record).count() > 0);
         needed.all(|record| it.remains.window.contains(record))
     };
-    if let Some(enough) = proved.iter().filter(alone).find(has_bodies) {
-        return Ok(vec![enough.report.name()]);
+    let enough: Vec<_> = proved.iter().filter(alone).filter(has_bodies).collect();
+    let holdings: Vec<_> = enough.iter().map(|it| &it.remains.holdings).collect();
+    if let Ok(best) = goal.base(&holdings) {
+        return Ok(vec![enough[best].report.name()]);
     }
     goal.base(&all).map_err(|obstacles| {
         let lines = proved.iter().zip(obstacles);
@@ -316,20 +346,20 @@ fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<String>> {
     Ok(proved.iter().map(|it| it.report.name()).collect())
 }
 
-fn risks(old: &Membership, voters: usize, carried: &Carried, is_newest: bool) -> Vec<String> {
-    let (needed, mut risks) = (old.n() - old.order_quorum() + 1, Vec::new());
+fn risks(needed: usize, voters: usize, obstacle: Option<Obstacle>, is_newest: bool) -> Vec<String> {
+    let mut risks = Vec::new();
     if voters < needed {
         risks.push(format!(
             "any later request. Survivors that have their keys and votes: {voters}, and {needed} \
-             are needed to rule that out. The lost members must never start again"
+             are needed to rule that out. {NEVER_AGAIN}"
         ));
     }
     if !is_newest {
         let what = "a reconfiguration that no survivor's log reaches, and all requests around it. \
                     Clients that followed it need the new policy";
-        risks.push(what.to_owned());
+        risks.push(format!("{what}. {NEVER_AGAIN}"));
     }
-    let early = carried.obstacle.map(|obstacle| match obstacle {
+    let early = obstacle.map(|obstacle| match obstacle {
         Obstacle::Resolve => {
             "responses on which the apps disagreed. Carrying stopped early, at the batch that \
              resolved them, so those requests may get other responses"
@@ -340,7 +370,10 @@ fn risks(old: &Membership, voters: usize, carried: &Carried, is_newest: bool) ->
         }
         _ => "later requests. Carrying stopped early, at a batch that cannot be ordered again",
     });
-    risks.extend(early.map(str::to_owned));
+    risks.extend(early.map(|what| match obstacle {
+        Some(Obstacle::Reconfigure) => format!("{what}. {NEVER_AGAIN}"),
+        _ => what.to_owned(),
+    }));
     risks
 }
 
@@ -407,4 +440,23 @@ fn invalid(why: impl fmt::Display) -> super::RecoveryError {
         why,
         "inspect every replica again, each with a key directory of its own",
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_risk_that_lost_members_still_serve_says_that_they_must_not_start() {
+        for found in [
+            risks(2, 1, None, true),
+            risks(2, 2, None, false),
+            risks(2, 2, Some(Obstacle::Reconfigure), true),
+        ] {
+            assert!(
+                found.concat().contains("must never start again"),
+                "{found:?}"
+            );
+        }
+    }
 }

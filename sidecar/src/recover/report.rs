@@ -11,6 +11,7 @@ use byzantine_proof::{
 
 use super::error::refused;
 use super::holdings::Holdings;
+use super::pins::{self, PINS};
 use super::{Result, Site, Survivor, files};
 use crate::error::SidecarError;
 use crate::storage::configurations::PROOFS;
@@ -22,11 +23,6 @@ pub const MAX_REPORT_BYTES: u64 = 128 << 20;
 
 /// In the key directory: the keys of the next epoch, until the recovery is complete.
 pub(super) const NEW_KEYS: &str = "recovery";
-
-/// The files beside the keys that hold what the service was created with.
-pub(super) const PINS: [&str; 4] = ["behavior", "start", "secret-fingerprint", "restart-at-most"];
-
-const MAX_PIN_BYTES: usize = 128;
 
 const FIRST_LINE: &[u8] = b"byzantine-recovery-report/1\n";
 
@@ -56,6 +52,8 @@ pub(super) struct Remains {
     pub(super) successor: Option<String>,
     pub(super) window: Vec<Record>,
     pub(super) remembers_votes: bool,
+    /// The number of the newest configuration in which its ledger was used.
+    pub(super) configuration: u64,
 }
 
 impl Report {
@@ -91,17 +89,14 @@ impl Report {
         {
             proofs.push(proof);
         }
-        let mut pins = Vec::new();
-        for name in PINS {
-            let text = files::read(&site.keys.join(name), MAX_PIN_BYTES)?;
-            pins.extend(text.map(|text| (name.to_owned(), text)));
-        }
+        let pins = pins::read(&site.keys, &PINS)?;
         let remains = match found {
             Ok(survivor) => Ok(Remains {
                 holdings: survivor.holdings.clone(),
                 successor: survivor.successor()?,
                 window: survivor.window.clone(),
                 remembers_votes: survivor.remembers_votes,
+                configuration: survivor.ledger.configuration()?,
             }),
             Err(why) => Err(why.clone()),
         };
@@ -160,6 +155,11 @@ impl Report {
     /// Whether the replica has this member's keys.
     pub(super) fn is_of(&self, member: &Member) -> bool {
         self.replica == member.id && self.old_keys.contains(&public_keys(member))
+    }
+
+    /// Whether nothing is left of the replica's key directory.
+    pub(super) const fn has_lost_keys(&self) -> bool {
+        self.old_keys.is_empty() && self.pins.is_empty()
     }
 
     /// How messages call it.

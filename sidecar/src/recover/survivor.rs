@@ -16,7 +16,7 @@ use super::{RecoveryError, Result, Service};
 use crate::driver::{JournalLog, Opening};
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory::{self, JOURNAL, LEDGER};
-use crate::storage::directory_snapshots::{self, RECORDS, STORE};
+use crate::storage::directory_snapshots::{self, CHUNKS, RECORDS, STORE};
 use crate::storage::ledger::{Ledger, LedgerError};
 use crate::storage::snapshots::Snapshots;
 use crate::storage::versions::{self, SNAPSHOTS, VERSIONS};
@@ -177,7 +177,7 @@ pub(super) fn large_bodies(record: &Record) -> impl Iterator<Item = byzantine_co
         .filter_map(|it| KnownRequest::parse(it)?.blob)
 }
 
-/// The usable snapshots of all versions.
+/// The snapshots of all versions whose content matches their digests.
 fn snapshots(data: &Path, scratch: &Path) -> Result<Vec<Snapshot>> {
     let later = files::names(&data.join(VERSIONS))?.into_iter();
     let later = later.filter_map(|it| it.into_string().ok().filter(|it| is_version_label(it)));
@@ -193,7 +193,10 @@ fn snapshots(data: &Path, scratch: &Path) -> Result<Vec<Snapshot>> {
         };
         files::remove(&copy)?;
         files::copy(&version.join(SNAPSHOTS), &copy)?;
-        for stored in Snapshots::open(copy.clone())?.newest_first() {
+        let store = Snapshots::open(copy.clone())?;
+        let mut intact = store.newest_first();
+        intact.retain(|it| store.checked(&it.manifest).is_ok());
+        for stored in intact {
             let (sequence, ordinal) = (stored.manifest.sequence, stored.manifest.ordinal);
             all.push(snapshot(
                 (sequence, ordinal),
@@ -203,7 +206,7 @@ fn snapshots(data: &Path, scratch: &Path) -> Result<Vec<Snapshot>> {
         }
         files::remove(&copy)?;
         files::copy(&version.join(STORE).join(RECORDS), &copy)?;
-        for offer in directory_snapshots::recorded_in(copy)? {
+        for offer in directory_snapshots::intact_in(copy, &version.join(STORE).join(CHUNKS))? {
             let (point, name) = (offer.summary.point, offer.summary.digest().to_string());
             all.push(snapshot(
                 (point.sequence, point.ordinal),
@@ -214,4 +217,43 @@ fn snapshots(data: &Path, scratch: &Path) -> Result<Vec<Snapshot>> {
     }
     all.sort_by_key(|it| it.sequence);
     Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use byzantine_consensus::Sequence;
+    use byzantine_proof::Digest;
+
+    use super::*;
+
+    #[test]
+    fn a_corrupt_snapshot_of_the_right_length_is_not_listed() {
+        let (data, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let directory = data.path().join(SNAPSHOTS);
+        let store = Arc::new(Snapshots::open(directory.clone()).unwrap());
+        let mut writer = store.begin(Sequence(8), 80).unwrap();
+        writer.write(b"state").unwrap();
+        writer.finish().unwrap();
+        assert_eq!(snapshots(data.path(), scratch.path()).unwrap().len(), 1);
+        for name in files::names(&directory).unwrap() {
+            let path = directory.join(name);
+            if fs::read(&path).unwrap() == b"state" {
+                fs::write(path, b"stale").unwrap();
+            }
+        }
+        assert!(snapshots(data.path(), scratch.path()).unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_corrupt_chunk_is_not_read_and_stays() {
+        let (chunks, digest) = (tempfile::tempdir().unwrap(), Digest::of(b"state"));
+        let path = chunks.path().join(digest.to_string());
+        fs::write(&path, b"state").unwrap();
+        assert!(directory_snapshots::intact_chunk(chunks.path(), &digest).is_some());
+        fs::write(&path, b"stale").unwrap();
+        assert!(directory_snapshots::intact_chunk(chunks.path(), &digest).is_none());
+        assert!(path.exists());
+    }
 }

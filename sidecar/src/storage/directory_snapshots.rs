@@ -59,6 +59,7 @@ use shutdown::LastShutdown;
 use stops::Origin;
 use warnings::Warnings;
 
+pub(crate) use chunks::intact_chunk;
 pub(crate) use download::Download;
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;
@@ -72,9 +73,25 @@ pub(crate) const STORE: &str = "directory-snapshots";
 /// The directory of the snapshots' records in the store.
 pub(crate) const RECORDS: &str = "records";
 
-/// The snapshots in a copy of that directory, from which it removes corrupt records.
-pub(crate) fn recorded_in(copy: PathBuf) -> Result<Vec<Offer>, SnapshotError> {
-    Ok(Catalog::open(copy)?.usable().cloned().collect())
+/// The directory of the snapshots' content in the store.
+pub(crate) const CHUNKS: &str = "chunks";
+
+/// The snapshots in a copy of [`RECORDS`] whose content is intact in the directory `chunks`. It
+/// removes corrupt records from the copy, and changes no chunk.
+pub(crate) fn intact_in(copy: PathBuf, chunks: &Path) -> Result<Vec<Offer>, SnapshotError> {
+    let mut offers: Vec<Offer> = Catalog::open(copy)?.usable().cloned().collect();
+    offers.retain(|offer| is_intact(&offer.summary.listing, chunks));
+    Ok(offers)
+}
+
+fn is_intact(listing: &Content, chunks: &Path) -> bool {
+    let read = |digest: &Digest| intact_chunk(chunks, digest);
+    let parts: Option<Vec<Vec<u8>>> = listing.chunks.iter().map(read).collect();
+    let Some(listing) = parts.and_then(|it| Listing::parse(&it.concat()).ok()) else {
+        return false;
+    };
+    let mut digests = listing.contents().flat_map(|it| it.chunks.iter());
+    digests.all(|it| intact_chunk(chunks, it).is_some())
 }
 
 /// The directory snapshots of one replica.
@@ -111,7 +128,7 @@ impl DirectorySnapshots {
                 .map(|root| root.name.clone())
                 .collect(),
             displaced: settings.displaced.clone(),
-            chunks: Arc::new(Chunks::open(store.join("chunks"))?),
+            chunks: Arc::new(Chunks::open(store.join(CHUNKS))?),
             catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),

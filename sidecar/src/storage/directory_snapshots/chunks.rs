@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use byzantine_proof::Digest;
@@ -32,6 +32,18 @@ pub(super) struct Staging {
     chunks: Arc<Chunks>,
     directory: PathBuf,
     staged: HashSet<Digest>,
+}
+
+/// A chunk in a directory that must not be changed, if it is a regular file with the right content.
+pub(crate) fn intact_chunk(directory: &Path, digest: &Digest) -> Option<Vec<u8>> {
+    let path = directory.join(digest.to_string());
+    if !fs::symlink_metadata(&path).ok()?.is_file() {
+        return None;
+    }
+    let (file, mut bytes) = (File::open(path).ok()?, Vec::new());
+    let mut file = file.take(DIRECTORY_CHUNK_BYTES as u64 + 1);
+    file.read_to_end(&mut bytes).ok()?;
+    (Digest::of(&bytes) == *digest).then_some(bytes)
 }
 
 impl Chunks {

@@ -74,6 +74,13 @@ async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
     let whole = [accept.as_str(), "--app-is-empty", "--from", &source];
     for replica in 0..4 {
         says(&install(replica, &whole), 0, &["is a member of epoch 1"]);
+        // So the next inspection generates other keys.
+        assert!(
+            !service
+                .replica_directory(replica)
+                .join("keys/recovery")
+                .exists()
+        );
     }
     client.accept_recovery(digest(&plan)).await;
     service.start().await;
@@ -110,6 +117,14 @@ fn mutated_reports_cause_no_panic(service: &Service, files: &[&str]) {
     let reports: Vec<_> = files.iter().map(read).collect();
     let (genuine, mut random) = (reports[1].encode(), fastrand::Rng::with_seed(70));
     let start = genuine.iter().position(|it| *it == b'\n').unwrap() + 33;
+    // A survivor's report ends with the number of its ledger's configuration.
+    let (mut later, mut all) = (genuine.clone(), reports.clone());
+    later[genuine.len() - 8] = 1;
+    let checksum = Digest::of(&later[start..]);
+    later[start - 32..start].copy_from_slice(checksum.as_bytes());
+    all[1] = Report::decode(&later).unwrap();
+    let refusal = Plan::decide(&known, all).err().unwrap().to_string();
+    assert!(refusal.contains("has run in configuration 1"), "{refusal}");
     let mut decoded = 0;
     for _ in 0..100 {
         let mut bytes = genuine.clone();
