@@ -165,7 +165,8 @@ impl Epochs {
         check_continuity(&renamed, Some(seen))
     }
 
-    /// Rule 74: the policy after a recovery. The accepted digest covers all that is read here.
+    /// Rule 74: the policy after a recovery. The accepted digest covers all that is read here but
+    /// the note's origin, which must not look like the start of a proof in the epochs file.
     fn recovered_policy(
         &self,
         record: &Reconfiguration,
@@ -174,6 +175,12 @@ impl Epochs {
         let (origin, ended) = (self.current().origin().clone(), self.ended_by(record)?);
         if ended != origin {
             let (expected, found) = (origin.to_string(), ended.to_string());
+            return Err(self.invalid(ReconfigurationError::Origin { expected, found }));
+        }
+        let signed = &record.checkpoint().origin;
+        if signed.service() != origin.service() || signed.epoch().is_none() {
+            let expected = format!("an epoch of {}", origin.service());
+            let found = signed.to_string();
             return Err(self.invalid(ReconfigurationError::Origin { expected, found }));
         }
         let next = record.listed_policy(self.current());

@@ -314,3 +314,18 @@ fn an_inclusion_path_gives_the_root_of_the_tree_that_ends_with_its_leaf() {
         }
     }
 }
+
+#[test]
+fn the_note_of_an_accepted_record_must_name_an_epoch_of_the_service() {
+    let record = recover(&mut first());
+    let (text, line) = (
+        record.to_text(),
+        format!("\n\n{}\n", record.checkpoint().origin),
+    );
+    for origin in ["c2sp.org/tlog-proof@v1", "a.b.c/0-0"] {
+        let forged = text.replacen(&line, &format!("\n\n{origin}\n"), 1);
+        let mut epochs = Epochs::new(Policy::parse(&accepting(0, &[&record])).unwrap());
+        let error = epochs.extend(&forged).unwrap_err();
+        assert!(matches!(error, EpochError::Proof { .. }), "{error}");
+    }
+}
