@@ -57,9 +57,14 @@ pub(super) fn read(input: impl BufRead, identities: &Identities) -> io::Result<(
     let (mut stanzas, mut line) = (Vec::new(), lines.next()?);
     while let Some(arguments) = line.strip_prefix("-> ") {
         let body = lines.body()?;
+        let is_word = |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_graphic());
+        if !arguments.split(' ').all(is_word) || BASE64.decode(&body).is_err() {
+            return Err(AgeError::Header.into());
+        }
         if arguments.split(' ').next() == Some("X25519") {
             let share = arguments.strip_prefix("X25519 ").and_then(decoded);
-            let stanza = share.map(MontgomeryPoint).zip(decoded(&body));
+            let stanza = share.map(MontgomeryPoint).filter(has_large_order);
+            let stanza = stanza.zip(decoded(&body));
             stanzas.push(stanza.ok_or(AgeError::Header)?);
         }
         line = lines.next()?;
@@ -115,10 +120,18 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-fn open((share, mut body): Stanza, secret: &[u8; 32]) -> Option<FileKey> {
-    let shared = Some(Zeroizing::new(share.mul_clamped(*secret).0)).filter(|it| **it != [0; 32])?;
+/// Any other share gives a secret of zeros, whatever the identity.
+fn has_large_order(share: &MontgomeryPoint) -> bool {
+    share.mul_clamped([1; 32]).0 != [0; 32]
+}
+
+fn open((share, body): Stanza, secret: &[u8; 32]) -> Option<FileKey> {
+    let (shared, mut body) = (
+        Zeroizing::new(share.mul_clamped(*secret).0),
+        Zeroizing::new(body),
+    );
     let wrapping = wrapping_key(&shared, share, MontgomeryPoint::mul_base_clamped(*secret));
-    let key = wrapping.open_in_place(only_nonce(), Aad::empty(), &mut body);
+    let key = wrapping.open_in_place(only_nonce(), Aad::empty(), &mut *body);
     <[u8; 16]>::try_from(&*key.ok()?).ok().map(Zeroizing::new)
 }
 

@@ -102,7 +102,7 @@ impl<R: Read> Decryptor<R> {
         let mut input = (&mut self.input).take(SEALED_BYTES as u64);
         let from = self.offset;
         self.offset += input.read_to_end(&mut sealed)? as u64;
-        let (is_last, bytes) = (self.input.fill_buf()?.is_empty(), self.offset);
+        let (is_last, bytes) = (self.is_at_end()?, self.offset);
         match self.open(&sealed, is_last) {
             Some(chunk) if !chunk.is_empty() || self.chunks == 0 => {
                 self.chunk = io::Cursor::new(chunk);
@@ -116,6 +116,16 @@ impl<R: Read> Decryptor<R> {
             _ => self.end = Some(Err(AgeError::End { from, bytes })),
         }
         Ok(())
+    }
+
+    /// A caller that repeats an interrupted read would miss the chunk that was read before.
+    fn is_at_end(&mut self) -> io::Result<bool> {
+        loop {
+            match self.input.fill_buf() {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                rest => return Ok(rest?.is_empty()),
+            }
+        }
     }
 
     fn open(&self, sealed: &[u8], is_last: bool) -> Option<Vec<u8>> {

@@ -104,3 +104,14 @@ fn a_mistyped_or_weak_key_is_refused() {
     }
     assert!(Identities::parse(&format!("\u{feff}# a key\r\n\r\n{identity}\r\n")).is_ok());
 }
+
+#[test]
+fn a_malformed_stanza_or_a_weak_share_is_refused() {
+    let (file, zeros) = (encrypt(b"text"), "A".repeat(43));
+    let (version, rest) = file.split_at("age-encryption.org/v1\n".len());
+    let weak = format!("-> X25519 {zeros}\n{zeros}\n");
+    for stanza in ["-> a  b\n\n", "-> a\r\n\n", "-> a\nAA==\n", &weak] {
+        let read = decrypt(&[version, stanza.as_bytes(), rest].concat(), 0);
+        assert!(matches!(read, Err(AgeError::Header)), "{stanza:?}");
+    }
+}
