@@ -7,6 +7,7 @@
 //!
 //! Each step can be interrupted and repeated. No sidecar starts between the last two. All of them block.
 
+mod agreement;
 mod assemble;
 mod error;
 mod files;

@@ -8,9 +8,10 @@ use byzantine_proof::{
     Chain, ChainError, Checkpoint, Digest, Member, Membership, Reconfiguration, Recovery, ReplicaId,
 };
 
+use super::agreement;
 use super::error::{LEAVE_OUT, refused};
 use super::holdings::Goal;
-use super::pins::{self, Pins};
+use super::pins::Pins;
 use super::report::Remains;
 use super::{Report, Result, Service};
 use crate::storage::ledger_copy::verifier;
@@ -85,7 +86,7 @@ impl Plan {
                 carried.obstacle,
                 is_newest,
             ),
-            pins: pins::agreed(&reports, &service.beside_secret)?,
+            pins: agreement::pins(&reports, &service.beside_secret)?,
             chain: with_record(chain.clone(), &end, &carried, &reports)?,
             witnesses: proved.into_iter().map(|it| it.end).collect(),
             is_stateless: service.is_stateless,
