@@ -37,7 +37,7 @@ pub async fn run_as_process(
     });
     let (mut stop, data) = (stopping.clone(), config.data.clone());
     let stop = async move { while stop.changed().await.is_ok() {} };
-    match super::serve_until(config, interposer, stop).await {
+    match Box::pin(super::serve_until(config, interposer, stop)).await {
         Err(error) if is_cause(&error, &data) => {
             tracing::warn!(%error, "the disk is full: this replica restarts when space is freed");
             if timeout(RESTART_DELAY, stopping.changed()).await.is_err() {
