@@ -77,7 +77,7 @@ const STEPS: &[Step] = &[
     step("demo", 5, "cargo xtask demo").needs(BUILT),
     step("demo-banks", 5, "cargo xtask demo banks").needs(BUILT),
     step("demo-index", 10, "cargo xtask demo index").needs(BUILT),
-    step("chaos", 15, "cargo xtask chaos --seed 12,105,54,31 --jobs 2").needs(BUILT),
+    step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").needs(BUILT),
     step("fixtures", 15, "cargo xtask fixtures").needs(BUILT),
     step("acceptance", 40, "cargo xtask acceptance --programs target/installed/bin").needs(INSTALLED),
     step("abuse", 20, "cargo xtask abuse --programs target/installed/bin").needs(INSTALLED),
