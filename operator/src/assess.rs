@@ -45,7 +45,7 @@ use conditions::{Conditions, STALLED};
 use convergence::Convergence;
 use verdict::Verdict;
 
-pub use crate::crd::reason::Reason;
+pub use crate::crd::reason::{PruningReason, Reason};
 pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};

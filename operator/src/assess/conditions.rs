@@ -1,5 +1,7 @@
 //! Standard conditions: what they were, and since when they are what they are.
 
+use std::fmt::Debug;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 
@@ -39,7 +41,7 @@ impl<'a> Conditions<'a> {
         }
     }
 
-    pub(super) fn set(&mut self, kind: &str, verdict: &Verdict) {
+    pub(super) fn set(&mut self, kind: &str, verdict: &Verdict<impl Debug>) {
         let old = self.old.iter().find(|old| old.type_ == kind);
         let since = old.filter(|old| old.status == verdict.status);
         let now = Time(Timestamp::from_second(self.now).unwrap_or_default());

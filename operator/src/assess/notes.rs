@@ -2,8 +2,8 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::Reason;
 use super::conditions::{RECONCILING, STALLED};
+use super::{PruningReason, Reason};
 use crate::action::Note;
 use crate::crd::Status;
 use crate::crd::status::{Member, MemberState};
@@ -28,9 +28,12 @@ const CALM: &[Reason] = &[
     Reason::Adopting,
     Reason::Releasing,
     Reason::Released,
-    Reason::HistoryKept,
-    Reason::NoSnapshots,
-    Reason::PruningPending,
+];
+
+const CALM_PRUNING: &[PruningReason] = &[
+    PruningReason::HistoryKept,
+    PruningReason::NoSnapshots,
+    PruningReason::PruningPending,
 ];
 
 /// An Event for each condition that changed its reason, each conviction, and each pod that has to go.
@@ -117,9 +120,10 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
     // The first placement of the pods is not an incident.
     let was_ready = old.condition("Ready").is_some_and(|it| it.status == "True");
     let is_placed = !was_ready && (Reason::SharedNode.is(cause) || Reason::SharedZone.is(cause));
+    let is_calm = CALM.iter().any(|it| it.is(cause)) || CALM_PRUNING.iter().any(|it| it.is(cause));
     let (kind, message) = (&condition.type_, &condition.message);
     Note {
-        warning: condition.status != good && !is_placed && !CALM.iter().any(|calm| calm.is(cause)),
+        warning: condition.status != good && !is_placed && !is_calm,
         reason: condition.reason.clone(),
         action: "Observe",
         message: shortened(&format!("{kind}: {message}")),

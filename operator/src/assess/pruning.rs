@@ -8,7 +8,7 @@ use byzantine_status::{LedgerStatus, NotPruning, PruningObstacle};
 
 use super::conditions::Conditions;
 use super::wording::named;
-use super::{Reason, Verdict};
+use super::{PruningReason, Verdict};
 use crate::action::Statement;
 use crate::report::quoted;
 
@@ -34,7 +34,7 @@ pub(crate) fn add_pruning(statement: &mut Statement, ledgers: &BTreeMap<u32, Led
     }
 }
 
-fn verdict(ledgers: &BTreeMap<u32, LedgerStatus>) -> Option<Verdict> {
+fn verdict(ledgers: &BTreeMap<u32, LedgerStatus>) -> Option<Verdict<PruningReason>> {
     let urgency = |it: &&LedgerStatus| {
         let seconds = it.full_in_seconds.unwrap_or(u64::MAX);
         (seconds, it.growth_bytes_per_day.is_none())
@@ -44,7 +44,7 @@ fn verdict(ledgers: &BTreeMap<u32, LedgerStatus>) -> Option<Verdict> {
     let obstacles = ledgers.values().filter_map(|it| it.not_pruning.as_ref());
     let Some(worst) = obstacles.min_by_key(|it| it.reason) else {
         let message = format!("old entries are pruned; {forecast}");
-        return Some(Verdict::yes(Reason::Pruning, message));
+        return Some(Verdict::yes(PruningReason::Pruning, message));
     };
     let has_it =
         |it: &LedgerStatus| it.not_pruning.as_ref().map(|it| it.reason) == Some(worst.reason);
@@ -68,12 +68,12 @@ fn attributed(
     format!("{text} (reported by {})", named(&ordinals))
 }
 
-fn reason(obstacle: &NotPruning) -> Reason {
+fn reason(obstacle: &NotPruning) -> PruningReason {
     match obstacle.reason {
-        PruningObstacle::ArchiveFailing => Reason::ArchiveFailing,
-        PruningObstacle::NoSnapshots => Reason::NoSnapshots,
-        PruningObstacle::PublicLedger | PruningObstacle::HistoryKept => Reason::HistoryKept,
-        _ => Reason::PruningPending,
+        PruningObstacle::ArchiveFailing => PruningReason::ArchiveFailing,
+        PruningObstacle::NoSnapshots => PruningReason::NoSnapshots,
+        PruningObstacle::PublicLedger | PruningObstacle::HistoryKept => PruningReason::HistoryKept,
+        _ => PruningReason::PruningPending,
     }
 }
 

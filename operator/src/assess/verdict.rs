@@ -4,22 +4,22 @@ use super::Reason;
 
 /// Whether something is so, in one word why, and in a sentence or two what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct Verdict<R = Reason> {
     pub(super) status: &'static str,
-    pub(super) reason: Reason,
+    pub(super) reason: R,
     pub(super) message: String,
 }
 
-impl Verdict {
-    pub(super) fn yes(reason: Reason, message: impl Into<String>) -> Self {
+impl<R> Verdict<R> {
+    pub(super) fn yes(reason: R, message: impl Into<String>) -> Self {
         Self::new("True", reason, message)
     }
 
-    pub(super) fn no(reason: Reason, message: impl Into<String>) -> Self {
+    pub(super) fn no(reason: R, message: impl Into<String>) -> Self {
         Self::new("False", reason, message)
     }
 
-    pub(super) fn unknown(reason: Reason, message: impl Into<String>) -> Self {
+    pub(super) fn unknown(reason: R, message: impl Into<String>) -> Self {
         Self::new("Unknown", reason, message)
     }
 
@@ -27,7 +27,7 @@ impl Verdict {
         self.status == "True"
     }
 
-    fn new(status: &'static str, reason: Reason, message: impl Into<String>) -> Self {
+    fn new(status: &'static str, reason: R, message: impl Into<String>) -> Self {
         let message = message.into();
         Self {
             status,

@@ -2,14 +2,14 @@
 
 /// An enumeration with a list of all its variants, whose names are the words.
 macro_rules! reasons {
-    ($($(#[doc = $means:literal])+ $name:ident,)+) => {
-        /// Why a Condition is as it is, in one word.
+    ($(#[$about:meta])+ $kind:ident: $($(#[doc = $means:literal])+ $name:ident,)+) => {
+        $(#[$about])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Reason {
+        pub enum $kind {
             $($(#[doc = $means])+ $name,)+
         }
 
-        impl Reason {
+        impl $kind {
             /// All of them.
             pub const ALL: &[Self] = &[$(Self::$name,)+];
 
@@ -24,6 +24,8 @@ macro_rules! reasons {
 }
 
 reasons! {
+    /// Why a Condition is as it is, in one word.
+    Reason:
     /// Enough replicas take requests.
     Serving,
     /// The replicas are making themselves known.
@@ -150,6 +152,12 @@ reasons! {
     Released,
     /// The Deployment's volume cannot be read or written.
     CopyFailed,
+}
+
+reasons! {
+    /// The same for the Condition `LedgerBounded`.
+    #[non_exhaustive]
+    PruningReason:
     /// The ledgers prune old entries.
     Pruning,
     /// The service keeps its whole history.

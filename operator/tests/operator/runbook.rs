@@ -43,6 +43,8 @@ fn entries(runbook: &str) -> BTreeSet<&str> {
 fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let runbook = runbook();
     let reasons = Reason::ALL.iter().map(|reason| format!("{reason:?}"));
+    let pruning = byzantine_operator::assess::PruningReason::ALL.iter();
+    let reasons = reasons.chain(pruning.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);
     assert_eq!(entries.collect::<BTreeSet<_>>(), reasons.collect());
 }
