@@ -15,8 +15,11 @@ use super::{RecoverArguments, print_next_steps, read_report, refusal};
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
-use crate::paths::{RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory};
+use crate::paths::{
+    NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
+};
 use crate::reconfiguration::Local;
+use crate::versions::Description;
 use crate::{membership, output, prompt};
 
 /// A stopped service.
@@ -103,6 +106,7 @@ impl Stopped {
             let reports = reports.collect::<Result<Vec<_>, _>>()?;
             let plan = Plan::decide(&self.service, reports.clone())?;
             output::print(&plan);
+            self.check_version(&plan)?;
             consent(arguments, &plan)?;
             write_reports(&stored, &reports)?;
             (plan, Some(survivors))
@@ -112,6 +116,27 @@ impl Stopped {
         files::move_over(&stored, &stored.with_extension("done"))?;
         files::remove_all(&self.directory.join(RECOVERY_DIRECTORY))?;
         Ok(plan)
+    }
+
+    /// `byz run` would start the version that it has stored under the label of the recovered one.
+    fn check_version(&self, plan: &Plan) -> Result<(), CliError> {
+        let label = |file: &str| {
+            Description::read(&self.directory.join(file)).map(|it| it.map(|it| it.label))
+        };
+        let recovered = plan.chain().current().app();
+        match (label(SERVING_FILE)?, label(NEXT_VERSION_FILE)?) {
+            (Some(serving), next) if serving != recovered && next.as_deref() != Some(recovered) => {
+                Err(refusal(
+                    format!(
+                        "the survivors' log ends before the last app switch: it needs version \
+                         {recovered}, and only {serving} is stored"
+                    ),
+                    "look for a survivor that ran after the switch, or recover from a backup into \
+                     a new directory",
+                ))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// All replicas are prepared before any is completed, so the survivors are still in place.

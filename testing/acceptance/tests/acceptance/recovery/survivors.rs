@@ -166,6 +166,39 @@ async fn a_service_that_is_paused_for_a_switch_continues_with_the_old_version() 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow; `cargo xtask nightly` runs it"]
+async fn a_survivor_that_missed_an_app_switch_is_refused() {
+    let mut service = Launch::wallet().start().await;
+    let client = service.following(None);
+    Wallet::open(&client, 4).await.pay("before", 10).await;
+    caught_up(&mut service, 3).await;
+    service.stop().await;
+    let (survivor, old) = (
+        service.replica_directory(3),
+        service.data().with_file_name("old"),
+    );
+    copy(&survivor, &old);
+    let next = [
+        "--switch", "--", "wallet", "--data", "{data}", "--schema", "2",
+    ];
+    service.reconfigure(Launch::wallet().with_options(&next));
+    service.spawn();
+    service.printed("switched").await;
+    service.kill_everything();
+    destroy(&service, &[0, 1, 2, 3]);
+    fs::rename(&old, &survivor).unwrap();
+
+    let key = survivor.join("keys/cosigner.key");
+    let old_key = fs::read(&key).unwrap();
+    says(
+        &recover(&service, &["--accept-loss"]),
+        1,
+        &["before the last app switch"],
+    );
+    assert_eq!(fs::read(&key).unwrap(), old_key);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
 async fn survivors_whose_logs_conflict_are_refused() {
     let mut service = Launch::wallet().start().await;
     let user = User::of(&service, "user");
