@@ -219,6 +219,7 @@ def test_every_argument_of_the_transport_reaches_it(
         "epochs": byzantine.Epochs(POLICY),
         "identity": Ed25519PrivateKey.generate(),
         "unordered_reads": True,
+        "discard_expired": lambda _: False,
     }
     assert {"servers", "policy", *given} == set(inspect.signature(byzantine.Transport).parameters)
     received, original = {}, byzantine.AsyncTransport.__init__
