@@ -48,8 +48,8 @@ async fn backed_up_while_it_serves() {
     assert!(refused.errors.contains("forbidden"), "{refused:?}");
     let mut customer = Customer::start(service.endpoint(), service.policy(), "backup");
     customer.more(50).await;
-    let taken = back_up("3");
-    assert_eq!(taken.code, Some(0), "{taken:?}");
+    let written = back_up("3");
+    assert_eq!(written.code, Some(0), "{written:?}");
     customer.more(10).await;
     let tally = customer.satisfied().await;
     assert!(tally.refusals.is_empty(), "{:?}", tally.refusals);

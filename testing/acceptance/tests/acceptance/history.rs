@@ -270,7 +270,9 @@ async fn a_service_whose_disks_are_full_is_bounded_and_serves_again() {
     let volumes: Vec<_> = ledgers.map(|it| Volume::mount(&it, 100).unwrap()).collect();
     // A start on a full disk compacts the ledger, so only pruning can help the second time.
     for _ in 0..2 {
-        volumes.iter().for_each(|it| it.leave_free(36).unwrap());
+        for volume in &volumes {
+            volume.leave_free(36).unwrap();
+        }
         aging.service.start().await;
         aging.service.stop().await;
     }
@@ -282,9 +284,13 @@ async fn a_service_whose_disks_are_full_is_bounded_and_serves_again() {
     assert!(volumes[0].used().unwrap() < before / 2, "of {before}");
 
     // Now fresh entries fill the disks. They expire only if a request moves the agreed time.
-    volumes.iter().for_each(|it| it.resize(100).unwrap());
+    for volume in &volumes {
+        volume.resize(100).unwrap();
+    }
     aging.pay_in_bulk().await;
-    volumes.iter().for_each(|it| it.leave_free(33).unwrap());
+    for volume in &volumes {
+        volume.leave_free(33).unwrap();
+    }
     aging.until_refused().await;
     aging.machine.advance(EXPIRY);
     aging.pay(50).await;

@@ -131,11 +131,8 @@ async fn two_of_four_are_destroyed_under_load_and_no_payment_is_lost() {
     says(&user.read(), 0, &[]);
     load.more(30).await;
     service.kill_everything();
-    says(
-        &recover(&service, &["--yes"]),
-        1,
-        &["the quorum is not lost"],
-    );
+    let needless = recover(&service, &["--yes"]);
+    says(&needless, 1, &["the quorum is not lost"]);
 
     destroy(&service, &[0, 3]);
     let survivor = service.replica_directory(1);
@@ -202,11 +199,8 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     says(&recover(&service, &[]), 1, &["the quorum is not lost"]);
     copy(&data, &old);
     destroy(&service, &[0, 1, 2]);
-    says(
-        &recover(&service, &["--yes"]),
-        1,
-        &["MAY BE LOST", "add --accept-loss"],
-    );
+    let unaccepted = recover(&service, &["--yes"]);
+    says(&unaccepted, 1, &["MAY BE LOST", "add --accept-loss"]);
     let recovered = recover(&service, &["--accept-loss"]);
     says(&recovered, 0, &["MAY BE LOST", "--secret-generation"]);
     service.start().await;
@@ -217,11 +211,8 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
         &fates,
     );
     for receipt in ["early", "late"] {
-        says(
-            &user.byz(&["verify", &user.file(receipt)]),
-            0,
-            &["has ended"],
-        );
+        let verified = user.byz(&["verify", &user.file(receipt)]);
+        says(&verified, 0, &["has ended"]);
     }
     service.stop().await;
 
@@ -241,11 +232,8 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     service.start_without(Some(1)).await;
     service.printed("a recovery that is not accepted").await;
     says(&user.open("late"), 0, &[]);
-    assert!(
-        fs::read_to_string(user.file("late"))
-            .unwrap()
-            .starts_with("HTTP/1.1 201")
-    );
+    let response = fs::read_to_string(user.file("late")).unwrap();
+    assert!(response.starts_with("HTTP/1.1 201"));
     assert!(!service.is_ready(1).await);
     service.kill_everything();
 

@@ -56,46 +56,39 @@ async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
     let install = |replica, options: &[&str]| {
         step(&service, "install", replica, &[options, &reports].concat())
     };
-    says(
-        &install(0, &["--app-is-empty", "--from", &source]),
-        1,
-        &["is not accepted"],
-    );
-    says(
-        &install(0, &[&accept, "--from", &source]),
-        1,
-        &["--app-is-empty"],
-    );
-    says(
-        &install(0, &[&accept, "--app-is-empty"]),
-        1,
-        &["is not enough", "--from"],
-    );
+    let refuses = |options: &[&str], why: &[&str]| says(&install(0, options), 1, why);
+    refuses(&["--app-is-empty", "--from", &source], &["is not accepted"]);
+    refuses(&[&accept, "--from", &source], &["--app-is-empty"]);
+    refuses(&[&accept, "--app-is-empty"], &["is not enough", "--from"]);
     let whole = [accept.as_str(), "--app-is-empty", "--from", &source];
     for replica in 0..4 {
         says(&install(replica, &whole), 0, &["is a member of epoch 1"]);
         // So the next inspection generates other keys.
-        assert!(
-            !service
-                .replica_directory(replica)
-                .join("keys/recovery")
-                .exists()
-        );
+        let generated = service.replica_directory(replica).join("keys/recovery");
+        assert!(!generated.exists());
     }
     client.accept_recovery(digest(&plan)).await;
     service.start().await;
     wallet.pay("after", 10).await;
     service.stop().await;
 
-    // A late repetition must not take back the votes since.
+    a_repeated_installation_changes_nothing(&service, &[&whole[..], &reports].concat());
+    a_half_installed_replica_does_not_start(&service);
+    service.start().await;
+    wallet.check("end").await;
+    wallet.repeat(20).await;
+}
+
+/// It must not take back the votes since the first.
+fn a_repeated_installation_changes_nothing(service: &Service, arguments: &[&str]) {
     let data = service.replica_directory(1).join("ledger");
     let before = super::contents(&data);
-    says(
-        &step(&service, "install", 1, &[&whole[..], &reports].concat()),
-        0,
-        &[],
-    );
+    says(&step(service, "install", 1, arguments), 0, &[]);
     assert_eq!(super::contents(&data), before);
+}
+
+fn a_half_installed_replica_does_not_start(service: &Service) {
+    let data = service.replica_directory(1).join("ledger");
     fs::create_dir(data.join("recovering-0")).unwrap();
     let mut sidecar = std::process::Command::new(program("byzantine-sidecar"));
     sidecar
@@ -104,9 +97,6 @@ async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
     let refused = sidecar.output().unwrap().stderr;
     assert!(String::from_utf8_lossy(&refused).contains("a recovery of this replica is incomplete"));
     fs::remove_dir(data.join("recovering-0")).unwrap();
-    service.start().await;
-    wallet.check("end").await;
-    wallet.repeat(20).await;
 }
 
 /// A faulty survivor writes any bytes, with a correct checksum.
