@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use byzantine_status::{LedgerStatus, Status, WholeStatus};
 
 use super::table::named;
+use super::verdict::Verdict;
 use crate::output;
 
 /// Each replica's status, and what it says of its ledger.
@@ -17,6 +18,10 @@ pub(super) fn split(
 }
 
 pub(super) fn print(statuses: &[Option<Status>], ledgers: &[Option<LedgerStatus>]) {
+    // No request will arrive again, so the advice on pruning would mislead.
+    if Verdict::of(statuses) == Verdict::VotesLost {
+        return;
+    }
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (status, ledger) in statuses.iter().zip(ledgers) {
         if let (Some(status), Some(ledger)) = (status, ledger) {

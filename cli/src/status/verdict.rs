@@ -92,8 +92,8 @@ impl Verdict {
             Self::VotesLost => {
                 "too many replicas lost their votes, so the service does not resume; waiting, \
                  restarting and\n  replacing replicas do not help. Keep the remaining data, and \
-                 restore the whole service from\n  a backup or move to a new service: see \
-                 docs/operations/backup-and-recovery.md"
+                 run `byz recover` (not on\n  Kubernetes), restore the whole service from a backup or \
+                 move to a new service:\n  see docs/operations/backup-and-recovery.md"
             }
             Self::AppsFail => {
                 "repair the apps: see the details and the apps' logs. After a crash or a hang,\n  \
