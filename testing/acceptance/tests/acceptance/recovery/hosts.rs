@@ -18,6 +18,16 @@ fn step(service: &Service, name: &str, replica: u8, arguments: &[&str]) -> Ran {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
+    for _ in 0..8 {
+        if recovers_with_a_carried_batch().await {
+            return;
+        }
+    }
+    panic!("no kill came before the survivors had synced their last certificate");
+}
+
+/// `false` if the kill came too late to leave a batch that must be ordered again.
+async fn recovers_with_a_carried_batch() -> bool {
     let mut service = Launch::wallet().start().await;
     let client = service.following(None);
     let mut wallet = Wallet::open(&client, 1).await;
@@ -30,7 +40,6 @@ async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
         &["4 members are running"],
     );
     wallet.pay("before", 10).await;
-    // The last certificate has not been synced.
     service.kill_everything();
     for (replica, lost) in [(0, "keys"), (0, "ledger"), (3, "keys"), (3, "ledger")] {
         fs::remove_dir_all(service.replica_directory(replica).join(lost)).unwrap();
@@ -46,7 +55,9 @@ async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
     );
     let plan = step(&service, "plan", 0, &reports);
     says(&plan, 0, &[LOSSLESS]);
-    assert!(!plan.output.contains("ordered again: 0."), "{plan:#?}");
+    if plan.output.contains("ordered again: 0.") {
+        return false;
+    }
     mutated_reports_cause_no_panic(&service, &reports);
 
     let (_, named) = plan.output.split_once("with the data of replica ").unwrap();
@@ -77,6 +88,7 @@ async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
     service.start().await;
     wallet.check("end").await;
     wallet.repeat(20).await;
+    true
 }
 
 /// It must not take back the votes since the first.
