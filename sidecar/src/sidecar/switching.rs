@@ -13,9 +13,6 @@ use crate::executor::Switching;
 use crate::storage::version_settings::VersionSettings;
 use crate::switch::{Arbiter, ArbiterParts, Roles};
 
-/// The file that records when this replica first saw the latest pause.
-const PAUSE_RECORD: &str = "paused-since";
-
 impl Foundation {
     /// Returns the executor's part, and the tasks that run until they are dropped.
     pub(super) fn switching(&self, shared: &Shared) -> (Switching, JoinSet<()>) {
@@ -29,7 +26,7 @@ impl Foundation {
             attempts: attempts.subscribe(),
             health: shared.health.clone(),
             dissent: Box::new(move || dissent(*approvals.borrow())),
-            pause_record: self.config.data.join(PAUSE_RECORD),
+            data: self.config.data.clone(),
             approval: shared.verdict.clone(),
             status: shared.version.clone(),
         });

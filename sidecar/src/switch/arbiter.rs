@@ -15,6 +15,9 @@ use crate::telemetry::unix_milliseconds;
 /// How often deadlines and approvals are checked while a switch is in progress.
 const TICK: Duration = Duration::from_millis(100);
 
+/// The file that records when this replica first saw the latest pause.
+const PAUSE_RECORD: &str = "paused-since";
+
 /// What an [`Arbiter`] is made of.
 pub(crate) struct ArbiterParts {
     pub(crate) roles: Roles,
@@ -23,8 +26,8 @@ pub(crate) struct ArbiterParts {
     pub(crate) health: watch::Receiver<AppHealth>,
     /// How many members approve another text than this one does; 0 if it approves none.
     pub(crate) dissent: Box<dyn Fn() -> usize + Send + Sync>,
-    /// The file that records when this replica first saw the current pause.
-    pub(crate) pause_record: PathBuf,
+    /// The data directory.
+    pub(crate) data: PathBuf,
     /// The configuration with which this member wants to end the pause.
     pub(crate) approval: watch::Sender<Option<Configuration>>,
     pub(crate) status: watch::Sender<AppVersionStatus>,
@@ -106,7 +109,7 @@ impl Arbiter {
 
     /// Sidecars restart during a pause, so its beginning is kept on disk.
     fn paused_for(&self, pause: &Pause) -> Duration {
-        let (path, now) = (&self.parts.pause_record, unix_milliseconds());
+        let (path, now) = (&self.parts.data.join(PAUSE_RECORD), unix_milliseconds());
         let prefix = format!("{} ", pause.sequence.0);
         let text = std::fs::read_to_string(path).unwrap_or_default();
         let since = text.trim_end().strip_prefix(&prefix);

@@ -68,7 +68,7 @@ impl Service {
             attempts: self.attempts.subscribe(),
             health: watch::channel(AppHealth::default()).1,
             dissent: Box::new(move || dissent.load(Ordering::Relaxed)),
-            pause_record: self.directory.path().join("pause"),
+            data: self.directory.path().to_owned(),
             approval: self.approval.clone(),
             status: self.status.clone(),
         })
@@ -202,7 +202,7 @@ fn a_failure_or_too_much_dissent_approves_the_old_version() {
 #[test]
 fn the_time_of_a_pause_runs_on_across_restarts_and_starts_anew_for_the_next() {
     let service = Service::new();
-    let record = service.directory.path().join("pause");
+    let record = service.directory.path().join("paused-since");
     service.order(pause("v2", Handover::Snapshot), 10);
     let waiting = (VersionPhase::Paused, None);
     assert_eq!(service.decision(&mut service.arbiter("initial")), waiting);
@@ -224,7 +224,7 @@ fn the_time_of_a_pause_runs_on_across_restarts_and_starts_anew_for_the_next() {
 fn a_replica_with_a_third_version_still_ends_the_pause() {
     let service = Service::new();
     service.order(pause("v2", Handover::Snapshot), 10);
-    std::fs::write(service.directory.path().join("pause"), "10 0\n").unwrap();
+    std::fs::write(service.directory.path().join("paused-since"), "10 0\n").unwrap();
     let aborted = (VersionPhase::Standby, Some(Change::Abort));
     assert_eq!(service.decision(&mut service.arbiter("mistaken")), aborted);
 }
