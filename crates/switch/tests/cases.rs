@@ -213,6 +213,9 @@ fn replica(text: &str, pause: &Configuration) -> Replica {
             "Passed" => app.phase = VersionPhase::Passed,
             "Loading" => (app.phase, app.detail) = (VersionPhase::Loading, "waiting".to_owned()),
             "Failed" => (app.phase, app.detail) = (VersionPhase::Failed, "got 409".to_owned()),
+            "Standby" => app.phase = VersionPhase::Standby,
+            "told" => app.detail = format!("Idle. The switch to {NEW} was aborted: got 409"),
+            "retold" => app.detail = "The switch to older was aborted: got 500".to_owned(),
             other => assert_eq!(other, "mute"),
         }
     }

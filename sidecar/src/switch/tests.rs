@@ -132,6 +132,11 @@ impl Service {
             .map(|it| chain.current().change_to(it).unwrap());
         (self.status.borrow().phase, change)
     }
+
+    fn detail(&self, arbiter: &mut Arbiter) -> String {
+        arbiter.review();
+        self.status.borrow().detail.clone()
+    }
 }
 
 fn pause(version: &str, handover: Handover) -> Change {
@@ -197,6 +202,61 @@ fn a_failure_or_too_much_dissent_approves_the_old_version() {
         aborted,
         "it does not change its mind"
     );
+}
+
+#[test]
+fn the_cause_of_an_abort_outlasts_the_pause_and_the_process() {
+    const TOLD: &str = "The switch to v2 was aborted: it crashed";
+    let service = Service::new();
+    service.order(pause("v2", Handover::Replay), 10);
+    service.report("v2", Err("it crashed"));
+    let mut arbiter = service.arbiter("v2");
+    service.order(Change::Abort, 12);
+    service.attempts.send_replace(None);
+    assert_eq!(
+        service.decision(&mut arbiter),
+        (VersionPhase::Standby, None)
+    );
+    let standby = format!("The service runs app version initial. {TOLD}");
+    assert_eq!(service.detail(&mut arbiter), standby);
+    assert_eq!(service.detail(&mut service.arbiter("v2")), standby);
+    let mut old = service.arbiter("initial");
+    assert_eq!(service.detail(&mut old), TOLD);
+
+    // It says nothing about the next pause, not even under the same label.
+    service.order(pause("v2", Handover::Replay), 14);
+    service.order(Change::Abort, 16);
+    assert_eq!(service.detail(&mut old), "");
+}
+
+#[test]
+fn the_old_version_says_why_it_aborted_while_it_serves_again() {
+    let service = Service::new();
+    service.order(pause("v2", Handover::Snapshot), 10);
+    service.report("initial", Err("no snapshot"));
+    let mut arbiter = service.arbiter("initial");
+    service.order(Change::Abort, 12);
+    assert_eq!(
+        service.decision(&mut arbiter),
+        (VersionPhase::Serving, None)
+    );
+    assert_eq!(
+        service.detail(&mut arbiter),
+        "The switch to v2 was aborted: no snapshot"
+    );
+}
+
+#[test]
+fn a_timeout_is_the_cause_of_an_abort_and_of_no_resume() {
+    for (end, is_told) in [(Change::Abort, true), (Change::Resume(None), false)] {
+        let service = Service::new();
+        service.order(pause("v2", Handover::Nothing), 10);
+        std::fs::write(service.directory.path().join("paused-since"), "10 0\n").unwrap();
+        let mut arbiter = service.arbiter("v2");
+        service.order(end, 12);
+        let detail = service.detail(&mut arbiter);
+        assert_eq!(detail.contains("rollout.maxPause"), is_told, "{detail}");
+    }
 }
 
 #[test]
