@@ -5,6 +5,7 @@
 //! its own, so that a pause ends even if the app hangs. `docs/internals/app-switch.md` has the rules.
 
 mod arbiter;
+mod failure;
 mod role;
 #[cfg(test)]
 mod tests;

@@ -17,9 +17,32 @@ pub struct AppVersionStatus {
     /// The digest of this replica's synced snapshot of that state, in hexadecimal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
-    /// What it is waiting for, or why it failed.
+    /// What it is waiting for, or why it failed. After an abort it ends with the
+    /// [cause](Self::abort_cause).
     #[serde(default)]
     pub detail: String,
+}
+
+impl AppVersionStatus {
+    /// Adds to the detail what failed on this replica in the aborted switch to a version.
+    pub fn note_abort(&mut self, version: &str, cause: &str) {
+        if !self.detail.is_empty() {
+            self.detail.push(' ');
+        }
+        self.detail.push_str(&abort_prefix(version));
+        self.detail.push_str(cause);
+    }
+
+    /// What failed on this replica in the switch to a version, once that has been aborted.
+    pub fn abort_cause(&self, version: &str) -> Option<&str> {
+        let (_, cause) = self.detail.split_once(&abort_prefix(version))?;
+        Some(cause)
+    }
+}
+
+/// Orchestrators look for these words, so they must not change.
+fn abort_prefix(version: &str) -> String {
+    format!("The switch to {version} was aborted: ")
 }
 
 /// The part that an app version plays.

@@ -169,11 +169,11 @@ impl<'a> Planner<'a> {
             // Only the members can order the pause.
             stage => return self.unless_late(attempt, None).map(|()| stage),
         };
-        let has_failed = report.is_some_and(|it| it.phase == VersionPhase::Failed);
-        if is_done && !has_failed {
+        let failed = report.and_then(failed_because);
+        if is_done && failed.is_none() {
             return Ok(next);
         }
-        if let Some(failure) = failure(attempt.trial, trial, report) {
+        if let Some(failure) = failure(attempt.trial, trial, failed) {
             return Err(failure);
         }
         let detail = report.map(|it| it.detail.as_str());
@@ -219,8 +219,11 @@ impl<'a> Planner<'a> {
         let first = [&attempt.version, &attempt.from]
             .into_iter()
             .find_map(|label| {
-                self.members()
-                    .find_map(|(number, it)| failure(number, it, Some(about(it, label)?)))
+                self.members().find_map(|(number, replica)| {
+                    let report = about(replica, label)?;
+                    let cause = failed_because(report).or(report.abort_cause(&attempt.version));
+                    failure(number, replica, cause)
+                })
             });
         // The trial's replica may still report the snapshot of its trial.
         let loaded = self.snapshots(&attempt.version, VersionPhase::Passed, Some(attempt.trial));
@@ -266,12 +269,15 @@ fn about<'a>(replica: &'a Replica, label: &str) -> Option<&'a AppVersionStatus> 
     replica.app.as_ref().filter(|it| it.label == label)
 }
 
-/// How a version has failed on a replica, by its sidecar's report or by crashing.
-fn failure(number: u32, replica: &Replica, report: Option<&AppVersionStatus>) -> Option<String> {
-    let failed = report.filter(|it| it.phase == VersionPhase::Failed);
-    let what = match (failed, &replica.trouble) {
-        (Some(failed), Some(trouble)) => format!("{}\n  {trouble}", failed.detail),
-        (Some(failed), None) => failed.detail.clone(),
+fn failed_because(report: &AppVersionStatus) -> Option<&str> {
+    (report.phase == VersionPhase::Failed).then_some(report.detail.as_str())
+}
+
+/// How a version has failed on a replica, by the `cause` that its sidecar reports or by crashing.
+fn failure(number: u32, replica: &Replica, cause: Option<&str>) -> Option<String> {
+    let what = match (cause, &replica.trouble) {
+        (Some(cause), Some(trouble)) => format!("{cause}\n  {trouble}"),
+        (Some(cause), None) => cause.to_owned(),
         (None, trouble) => trouble.clone().filter(|_| replica.has_crashed)?,
     };
     Some(format!("on replica {number}: {what}"))

@@ -7,6 +7,7 @@ use byzantine_proof::{Change, Configuration, Switch};
 use byzantine_recovery::is_outnumbered;
 use tokio::sync::watch;
 
+use super::failure::FailureRecord;
 use super::{Attempt, Pause, Reached, Role, Roles};
 use crate::submission::AppHealth;
 use crate::telemetry::status::{AppVersionStatus, VersionPhase};
@@ -41,11 +42,13 @@ pub(crate) struct Arbiter {
     deadline: Option<Instant>,
     /// Why this member has given up on the new version, whatever the executor reports later.
     given_up: Option<String>,
+    failures: FailureRecord,
 }
 
 impl Arbiter {
     pub(crate) fn new(parts: ArbiterParts) -> Self {
         let mut arbiter = Self {
+            failures: FailureRecord::open(&parts.data),
             parts,
             role: Role::Serving,
             deadline: None,
@@ -69,8 +72,9 @@ impl Arbiter {
     }
 
     pub(super) fn review(&mut self) {
-        let chain = self.parts.roles.chain();
+        // In this order, a role that follows an abort has a chain that shows the abort.
         let role = self.parts.roles.current();
+        let chain = self.parts.roles.chain();
         if role != self.role {
             self.deadline = self
                 .time_left(&role)
@@ -84,16 +88,25 @@ impl Arbiter {
         if self.given_up.is_none() {
             self.given_up = self.reason_to_give_up(result.as_ref(), chain.current());
         }
-        let status = self.status(result.as_ref(), chain.current());
-        if publish(&self.parts.status, status.clone()) && status.phase != VersionPhase::Loading {
-            let (version, phase, detail) = (status.label, status.phase, status.detail);
-            tracing::info!(version, ?phase, detail, "app version");
-        }
-        // The chain may be older than the role; the next review then corrects that.
+        // The chain may be newer than the role; the next review then corrects that.
         let is_current = self
             .role
             .pause()
             .is_some_and(|it| it.sequence.0 == chain.start());
+        let mut status = self.status(result.as_ref(), chain.current());
+        if is_current && status.phase == VersionPhase::Failed {
+            // Before the approval, which may end the pause at once.
+            self.failures.note(chain.current(), &status.detail);
+        }
+        if matches!(self.role, Role::Serving | Role::Standby(_))
+            && let Some((version, cause)) = self.failures.of_abort(&chain)
+        {
+            status.note_abort(version, cause);
+        }
+        if publish(&self.parts.status, status.clone()) && status.phase != VersionPhase::Loading {
+            let (version, phase, detail) = (status.label, status.phase, status.detail);
+            tracing::info!(version, ?phase, detail, "app version");
+        }
         let change = self.change(result.as_ref()).filter(|_| is_current);
         let approved = change.and_then(|change| chain.current().successor(change).ok());
         publish(&self.parts.approval, approved);
