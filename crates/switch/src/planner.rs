@@ -133,6 +133,19 @@ impl<'a> Planner<'a> {
         attempt
     }
 
+    /// Whether the pause was aborted for a cause that only a silent replica can still tell.
+    /// [`Self::advance`] would end the attempt without it, so the caller should ask again for a while.
+    pub fn awaits_cause(&self, attempt: &Attempt) -> bool {
+        // The pause and its end are a configuration each.
+        let was_aborted = self.current.number() > attempt.configuration.saturating_add(1)
+            && self.current.app() != attempt.version;
+        let is_silent = |it: &Replica| it.app.is_none() && !it.is_remote && !it.has_crashed;
+        was_aborted
+            && attempt.detail.is_empty()
+            && self.failure_in_pause(attempt).is_none()
+            && self.members().any(|(_, it)| is_silent(it))
+    }
+
     /// Rule 45: a backup without which a quorum still serves.
     fn spare_replica(&self) -> Result<u32, Hold> {
         let serving = || self.members().filter(|(_, it)| it.serves);

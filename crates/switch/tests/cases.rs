@@ -78,6 +78,9 @@ fn decide(terms: &str, service: &str, last: &str, replicas: &str) -> String {
         }
         stage => attempt(stage, words.contains(&"failed")),
     };
+    if words.contains(&"patient") && planner.awaits_cause(&before) {
+        return "Ask again".to_owned();
+    }
     let objection = words.contains(&"objection").then_some("withdrawn");
     let after = planner.advance(before.clone(), objection);
     let since = if after.stage == before.stage {

@@ -15,6 +15,9 @@ use crate::versions;
 /// How long to wait for a replica that the others can spare.
 const SPARE_TIMEOUT: Duration = Duration::from_mins(2);
 
+/// How long to wait for a silent replica that may know why the pause was aborted.
+const CAUSE_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// Whoever starts a switch here runs both versions, so asking for it is consent to a replay.
 const REPLAY_WARNING: &str = "warning: this switch replays every request into the new version, \
     which thereby gets the old version's random numbers\n  On Kubernetes it would be held back \
@@ -106,9 +109,10 @@ impl Reconciler {
             if !self.supervisor.has_been_ready() {
                 attempt.since = switching.started.elapsed();
             }
+            let replicas = self.observe(&switching, &attempt).await;
             let is_withdrawn = attempt.stage == Stage::Pausing && !self.is_switch_approved();
             let objection = is_withdrawn.then_some("the switch was withdrawn");
-            let (replicas, before) = (self.replicas().await, attempt.stage);
+            let before = attempt.stage;
             attempt = self
                 .planner(&switching, &replicas)
                 .advance(attempt, objection);
@@ -127,6 +131,19 @@ impl Reconciler {
                 stage if stage != before => self.enter(&switching, &mut attempt).await?,
                 Stage::Pausing => self.report("switching: pausing the service".into()).await,
                 Stage::Preparing | Stage::Testing => {}
+            }
+            self.tick().await;
+        }
+    }
+
+    /// Asks the replicas after the configuration was read, so that they can explain how a pause ended.
+    async fn observe(&mut self, switching: &Switching<'_>, attempt: &Attempt) -> Vec<Replica> {
+        let began = Instant::now();
+        loop {
+            let replicas = self.replicas().await;
+            let awaits_cause = self.planner(switching, &replicas).awaits_cause(attempt);
+            if !awaits_cause || began.elapsed() > CAUSE_TIMEOUT {
+                return replicas;
             }
             self.tick().await;
         }
