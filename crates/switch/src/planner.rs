@@ -118,7 +118,7 @@ impl<'a> Planner<'a> {
             _ if matches!(attempt.stage, Stage::Preparing | Stage::Testing) => {
                 Err("the service was reconfigured during the trial".to_owned())
             }
-            _ => Err("no quorum had loaded the new version when the pause ended".to_owned()),
+            _ => Err(self.unreported_cause()),
         };
         let stage = next.unwrap_or_else(|detail| {
             attempt.detail = detail;
@@ -244,6 +244,13 @@ impl<'a> Planner<'a> {
         let groups = groups.collect::<Vec<_>>().join(", ");
         let differ = format!("the new version's snapshots differ between replicas: {groups}");
         first.or((loaded.len() > 1).then_some(differ))
+    }
+
+    /// Why a pause was aborted if no sidecar has said so. One that has crashed says nothing.
+    fn unreported_cause(&self) -> String {
+        self.members()
+            .find_map(|(number, it)| failure(number, it, None))
+            .unwrap_or_else(|| "no quorum had loaded the new version when the pause ended".into())
     }
 
     /// The replicas that report each snapshot of a version in a phase.
