@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use byzantine_harness::eventually::until;
 use byzantine_harness::installed::{copy, installed_app};
 use byzantine_harness::programs::{byz, repository};
-use byzantine_harness::reconfigure::all_in;
+use byzantine_harness::reconfigure::{all_in, configuration};
 use byzantine_harness::{Call, Launch, Service};
 use serde_json::{Value, json};
 
@@ -233,8 +233,10 @@ async fn write(service: &Service, name: &str, count: usize) {
     }
 }
 
+/// `byz run` reads the end of a pause from the disk, before the sidecar reports it.
 async fn label(service: &Service) -> String {
-    service.status(0).await.unwrap().configuration.unwrap().app
+    let resumed = configuration(service, 0, |it| it.paused_for.is_none());
+    resumed.await.app
 }
 
 async fn newest_snapshot(service: &Service) -> u64 {
