@@ -84,7 +84,7 @@ async fn points(service: &Service, replica: u8) -> Option<[u64; 2]> {
 async fn has_passed(service: &Service, replica: u8, expected: [u64; 2]) {
     let seen = async || points(service, replica).await;
     let passed = until("the point", seen, |it| {
-        it.is_some_and(|it| it[0] >= expected[0])
+        it.is_some_and(|it| it[0] >= expected[0] && it[1] >= expected[1])
     });
     assert_eq!(passed.await, Some(expected), "replica {replica}");
 }
