@@ -303,6 +303,7 @@ impl Service {
         let running: Vec<Pid> = parts
             .filter_map(|(replica, part)| self.pid(replica, part))
             .collect();
+        let run = group::in_file(&self.run_file());
         // An app and all that it started are one group, led by the guard of `byz run`.
         let groups = running.iter().filter_map(|pid| getpgid(Some(*pid)).ok());
         let groups: Vec<Pid> = groups.collect();
@@ -312,7 +313,7 @@ impl Service {
             let _ = killpg(group, Signal::SIGKILL);
         }
         // A killed process holds its ports and locks until the system has taken it apart.
-        for process in running {
+        for process in running.into_iter().chain(run) {
             group::wait_for_end(process, DEADLINE);
         }
     }
