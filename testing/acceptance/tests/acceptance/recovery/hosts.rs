@@ -11,6 +11,10 @@ use byzantine_sidecar::recover::{self, Plan, Report};
 
 use super::{LOSSLESS, copy, digest, says, text};
 
+/// No batch is carried if a survivor syncs its journal after the last certificate. On a busy machine
+/// that may be every second time.
+const MAX_KILLS: usize = 30;
+
 fn step(service: &Service, name: &str, replica: u8, arguments: &[&str]) -> Ran {
     let config = text(&service.replica_directory(replica).join("sidecar.json"));
     byz([&["recover", name, "--config", &config], arguments].concat())
@@ -18,7 +22,7 @@ fn step(service: &Service, name: &str, replica: u8, arguments: &[&str]) -> Ran {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_administrator_installs_the_plan_whose_digest_they_accept() {
-    for _ in 0..8 {
+    for _ in 0..MAX_KILLS {
         if recovers_with_a_carried_batch().await {
             return;
         }
