@@ -4,8 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use byzantine_harness::eventually::until;
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::installed::{copy, installed_app};
+use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::all_in;
 use byzantine_harness::{Call, Launch, Service};
@@ -29,6 +31,9 @@ def visits(request):
 
 /// The shortest `keyRetention`, before which no body is pruned, and some time more.
 const KEPT: Duration = Duration::from_secs(65);
+
+/// More than the default `keepBodies`, in seconds.
+const TWO_DAYS: i64 = 2 * 86_400;
 
 /// The tickets come from a generator that is seeded at each start, so a restart point in the wrong
 /// place fails a replay.
@@ -138,6 +143,60 @@ async fn django_is_converted_and_keeps_its_history_until_that_is_confirmed() {
     let past = until("pruning", past, |it| it.first_bodies > 1).await;
     assert_eq!(past.trouble, None);
     service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; `cargo xtask nightly` runs it"]
+async fn a_replica_that_is_refilled_after_a_confirmed_conversion_prunes_without_a_restart() {
+    let [project, clocks] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut machine = Machine::preloaded(clocks.path());
+    let tickets = tickets_on(&machine, project.path());
+    let launch = |options: &str| tickets.clone().with_options(&words(options));
+    let mut service = launch("").start().await;
+    issue(&service, 0..5).await;
+    rerun(&mut service, launch(CONVERT), "switched: ").await;
+    let confirmation = format!("--confirm-conversion {}", label(&service).await);
+    rerun(&mut service, launch(&confirmation), "ready: ").await;
+    let mut issued = 5;
+    prune_all(&mut service, &mut machine, &mut issued).await;
+
+    service.stop().await;
+    let ledger = service.replica_directory(3).join("ledger");
+    fs::remove_dir_all(&ledger).unwrap();
+    fs::create_dir(&ledger).unwrap();
+    rerun(&mut service, launch(""), "ready: ").await;
+    assert!(!ledger.join("confirmed-conversion").exists());
+    prune_all(&mut service, &mut machine, &mut issued).await;
+    service.stop().await;
+}
+
+/// The app that keeps its tickets in a file.
+fn tickets_on(machine: &Machine, project: &Path) -> Launch {
+    let source = repository().join("testing/acceptance/apps/tickets.py");
+    fs::copy(source, project.join("tickets.py")).unwrap();
+    let launch = Launch::command(&words(IN_FILE));
+    launch.in_project(project).on(machine)
+}
+
+/// Issues a ticket, lets two days pass, and issues more until every replica has pruned that one.
+async fn prune_all(service: &mut Service, machine: &mut Machine, issued: &mut usize) {
+    let mut issue_more = async |service: &Service, count: usize| {
+        issue(service, *issued..*issued + count).await;
+        *issued += count;
+    };
+    issue_more(service, 1).await;
+    // A replica that lags could lose these bodies by state transfer instead.
+    caught_up(service, 3).await;
+    let last = service.status(3).await.unwrap().settled_sequence;
+    machine.advance(TWO_DAYS);
+    for replica in service.replicas() {
+        eventually("bodies are pruned", async || {
+            issue_more(service, 10).await;
+            let past = service.status(replica).await?.past;
+            (past.first_bodies > last).then_some(())
+        })
+        .await;
+    }
 }
 
 /// The Django project, with a fixed key as in a real one, and a counter in memory.
