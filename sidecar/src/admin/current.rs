@@ -52,8 +52,15 @@ impl ConfiguredAdmin {
     }
 
     fn ledger(&self) -> LedgerStatus {
-        let reporter = &self.admin.reporter;
-        self.ledger.status(&reporter.ledger, &reporter.snapshots)
+        let (reporter, is_unconfirmed) = (&self.admin.reporter, self.unconfirmed().is_some());
+        self.ledger
+            .status(&reporter.ledger, &reporter.snapshots, is_unconfirmed)
+    }
+
+    /// The label of a conversion that keeps the history.
+    fn unconfirmed(&self) -> Option<&str> {
+        let first_bodies = self.admin.reporter.ledger.first_bodies();
+        self.settings.unconfirmed(&self.chain, first_bodies)
     }
 
     fn voids(&self) -> Page {
@@ -67,9 +74,7 @@ impl ConfiguredAdmin {
     }
 
     fn note_conversion(&self, status: &mut Status) {
-        let first_bodies = self.admin.reporter.ledger.first_bodies();
-        let label = self.settings.unconfirmed(&self.chain, first_bodies);
-        let Some((label, directory)) = label.zip(status.directory.as_mut()) else {
+        let Some((label, directory)) = self.unconfirmed().zip(status.directory.as_mut()) else {
             return;
         };
         let text = format!(

@@ -39,11 +39,18 @@ impl LedgerReporter {
         }
     }
 
-    pub(super) fn status(&self, ledger: &Ledger, snapshots: &Snapshots) -> LedgerStatus {
+    /// `is_unconfirmed` says whether a conversion keeps the history.
+    pub(super) fn status(
+        &self,
+        ledger: &Ledger,
+        snapshots: &Snapshots,
+        is_unconfirmed: bool,
+    ) -> LedgerStatus {
         let mut status = LedgerStatus::default();
         status.horizon = ledger.horizon().0;
         status.oldest_provable_size = ledger.oldest_provable_size();
         status.not_pruning = (self.settled.clone())
+            .or_else(|| is_unconfirmed.then(awaiting_switch))
             .or_else(|| ledger.archive_error().map(|it| archive_failing(&it)))
             .or_else(|| self.missing_snapshot(ledger, snapshots));
         status.growth_bytes_per_day = self.growth.bytes_per_day();
@@ -88,14 +95,18 @@ fn settled(config: &Config, replays: Replays) -> Option<NotPruning> {
             cause.into(),
             SET_BOUNDED.into(),
         )
-    } else if replays == Replays::All {
-        let cause = "another version of the app may still need every request";
-        let next = "let the switch end, or confirm the conversion; `byz status` says which";
-        (PruningObstacle::AwaitingSwitch, cause.into(), next.into())
     } else {
-        return None;
+        return (replays == Replays::All).then(awaiting_switch);
     };
     Some(NotPruning::new(reason, cause, next))
+}
+
+fn awaiting_switch() -> NotPruning {
+    NotPruning::new(
+        PruningObstacle::AwaitingSwitch,
+        "another version of the app may still need every request".to_owned(),
+        "let the switch end, or confirm the conversion; `byz status` says which".to_owned(),
+    )
 }
 
 fn archive_failing(error: &str) -> NotPruning {

@@ -13,6 +13,7 @@ use super::approval::Proposal;
 use super::lifecycle::Core;
 use crate::config::App;
 use crate::storage::evidence::EvidenceStore;
+use crate::storage::version_settings::Conversion;
 use crate::submission::AppHealth;
 use crate::submission::reads::ReadPort;
 use crate::submission::restart_points::DuePoint;
@@ -38,6 +39,7 @@ pub(crate) struct ConfigurationParts {
     pub(crate) backlog: Backlog,
     pub(crate) offers: Option<Offers>,
     pub(crate) due_point: watch::Receiver<Option<DuePoint>>,
+    pub(crate) conversion: Option<Conversion>,
 }
 
 /// The way to the executor for batches that have not committed.
@@ -80,6 +82,7 @@ impl ConfigurationParts {
             backlog: Backlog::default(),
             offers: None,
             due_point: watch::channel(None).1,
+            conversion: None,
         }
     }
 }

@@ -170,6 +170,11 @@ impl Driver {
     /// Drops some bodies that are old at `now`, have run here, and that no replay after `snapshot`
     /// needs.
     fn prune(&mut self, now: UnixMillis, snapshot: Option<Sequence>) -> Result<(), SidecarError> {
+        let first_bodies = self.world.parts.ledger.first_bodies();
+        let conversion = self.configuration.conversion;
+        if conversion.is_some_and(|it| it.keeps_history(first_bodies)) {
+            return Ok(());
+        }
         let executed = self.replica.standing().executed;
         let upto = match (self.retained.replays, snapshot) {
             (Replays::Never, _) => executed,

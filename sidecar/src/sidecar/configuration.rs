@@ -180,6 +180,7 @@ impl Opened<'_> {
             backlog: inherited.backlog,
             offers: shared.offers.clone(),
             due_point: shared.due_point.subscribe(),
+            conversion: seat.foundation.version.conversion(&seat.chain),
         };
         let mut active = ActiveConfiguration {
             driver: driver::spawn_configured(parts, configuration)?,

@@ -31,12 +31,11 @@ impl Seat<'_> {
         kept.max(self.key_retention())
     }
 
+    /// An unconfirmed conversion is left to the driver, because a state transfer can end its hold.
     pub(super) fn replays(&self) -> Replays {
         let (app, version) = (&self.foundation.config.app, &self.foundation.version);
-        let first_bodies = self.foundation.stores.ledger.first_bodies();
         match (app.state.kind, &app.state.snapshot_path) {
             _ if version.misfit().is_some() => Replays::All,
-            _ if version.unconfirmed(&self.chain, first_bodies).is_some() => Replays::All,
             // The service's version may return here, and this one cannot tell what that needs.
             _ if app.label() != self.configuration().app() => Replays::All,
             _ if self.foundation.config.http.public_ledger => Replays::All,

@@ -44,6 +44,20 @@ pub(crate) struct VersionSettings {
     next_secret: PathBuf,
 }
 
+/// The switch from `Memory` with which the service's version began.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Conversion {
+    is_confirmed: bool,
+}
+
+impl Conversion {
+    /// Rule 76: whether a ledger whose bodies begin here must keep them all. A replica that was
+    /// refilled after the others had pruned has nothing to keep.
+    pub(crate) fn keeps_history(self, first_bodies: Sequence) -> bool {
+        !self.is_confirmed && first_bodies <= Sequence(1)
+    }
+}
+
 /// Identifies a secret without revealing it. The value must never change between releases.
 pub fn secret_fingerprint(secret: &Secret) -> String {
     let derived = secret.seed(Digest::of(b"byzantine-fingerprint").as_bytes());
@@ -185,11 +199,17 @@ impl VersionSettings {
         chain: &'a Chain,
         first_bodies: Sequence,
     ) -> Option<&'a str> {
+        let is_open = self.conversion(chain)?.keeps_history(first_bodies);
+        is_open.then(|| chain.current().app())
+    }
+
+    /// Present if the service's version is a conversion.
+    pub(crate) fn conversion(&self, chain: &Chain) -> Option<Conversion> {
         let label = chain.current().app();
         let (pause, _) = Pause::before(chain, label)?;
-        // A replica that joined after the others had pruned has nothing to keep.
-        let is_open = self.confirmed.as_deref() != Some(label) && first_bodies <= Sequence(1);
-        (is_open && is_conversion(label, pause.switch.handover)).then_some(label)
+        is_conversion(label, pause.switch.handover).then(|| Conversion {
+            is_confirmed: self.confirmed.as_deref() == Some(label),
+        })
     }
 }
 
