@@ -4,12 +4,15 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use byzantine_harness::client::Refusal;
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::exchange::Http;
 use byzantine_harness::installed::{copy, installed_app};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::all_in;
+use byzantine_harness::volume::Volume;
 use byzantine_harness::{Call, Launch, Service};
 use serde_json::{Value, json};
 
@@ -168,6 +171,56 @@ async fn a_replica_that_is_refilled_after_a_confirmed_conversion_prunes_without_
     assert!(!ledger.join("confirmed-conversion").exists());
     prune_all(&mut service, &mut machine, &mut issued).await;
     service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for its small volumes; `cargo xtask nightly` runs it"]
+async fn a_conversion_on_full_disks_reaches_its_first_restart_point_and_prunes_once_confirmed() {
+    let [project, clocks] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut machine = Machine::preloaded(clocks.path());
+    let tickets = tickets_on(&machine, project.path()).with_options(&["--history", "bounded"]);
+    let launch = |options: &str| tickets.clone().with_options(&words(options));
+    let mut service = launch("").start().await;
+    issue(&service, 0..23).await;
+    service.stop().await;
+    let ledgers = (0..4).map(|it| service.replica_directory(it).join("ledger"));
+    let volumes: Vec<_> = ledgers.map(|it| Volume::mount(&it, 100).unwrap()).collect();
+    for volume in &volumes {
+        volume.leave_free(30).unwrap();
+    }
+    rerun(&mut service, launch(CONVERT), "switched: ").await;
+
+    machine.advance(TWO_DAYS);
+    issue(&service, 23..24).await;
+    for replica in service.replicas() {
+        eventually("the first snapshot is certified", async || {
+            let directory = service.status(replica).await?.directory?;
+            (directory.certified_ordinal == Some(23)).then_some(())
+        })
+        .await;
+    }
+    rerun(&mut service, launch(""), "ready: ").await;
+    let further = Call::post("/tickets", &json!({}), "further");
+    let refusal = service.client().once(&further, 0).await.err();
+    assert_eq!(refusal, Some(Refusal::Problem(503)));
+    assert!(service.status(0).await.unwrap().past.first_bodies <= 1);
+    assert_eq!(pruning_obstacle(&service).await, "AwaitingSwitch");
+
+    let confirmation = format!("--confirm-conversion {}", label(&service).await);
+    rerun(&mut service, launch(&confirmation), "ready: ").await;
+    for replica in service.replicas() {
+        let past = async || service.status(replica).await.unwrap().past;
+        until("pruning", past, |it| it.first_bodies > 23).await;
+    }
+    assert_ne!(pruning_obstacle(&service).await, "AwaitingSwitch");
+    service.stop().await;
+}
+
+async fn pruning_obstacle(service: &Service) -> Value {
+    let url = format!("{}/status", service.administration(0));
+    let page = Http::default().get(&url, Duration::from_secs(30)).await;
+    let status: Value = serde_json::from_slice(&page.unwrap().body).unwrap();
+    status["ledger"]["notPruning"]["reason"].clone()
 }
 
 /// The app that keeps its tickets in a file.
