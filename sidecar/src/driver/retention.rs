@@ -142,6 +142,7 @@ impl Driver {
     fn free_space(&mut self) -> Result<(), SidecarError> {
         self.prune_expired()?;
         self.move_horizon_for_space()?;
+        self.admit_first_call();
         self.world.make_durable()?;
         // A journal that finds no space for its new beginning goes on as it was.
         match self.world.parts.journal.compact(&self.replica.base()) {
@@ -149,6 +150,16 @@ impl Driver {
             Err(error) => tracing::warn!(%error, "journal compaction failed"),
         }
         Ok(())
+    }
+
+    /// A converted app has no snapshot to prune to until a call has followed the pause. That call
+    /// does not wait for the confirmation, because the owner checks the app's data with it.
+    fn admit_first_call(&self) {
+        let calls = self.world.parts.ledger.tip().ordinal;
+        let conversion = self.configuration.conversion;
+        if conversion.is_some_and(|it| it.awaits_call(calls)) {
+            self.retained.room.admit_one();
+        }
     }
 
     fn is_interval_over(&self) -> bool {

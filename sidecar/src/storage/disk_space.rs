@@ -135,7 +135,8 @@ impl DiskMonitor {
         self.app_is_low.load(Ordering::Relaxed)
     }
 
-    /// Lets one request pass although space is low, because its agreed time frees more than it takes.
+    /// Lets one request pass although space is low, because it frees more than it takes: by its agreed
+    /// time, or by a restart point.
     pub(crate) fn admit_one(&self) {
         self.admits_one.store(true, Ordering::Relaxed);
     }

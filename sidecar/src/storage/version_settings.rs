@@ -47,10 +47,17 @@ pub(crate) struct VersionSettings {
 /// The switch from `Memory` with which the service's version began.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Conversion {
+    /// The last call of the `Memory` app.
+    last_call: u64,
     is_confirmed: bool,
 }
 
 impl Conversion {
+    /// Rule 75: whether, after so many calls, the first restart point waits for one more.
+    pub(crate) const fn awaits_call(self, calls: u64) -> bool {
+        calls == self.last_call
+    }
+
     /// Rule 76: whether a ledger whose bodies begin here must keep them all. A replica that was
     /// refilled after the others had pruned has nothing to keep.
     pub(crate) fn keeps_history(self, first_bodies: Sequence) -> bool {
@@ -208,6 +215,7 @@ impl VersionSettings {
         let label = chain.current().app();
         let (pause, _) = Pause::before(chain, label)?;
         is_conversion(label, pause.switch.handover).then(|| Conversion {
+            last_call: pause.ordinal,
             is_confirmed: self.confirmed.as_deref() == Some(label),
         })
     }
@@ -234,5 +242,34 @@ fn keep(path: &Path, text: &str) {
         && let Err(error) = byzantine_files::write_atomically(path, format!("{text}\n").as_bytes())
     {
         tracing::warn!(%error, path = %path.display(), "cannot record a setting of the app's version");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn conversion(is_confirmed: bool) -> Conversion {
+        Conversion {
+            last_call: 23,
+            is_confirmed,
+        }
+    }
+
+    #[test]
+    fn only_an_unconfirmed_conversion_keeps_a_history_that_is_whole() {
+        let keeps = |it: Conversion| [0, 1, 2].map(|first| it.keeps_history(Sequence(first)));
+        assert_eq!(keeps(conversion(false)), [true, true, false]);
+        assert_eq!(keeps(conversion(true)), [false; 3]);
+    }
+
+    #[test]
+    fn a_conversion_awaits_one_call_whether_confirmed_or_not() {
+        for it in [false, true].map(conversion) {
+            assert_eq!(
+                [22, 23, 24].map(|calls| it.awaits_call(calls)),
+                [false, true, false]
+            );
+        }
     }
 }
