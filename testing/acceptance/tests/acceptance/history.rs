@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fs;
+use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use byzantine_harness::client::Refusal;
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::exchange::{Http, Received};
+use byzantine_harness::large_bodies::{begin_upload, first_status};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, program};
 use byzantine_harness::reconfigure::{all_in, apply};
@@ -22,6 +24,7 @@ use byzantine_proof::{Chain, Checkpoint, Digest, ReplicaId, SignedNote};
 use byzantine_sidecar::storage::ledger::Ledger;
 use byzantine_sidecar::{Behavior, Config};
 use serde_json::json;
+use tokio::task::JoinSet;
 
 /// A snapshot every 128 sequences, and the shortest retention.
 const SPEC: &str = "  http: {keyRetention: 1m}\n  consensus: {checkpointInterval: 8}";
@@ -76,6 +79,48 @@ impl Aging {
         self.pay(100).await;
     }
 
+    /// Sends so many times 50 requests of 7 kB, whose bodies lie inside the ledger's file. They change
+    /// nothing, because the account exists.
+    async fn send_padded(&mut self, times: usize) {
+        self.rounds += 1;
+        let mut senders = JoinSet::new();
+        for sender in 0..50 {
+            let (client, round) = (Arc::clone(&self.client), self.rounds);
+            senders.spawn(async move {
+                let opening = json!({"owner": "account-1", "opening": 0});
+                for number in 0..times {
+                    let key = format!("padded-{round}-{sender}-{number}");
+                    let mut call = Call::post("/accounts", &opening, key);
+                    call.body = (opening.to_string() + &" ".repeat(7000)).into();
+                    client.call(&call, 0).await;
+                }
+            });
+        }
+        senders.join_all().await;
+    }
+
+    /// Puts the ledger of replica 0 on a volume, and leaves about 100 MB unused inside its file.
+    async fn leave_space_inside(&mut self) -> Volume {
+        self.service.stop().await;
+        let ledger = self.service.replica_directory(0).join("ledger");
+        let volume = Volume::mount(&ledger, 512).unwrap();
+        self.service.start().await;
+        self.send_padded(280).await;
+        let last = self.service.status(0).await.unwrap().settled_sequence;
+        // These stay at the end of the file, which would otherwise shrink by itself.
+        self.machine.advance(12 * 3600);
+        self.send_padded(30).await;
+        self.machine.advance(13 * 3600);
+        self.pay_until_pruned(0, last).await;
+        volume
+    }
+
+    /// Announces a streamed upload to replica 0, which responds with 100 if it has the space.
+    fn announce_upload(&self, megabytes: u32) -> TcpStream {
+        let fields = format!("content-length: {megabytes}000000\r\nexpect: 100-continue\r\n");
+        begin_upload(self.service.gateway_address(0), "/upload", &fields)
+    }
+
     async fn until_refused(&mut self) {
         eventually("a request is refused", async || {
             self.rounds += 1;
@@ -96,20 +141,25 @@ impl Aging {
         self.pay(WINDOW).await;
         self.machine.advance(2 * 86_400);
         for replica in replicas {
-            eventually("bodies are pruned", async || {
-                let status = self.service.status(*replica).await?;
-                if status.past.first_bodies > last + WINDOW as u64 {
-                    return Some(());
-                }
-                self.pay(16).await;
-                None
-            })
-            .await;
+            self.pay_until_pruned(*replica, last + WINDOW as u64).await;
         }
         last
     }
 
-    /// The same for entries.
+    /// Pays until a replica has pruned the bodies up to this sequence.
+    async fn pay_until_pruned(&mut self, replica: u8, last: u64) {
+        eventually("bodies are pruned", async || {
+            let status = self.service.status(replica).await?;
+            if status.past.first_bodies > last {
+                return Some(());
+            }
+            self.pay(16).await;
+            None
+        })
+        .await;
+    }
+
+    /// Like [`Self::age`], but until the entries are pruned too.
     async fn prune(&mut self, replicas: &[u8]) {
         let last = self.age(replicas).await;
         for replica in replicas {
@@ -297,6 +347,37 @@ async fn a_service_whose_disks_are_full_is_bounded_and_serves_again() {
     aging.wallet.check("again").await;
     aging.service.stop().await;
     ledgers_are_equal(&aging.service);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for its small volume; `cargo xtask nightly` runs it"]
+async fn a_refused_upload_gets_the_space_inside_the_ledger() {
+    let mut aging = Aging::start("bounded", &[]).await;
+    let volume = aging.leave_space_inside().await;
+    // More than the reserve, and too little for this upload.
+    volume.leave_free(90).unwrap();
+    let before = volume.used().unwrap();
+    let _refused = aging.announce_upload(30);
+    let has_shrunk = async || (volume.used().unwrap() < before / 2).then_some(());
+    eventually("the ledger is compacted", has_shrunk).await;
+    aging.service.ready(0).await;
+    assert_eq!(first_status(&aging.announce_upload(30)), 100);
+    aging.pay(10).await;
+    aging.wallet.check("compacted").await;
+    aging.service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for its small volume; `cargo xtask nightly` runs it"]
+async fn a_start_without_space_for_uploads_compacts_a_bounded_ledger() {
+    let mut aging = Aging::start("bounded", &[]).await;
+    let volume = aging.leave_space_inside().await;
+    aging.service.stop().await;
+    // Enough for small requests, and less than the reserve.
+    volume.leave_free(50).unwrap();
+    aging.service.start().await;
+    assert_eq!(first_status(&aging.announce_upload(3)), 100);
+    aging.service.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
