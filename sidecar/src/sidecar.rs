@@ -28,7 +28,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_config::Config;
+use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
 use tokio::net::TcpListener;
@@ -52,7 +52,7 @@ use crate::storage::app_volume::AppVolume;
 use crate::storage::blobs::BlobStore;
 use crate::storage::configurations::Configurations;
 use crate::storage::directory;
-use crate::storage::disk_space::{DiskMonitor, FreeSpace};
+use crate::storage::disk_space::DiskMonitor;
 use crate::storage::growth::Growth;
 use crate::storage::inputs_record;
 use crate::storage::keystore::Keystore;
@@ -465,7 +465,7 @@ impl Stores {
         let is_only_copy = config.replica == 0 && chain.current().membership().n() == 1;
         let telemetry = Arc::new(Telemetry::new(membership)?);
         let disk = Arc::new(DiskMonitor::new(config.data.clone()));
-        let compacts = disk.measure(0) != FreeSpace::Enough;
+        let compacts = disk.compacts_at_start(config.ledger.history == History::Bounded);
         let replica = ReplicaId(config.replica);
         let open = || {
             quarantine::ledger(&config.data, membership, replica, is_only_copy, compacts)

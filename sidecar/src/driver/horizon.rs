@@ -59,10 +59,12 @@ impl Driver {
 
     /// A ledger is compacted only at a start. This error has the process start again.
     pub(super) fn check_compaction(&mut self) -> Result<(), SidecarError> {
-        if self.horizon_due().is_none() || !self.retained.room.needs_compaction() {
+        let has_refused = self.world.parts.blobs.quota().take_refusal();
+        if self.horizon_due().is_none() || !self.retained.room.needs_compaction(has_refused) {
             return Ok(());
         }
         self.world.make_durable()?;
+        self.retained.room.request_compaction();
         let why = "the disk's free space lies inside the ledger, which the next start compacts";
         Err(SidecarError::DataDirectory {
             path: self.retained.room.directory().to_owned(),

@@ -13,6 +13,7 @@
 //! | an eighth | No large body is written |
 //! | [`WRITABLE`] | Nothing is written, and a starting replica waits |
 
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -56,6 +57,9 @@ pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// Large bodies leave a further eighth of the disk free, but no more than this.
 const MAX_RESERVE: u64 = 2 << 30;
 
+/// In the data directory: has the next start compact the ledger.
+const COMPACTION_MARK: &str = "ledger.compact";
+
 /// The size of a disk and its free space, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Space {
@@ -92,6 +96,15 @@ impl Space {
     /// With less free space than this, no streamed upload is accepted.
     pub(crate) fn reserve(self) -> u64 {
         self.low() + (self.total / PART).min(MAX_RESERVE)
+    }
+
+    /// Whether a restart is worth the `spare` bytes inside the ledger. All replicas may restart at
+    /// once, so for uploads it takes a refusal. That can come above the reserve, because an upload
+    /// must leave as much free as it takes.
+    fn needs_compaction(self, spare: u64, has_refused: bool) -> bool {
+        let starves_files = self.free < self.low() / NONE && spare >= self.low();
+        let starves_uploads = self.free < 2 * self.reserve() && spare >= self.reserve();
+        starves_files || (has_refused && starves_uploads)
     }
 }
 
@@ -147,9 +160,25 @@ impl DiskMonitor {
     }
 
     /// Whether the files beside the ledger are running out of space that lies unused inside it.
-    pub(crate) fn needs_compaction(&self) -> bool {
+    /// `has_refused` says whether the quota of large bodies has just refused something.
+    pub(crate) fn needs_compaction(&self, has_refused: bool) -> bool {
+        let spare = self.spare.load(Ordering::Relaxed);
+        self.space().needs_compaction(spare, has_refused)
+    }
+
+    /// Has the next start compact the ledger. It cannot measure the space inside.
+    pub(crate) fn request_compaction(&self) {
+        // A start on a disk that is too full for the mark compacts anyway.
+        let _ = fs::write(self.directory.join(COMPACTION_MARK), "");
+    }
+
+    /// Measures at a start, and says whether to compact the ledger. A request counts only once, so
+    /// that a compaction that fails or is killed is not repeated for it.
+    pub(crate) fn compacts_at_start(&self, is_bounded: bool) -> bool {
+        let is_requested = fs::remove_file(self.directory.join(COMPACTION_MARK)).is_ok();
+        let is_low = self.measure(0) != FreeSpace::Enough;
         let space = self.space();
-        space.free < space.low() / NONE && self.spare.load(Ordering::Relaxed) >= space.low()
+        is_requested || is_low || (is_bounded && space.free < space.reserve())
     }
 
     /// Measures; `spare` bytes of the ledger's file are free to be written again. A disk that does not
@@ -254,6 +283,23 @@ mod tests {
         assert_eq!(classify(1_000 * MB, 124 * MB), FreeSpace::Little);
         assert_eq!(classify(1_000_000 * MB, 256 * MB), FreeSpace::Enough);
         assert_eq!(classify(1_000_000 * MB, 255 * MB), FreeSpace::Little);
+    }
+
+    #[test]
+    fn a_compaction_for_uploads_takes_a_refusal_and_a_gain_of_the_reserve() {
+        const MB: u64 = 1_000_000;
+        // Low at 100 MB, with a reserve of 200 MB.
+        let needs = |free: u64, spare: u64| {
+            let (total, free) = (800 * MB, free * MB);
+            let space = Space { total, free };
+            [false, true].map(|has_refused| space.needs_compaction(spare * MB, has_refused))
+        };
+        assert_eq!(needs(24, 100), [true, true]);
+        assert_eq!(needs(24, 99), [false, false]);
+        assert_eq!(needs(25, 200), [false, true]);
+        assert_eq!(needs(25, 199), [false, false]);
+        assert_eq!(needs(399, 200), [false, true]);
+        assert_eq!(needs(400, 400), [false, false]);
     }
 
     #[test]

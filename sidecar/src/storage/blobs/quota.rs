@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -39,6 +40,7 @@ pub(crate) struct NoSpace;
 pub(crate) struct Quota {
     measure: Box<dyn Fn() -> Space + Send + Sync>,
     state: Mutex<State>,
+    has_refused: AtomicBool,
 }
 
 struct State {
@@ -68,7 +70,11 @@ impl Quota {
             halved: Instant::now(),
         });
         let measure = Box::new(measure);
-        Arc::new(Self { measure, state })
+        Arc::new(Self {
+            measure,
+            state,
+            has_refused: AtomicBool::new(false),
+        })
     }
 
     pub(crate) fn reserve(
@@ -107,10 +113,19 @@ impl Quota {
     /// the reserve is closed to a client whose stored bodies exceed what is left.
     pub(crate) fn admits(&self, client: IpAddr, space: impl FnOnce() -> Space) -> bool {
         let stored = lock(&self.state).stored_for(client);
-        stored == 0 || {
+        let admits = stored == 0 || {
             let space = space();
             space.free >= space.reserve() || stored <= space.free
+        };
+        if !admits {
+            self.has_refused.store(true, Ordering::Relaxed);
         }
+        admits
+    }
+
+    /// Whether a body or a client has been refused since the last call.
+    pub(crate) fn take_refusal(&self) -> bool {
+        self.has_refused.swap(false, Ordering::Relaxed)
     }
 }
 
@@ -156,6 +171,7 @@ impl Reservation {
         let left = space.free.checked_sub(floor + state.unwritten + bytes);
         let reserved = state.reserved.get(&self.sender).copied().unwrap_or(0);
         if left.is_none_or(|left| stored + reserved + bytes > left) {
+            self.quota.has_refused.store(true, Ordering::Relaxed);
             return Err(NoSpace);
         }
         state.reserved.insert(self.sender, reserved + bytes);
@@ -179,7 +195,7 @@ impl Drop for Reservation {
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
-    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::atomic::AtomicU64;
 
     use super::*;
 
@@ -232,6 +248,19 @@ mod tests {
         let mut reservation = quota.reserve(Sender::Client(GREEDY), 0).unwrap();
         let chunks = std::iter::from_fn(|| reservation.consume(1 << 16).ok());
         assert!((1..=128).contains(&chunks.take(1000).count()));
+    }
+
+    #[test]
+    fn each_kind_of_refusal_is_reported_once() {
+        let quota = Quota::new(|| space(3 * GIB));
+        assert!(quota.reserve(Sender::Client(OTHER), 1).is_ok() && !quota.take_refusal());
+        for sender in [Sender::Client(GREEDY), Sender::Peer(ReplicaId(3))] {
+            assert!(quota.reserve(sender, GIB).is_err());
+            assert_eq!([quota.take_refusal(), quota.take_refusal()], [true, false]);
+        }
+        quota.note_stored(GREEDY, &blob(0));
+        assert!(quota.admits(GREEDY, || space(GIB)) && !quota.take_refusal());
+        assert!(!quota.admits(GREEDY, || space(GIB - 1)) && quota.take_refusal());
     }
 
     #[test]
