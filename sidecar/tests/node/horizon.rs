@@ -380,6 +380,21 @@ fn the_file_stops_growing_and_its_spare_bytes_do_not_drift() {
 }
 
 #[test]
+fn a_compaction_leaves_no_spare_bytes() {
+    let mut pair = Pair::new(u64::MAX);
+    pair.append(10, 32);
+    pair.chain.idle += EXPIRY;
+    pair.append(1, 1);
+    // As at a start, it is opened, pruned and compacted.
+    let mut ledger = pair.crashed_after_sync();
+    prune(&ledger, 320);
+    assert!(ledger.spare() > 0);
+    ledger.compact().unwrap();
+    assert_eq!(ledger.spare(), 0);
+    pair.compare(&ledger);
+}
+
+#[test]
 fn bodies_exceed_their_share_at_half_of_the_volume() {
     let mut pair = Pair::new(1_000_000);
     while !pair.bounded.exceeds_share().unwrap() {
