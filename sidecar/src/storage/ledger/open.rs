@@ -62,6 +62,7 @@ impl Ledger {
     /// Gives what its file does not need back to the disk. This takes a while.
     pub fn compact(&mut self) -> Result<()> {
         self.database.compact()?;
+        self.spare.store(0, Ordering::Relaxed);
         Ok(())
     }
 
