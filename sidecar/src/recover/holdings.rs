@@ -112,3 +112,55 @@ impl Goal<'_> {
             && base.first_bodies <= snapshot.sequence.next()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use byzantine_consensus::Certificate;
+    use byzantine_proof::{Digest, HttpSettings};
+
+    use super::*;
+    use crate::message::void_vote::tests::membership;
+
+    const MINUTE: u64 = 60_000;
+
+    /// Judges a survivor whose log ends half an hour after its horizon.
+    fn base(key_retention_ms: u64) -> Result<usize, Vec<&'static str>> {
+        let mut http = HttpSettings::placeholder();
+        http.key_retention_ms = key_retention_ms;
+        let end = LedgerState {
+            sequence: Sequence(9),
+            time: UnixMillis(30 * MINUTE),
+            ..LedgerState::default()
+        };
+        let certificate = Certificate {
+            sequence: end.sequence,
+            size: 18,
+            root: Digest::of(b""),
+            cosignatures: Vec::new(),
+        };
+        let holdings = Holdings {
+            end: CheckpointCertificate {
+                certificate,
+                batch_leaf: String::new(),
+                path: Vec::new(),
+            },
+            horizon: (Sequence(4), UnixMillis(0)),
+            first_bodies: Sequence(6),
+            snapshots: Vec::new(),
+        };
+        let goal = Goal {
+            chain: &Chain::new(membership(0), http),
+            end: &end,
+            is_stateless: true,
+        };
+        goal.base(&[&holdings])
+    }
+
+    #[test]
+    fn a_refusal_after_the_key_retention_was_raised_names_that_setting() {
+        assert_eq!(base(MINUTE), Ok(0));
+        let why = base(60 * MINUTE).unwrap_err()[0];
+        assert!(why.contains("idempotency keys"), "{why}");
+        assert!(why.contains("http.keyRetention was raised"), "{why}");
+    }
+}

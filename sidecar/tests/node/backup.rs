@@ -104,6 +104,10 @@ impl Replica {
 
     /// Its free space is that of the file system of `volume`.
     fn source(&self, volume: &Path) -> Source {
+        self.source_with(volume, HttpSettings::placeholder())
+    }
+
+    fn source_with(&self, volume: &Path, http: HttpSettings) -> Source {
         let settings = json!({
             "replica": 0,
             "membership": self.path("membership"),
@@ -116,7 +120,7 @@ impl Replica {
         fs::write(self.path("sidecar.json"), settings.to_string()).unwrap();
         let config = Config::load_for(&self.path("sidecar.json"), None).unwrap();
         let members = (*self.chain.members.membership).clone();
-        let first = Configuration::initial(members, HttpSettings::placeholder());
+        let first = Configuration::initial(members, http);
         let blobs = Arc::new(BlobStore::open(self.path("blobs"), |_| true).unwrap());
         let stores = (Arc::clone(&self.ledger), blobs, Arc::clone(&self.snapshots));
         let disk = DiskMonitor::new(volume.to_owned());
@@ -379,6 +383,18 @@ fn a_replica_that_has_just_adopted_an_anchor_makes_no_backup() {
     replica.snapshot(8, true);
     let error = replica.take().unwrap_err().to_string();
     assert!(error.contains("idempotency keys"), "{error}");
+}
+
+#[test]
+fn a_refusal_after_the_key_retention_was_raised_names_that_setting() {
+    let replica = Replica::pruned();
+    let mut http = HttpSettings::placeholder();
+    http.key_retention_ms = EXPIRY;
+    let source = replica.source_with(replica.directory.path(), http);
+    let taken = source.take(&request(), io::sink(), |_, _| Ok(()));
+    let error = taken.unwrap_err().to_string();
+    assert!(error.contains("idempotency keys"), "{error}");
+    assert!(error.contains("http.keyRetention was raised"), "{error}");
 }
 
 /// Runs a function before its first write, and discards all bytes.
