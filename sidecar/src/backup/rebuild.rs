@@ -12,6 +12,10 @@ use crate::storage::snapshots::Manifest;
 
 pub(super) const LACKS_KEYS: &str = "its log lacks idempotency keys that are still remembered";
 
+/// The next step. A longer retention also counts for the entries that were pruned before it was set.
+pub(super) const WITHOUT_KEYS: &str = "back up another replica; if http.keyRetention was raised in \
+    the sidecars' files, all of them refuse for up to that much longer, so try again then";
+
 /// Where a snapshot of either kind stands in the log.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Point {

@@ -15,7 +15,7 @@ use byzantine_status::BackupRequest;
 use super::age::{Encryptor, Recipient};
 use super::error::{failed, refused};
 use super::format::{Description, Record, Writer};
-use super::rebuild::{Extent, LACKS_KEYS, Point, lacks_keys, reconfigures};
+use super::rebuild::{Extent, LACKS_KEYS, Point, WITHOUT_KEYS, lacks_keys, reconfigures};
 use super::{BackupError, Result, contents};
 use crate::error::SidecarError;
 use crate::storage::archive;
@@ -95,7 +95,7 @@ impl Source {
         let chain = self.chain(&end)?;
         let key = self.key(&chain)?;
         if lacks_keys(&chain, &self.ledger.anchor(), &end) {
-            return Err(refused(LACKS_KEYS, "back up another replica"));
+            return Err(refused(LACKS_KEYS, WITHOUT_KEYS));
         }
         let mut extent = Extent {
             ledger: &self.ledger,

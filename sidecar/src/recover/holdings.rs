@@ -77,11 +77,22 @@ impl Goal<'_> {
         if self.reach(base, all) < self.end.sequence {
             Some("it lags, and no survivor has the bodies of the entries that it lacks")
         } else if horizon.0 > 0 && key_expiry(self.chain, horizon, time) >= self.end.time {
-            Some("it joined at an anchor, and lacks idempotency keys that are still remembered")
+            Some(self.lacks_keys())
         } else if !self.can_rebuild(base) {
             Some("it has neither all requests nor a snapshot with the requests after it")
         } else {
             None
+        }
+    }
+
+    /// The sidecars' files set the retention only until the first reconfiguration.
+    fn lacks_keys(&self) -> &'static str {
+        if self.chain.steps().is_empty() {
+            "it lacks idempotency keys that are still remembered. Either it joined at an anchor, or \
+             http.keyRetention was raised in the sidecars' files; in that case, restore the earlier \
+             value in all of them"
+        } else {
+            "it joined at an anchor, and lacks idempotency keys that are still remembered"
         }
     }
 
