@@ -1,4 +1,4 @@
-//! The flags with which an administrator names one sidecar, or all those of `byz run`.
+//! The flags with which an administrator names one sidecar, all those of `byz run`, or a service's pods.
 
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,21 @@ use clap::Args;
 
 #[cfg(target_os = "linux")]
 use crate::error::CliError;
+use crate::kubectl::Kubectl;
+use crate::kubectl::resource::resource_name_or;
+
+/// Which replicas a command is for, on Kubernetes or on this machine.
+#[derive(Debug, Args)]
+#[allow(clippy::doc_markdown, reason = "these are help texts")]
+pub(crate) struct ServiceArguments {
+    /// A ByzantineService on Kubernetes, to reach through kubectl
+    #[arg(value_parser = resource_name_or("--data DIR or --config FILE"), conflicts_with_all = ["data", "config"])]
+    pub(crate) name: Option<String>,
+    #[command(flatten)]
+    pub(crate) kubectl: Kubectl,
+    #[command(flatten)]
+    pub(crate) local: TargetArguments,
+}
 
 /// Which replicas a command is for.
 #[derive(Debug, Args)]

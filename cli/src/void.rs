@@ -11,8 +11,9 @@ use clap::Args;
 
 use crate::error::CliError;
 use crate::kubectl::Kubectl;
+use crate::target::ServiceArguments;
 use crate::{output, prompt};
-use replicas::{Replica, ReplicaArguments};
+use replicas::Replica;
 
 const PERIOD: Duration = Duration::from_millis(500);
 
@@ -37,7 +38,7 @@ pub(crate) struct VoidArguments {
     #[arg(value_name = "SEQUENCE.INDEX")]
     request: Position,
     #[command(flatten)]
-    replicas: ReplicaArguments,
+    service: ServiceArguments,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -47,7 +48,7 @@ pub(crate) struct VoidArguments {
 }
 
 pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliError> {
-    let (request, replicas) = (arguments.request, arguments.replicas.find().await?);
+    let (request, replicas) = (arguments.request, replicas::find(&arguments.service).await?);
     let statuses = replicas::ask(&replicas).await?;
     if is_void(&statuses, request) {
         output::print(format_args!("request {request} is already void"));

@@ -10,24 +10,18 @@ use tempfile::NamedTempFile;
 
 use super::response::{Failure, exchange};
 use crate::error::CliError;
-use crate::kubectl::resource::{pods, resource_name_or};
+use crate::kubectl::resource::pods;
 use crate::kubectl::{
     CONTAINER_PROGRAM, Kubectl, POD_CONFIG, REQUEST_TIMEOUT, RESOURCE, SERVICE_LABEL, failure,
     items,
 };
-use crate::target::TargetArguments;
+use crate::target::ServiceArguments;
 
 /// Which replicas the command is for.
 #[derive(Debug, Args)]
-#[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(super) struct ReplicaArguments {
-    /// A ByzantineService on Kubernetes, to reach through kubectl
-    #[arg(value_parser = resource_name_or("--data DIR or --config FILE"), conflicts_with_all = ["data", "config"])]
-    name: Option<String>,
     #[command(flatten)]
-    kubectl: Kubectl,
-    #[command(flatten)]
-    local: TargetArguments,
+    service: ServiceArguments,
     /// Ask only this replica [default: each in turn, from a random one on]
     #[arg(long, value_name = "I")]
     from: Option<usize>,
@@ -54,7 +48,7 @@ enum Place {
 
 impl ReplicaArguments {
     pub(super) async fn find(&self) -> Result<Service, CliError> {
-        let mut service = match &self.name {
+        let mut service = match &self.service.name {
             Some(name) => self.in_cluster(name).await?,
             #[cfg(target_os = "linux")]
             None => self.on_this_machine()?,
@@ -75,7 +69,7 @@ impl ReplicaArguments {
     }
 
     async fn in_cluster(&self, name: &str) -> Result<Service, CliError> {
-        let kubectl = &self.kubectl;
+        let kubectl = &self.service.kubectl;
         let pods = pods(kubectl, name).await?.into_iter().enumerate();
         let replicas = pods.filter_map(|(number, pod)| {
             let place = Place::Pod(kubectl.clone(), pod?);
@@ -108,14 +102,14 @@ impl ReplicaArguments {
             number,
             place: Place::Data(data),
         };
-        let (name, replicas) = if let Some(config) = self.local.sidecar()? {
+        let (name, replicas) = if let Some(config) = self.service.local.sidecar()? {
             let text = crate::files::read_text(&config.membership)?;
             let members = byzantine_proof::Membership::parse(&text);
             let members = members.map_err(|source| CliError::Membership { source })?;
             let replicas = vec![replica(config.replica.into(), config.data)];
             (members.service().name().to_owned(), replicas)
         } else {
-            let directory = data::find(self.local.data())?;
+            let directory = data::find(self.service.local.data())?;
             let identity = ServiceRecord::read(&directory)?.identity;
             let files = [
                 SERVICE_FILE,

@@ -5,34 +5,20 @@ use std::time::Duration;
 
 use byzantine_recovery::Position;
 use byzantine_status::VoidStatus;
-use clap::Args;
 
 use super::refusal;
 use crate::activity::has_no_sidecar;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, document, parse_url};
-use crate::kubectl::resource::{pods, resource_name_or};
+use crate::kubectl::resource::pods;
 use crate::kubectl::{Kubectl, POD_CONFIG, REQUEST_TIMEOUT};
 use crate::paths::ReplicaDirectory;
-use crate::target::TargetArguments;
+use crate::target::ServiceArguments;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 const PAGE: &str = "/voids";
-
-/// Which replicas the command is for.
-#[derive(Debug, Args)]
-#[allow(clippy::doc_markdown, reason = "these are help texts")]
-pub(super) struct ReplicaArguments {
-    /// A ByzantineService on Kubernetes, to reach through kubectl
-    #[arg(value_parser = resource_name_or("--data DIR or --config FILE"), conflicts_with_all = ["data", "config"])]
-    name: Option<String>,
-    #[command(flatten)]
-    kubectl: Kubectl,
-    #[command(flatten)]
-    local: TargetArguments,
-}
 
 /// One replica of this administrator.
 #[derive(Clone)]
@@ -48,36 +34,34 @@ pub(super) enum Replica {
     },
 }
 
-impl ReplicaArguments {
-    pub(super) async fn find(&self) -> Result<Vec<Replica>, CliError> {
-        if let Some(name) = &self.name {
-            let pods = pods(&self.kubectl, name).await?.into_iter().enumerate();
-            let replica = |(number, pod): (usize, Option<String>)| {
-                let (cluster, pod) = (self.kubectl.clone(), pod?);
-                Some(Replica::Pod {
-                    cluster,
-                    number,
-                    pod,
-                })
-            };
-            return Ok(pods.filter_map(replica).collect());
-        }
-        if cfg!(not(target_os = "linux")) {
-            return Err(CliError::NeedsLinux);
-        }
-        #[cfg(target_os = "linux")]
-        if let Some(config) = self.local.sidecar()? {
-            let (admin, data) = (data::admin_of(&config), config.data);
-            return Ok(vec![Replica::Local { admin, data }]);
-        }
-        let directory = data::find(self.local.data())?;
-        let admins = ServiceRecord::read(&directory)?.admins().into_iter();
-        let replica = |(number, admin)| Replica::Local {
-            admin,
-            data: ReplicaDirectory::of(&directory, number).ledger(),
+pub(super) async fn find(service: &ServiceArguments) -> Result<Vec<Replica>, CliError> {
+    if let Some(name) = &service.name {
+        let pods = pods(&service.kubectl, name).await?.into_iter().enumerate();
+        let replica = |(number, pod): (usize, Option<String>)| {
+            let (cluster, pod) = (service.kubectl.clone(), pod?);
+            Some(Replica::Pod {
+                cluster,
+                number,
+                pod,
+            })
         };
-        Ok(admins.enumerate().map(replica).collect())
+        return Ok(pods.filter_map(replica).collect());
     }
+    if cfg!(not(target_os = "linux")) {
+        return Err(CliError::NeedsLinux);
+    }
+    #[cfg(target_os = "linux")]
+    if let Some(config) = service.local.sidecar()? {
+        let (admin, data) = (data::admin_of(&config), config.data);
+        return Ok(vec![Replica::Local { admin, data }]);
+    }
+    let directory = data::find(service.local.data())?;
+    let admins = ServiceRecord::read(&directory)?.admins().into_iter();
+    let replica = |(number, admin)| Replica::Local {
+        admin,
+        data: ReplicaDirectory::of(&directory, number).ledger(),
+    };
+    Ok(admins.enumerate().map(replica).collect())
 }
 
 impl Replica {
