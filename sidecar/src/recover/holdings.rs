@@ -77,11 +77,22 @@ impl Goal<'_> {
         if self.reach(base, all) < self.end.sequence {
             Some("it lags, and no survivor has the bodies of the entries that it lacks")
         } else if horizon.0 > 0 && key_expiry(self.chain, horizon, time) >= self.end.time {
-            Some("it joined at an anchor, and lacks idempotency keys that are still remembered")
+            Some(self.lacks_keys())
         } else if !self.can_rebuild(base) {
             Some("it has neither all requests nor a snapshot with the requests after it")
         } else {
             None
+        }
+    }
+
+    /// The sidecars' files set the retention only until the first reconfiguration.
+    fn lacks_keys(&self) -> &'static str {
+        if self.chain.steps().is_empty() {
+            "it lacks idempotency keys that are still remembered. Either it joined at an anchor, or \
+             http.keyRetention was raised in the sidecars' files; in that case, restore the earlier \
+             value in all of them"
+        } else {
+            "it joined at an anchor, and lacks idempotency keys that are still remembered"
         }
     }
 
@@ -110,5 +121,57 @@ impl Goal<'_> {
         self.admits(snapshot)
             && Some(snapshot.sequence) >= floor
             && base.first_bodies <= snapshot.sequence.next()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_consensus::Certificate;
+    use byzantine_proof::{Digest, HttpSettings};
+
+    use super::*;
+    use crate::message::void_vote::tests::membership;
+
+    const MINUTE: u64 = 60_000;
+
+    /// Judges a survivor whose log ends half an hour after its horizon.
+    fn base(key_retention_ms: u64) -> Result<usize, Vec<&'static str>> {
+        let mut http = HttpSettings::placeholder();
+        http.key_retention_ms = key_retention_ms;
+        let end = LedgerState {
+            sequence: Sequence(9),
+            time: UnixMillis(30 * MINUTE),
+            ..LedgerState::default()
+        };
+        let certificate = Certificate {
+            sequence: end.sequence,
+            size: 18,
+            root: Digest::of(b""),
+            cosignatures: Vec::new(),
+        };
+        let holdings = Holdings {
+            end: CheckpointCertificate {
+                certificate,
+                batch_leaf: String::new(),
+                path: Vec::new(),
+            },
+            horizon: (Sequence(4), UnixMillis(0)),
+            first_bodies: Sequence(6),
+            snapshots: Vec::new(),
+        };
+        let goal = Goal {
+            chain: &Chain::new(membership(0), http),
+            end: &end,
+            is_stateless: true,
+        };
+        goal.base(&[&holdings])
+    }
+
+    #[test]
+    fn a_refusal_after_the_key_retention_was_raised_names_that_setting() {
+        assert_eq!(base(MINUTE), Ok(0));
+        let why = base(60 * MINUTE).unwrap_err()[0];
+        assert!(why.contains("idempotency keys"), "{why}");
+        assert!(why.contains("http.keyRetention was raised"), "{why}");
     }
 }
