@@ -14,13 +14,19 @@ use crate::Checked;
 use crate::schedule::REPLICAS;
 use crate::world::{World, harness};
 
+/// For clients to verify the responses that were sent before all sidecars stood still.
+const LAST_RESPONSES: Duration = Duration::from_secs(1);
+
 pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
+    let delay = Duration::from_millis(fault.random().u64(..300));
     // `byz run` would restart a sidecar that is killed.
     let freeze = async {
-        tokio::time::sleep(Duration::from_millis(fault.random().u64(..300))).await;
+        tokio::time::sleep(delay).await;
         world.signal(&REPLICAS, Part::Sidecar, Signal::SIGSTOP);
     };
-    tokio::join!(world.clients.traffic(24), freeze);
+    // The outcome of a request that is cut off stays unknown.
+    let traffic = tokio::time::timeout(delay + LAST_RESPONSES, world.clients.traffic(24));
+    let _ = tokio::join!(traffic, freeze);
     world.service.kill_everything();
     for replica in &fault.targets {
         // The directory of the ledger may be a mount point.
