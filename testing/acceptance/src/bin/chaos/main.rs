@@ -5,6 +5,7 @@
 
 mod app;
 mod clients;
+mod exercised;
 mod faults;
 mod history;
 mod rotation;

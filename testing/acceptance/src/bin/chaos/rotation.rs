@@ -1,6 +1,7 @@
 //! Rotates the randomness secret under traffic, in some runs with a crash during the pause.
 
 use crate::Checked;
+use crate::exercised::Event;
 use crate::schedule::REPLICAS;
 use crate::world::{World, within};
 
@@ -30,6 +31,7 @@ impl World {
             let state = self.describe().await;
             return Err(format!("the rotation does not complete\n{state}"));
         }
+        self.exercised.note(Event::Rotation);
         self.recover().await
     }
 

@@ -58,6 +58,7 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
             .await
             .map_err(during("the rebuild"))?
         {
+            world.look_for_anchor(schedule.rebuilt).await;
             return Ok(String::new());
         }
     }

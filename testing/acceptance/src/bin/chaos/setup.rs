@@ -114,6 +114,11 @@ impl Setup {
         self.features.contains(&feature)
     }
 
+    /// Whether all replicas have a horizon before the first fault.
+    pub(crate) fn prunes_entries(&self) -> bool {
+        self.has(Feature::Bounded) && self.has(Feature::Aged)
+    }
+
     pub(crate) fn remove(&mut self, feature: Feature) {
         self.features.remove(&feature);
     }

@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use byzantine_harness::programs::PROGRAMS_VARIABLE;
 
+use crate::exercised::{Event, Exercised, report};
 use crate::schedule::Schedule;
 use crate::{Checked, Options, machine, volumes};
 
@@ -27,13 +28,18 @@ pub(crate) fn run(options: &Options) -> Checked {
         tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"))?;
     let library = machine::compile(scratch.path())?;
     let (next, failed) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let passed = Mutex::new(Vec::new());
     let work = || {
         while let Some(schedule) = schedules.get(next.fetch_add(1, Ordering::Relaxed)) {
             let started = Instant::now();
             let ran = run_one(schedule, &library, options);
             let seconds = started.elapsed().as_secs();
             match ran {
-                Ok(text) => println!("{schedule}\n  passed in {seconds} s: {text}"),
+                Ok((text, events)) => {
+                    println!("{schedule}\n  passed in {seconds} s: {text}");
+                    let mut passed = passed.lock().unwrap_or_else(PoisonError::into_inner);
+                    passed.push(events);
+                }
                 Err(text) => {
                     println!("{schedule}\n  FAILED after {seconds} s: {text}");
                     let mut failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,6 +49,8 @@ pub(crate) fn run(options: &Options) -> Checked {
         }
     };
     std::thread::scope(|scope| (0..options.jobs).for_each(|_| drop(scope.spawn(work))));
+    let passed = passed.into_inner().unwrap_or_else(PoisonError::into_inner);
+    println!("Exercised by the seeds that passed:\n{}", report(&passed));
     let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
     let (count, total) = (failed.len(), schedules.len());
     if count > 0 {
@@ -55,8 +63,12 @@ pub(crate) fn run(options: &Options) -> Checked {
     Ok(())
 }
 
-/// Returns what the run printed.
-fn run_one(schedule: &Schedule, library: &Path, options: &Options) -> Checked<String> {
+/// Returns what the run printed, and what it exercised.
+fn run_one(
+    schedule: &Schedule,
+    library: &Path,
+    options: &Options,
+) -> Checked<(String, Vec<Event>)> {
     let attempt = || -> std::io::Result<_> {
         let directory = tempfile::Builder::new().prefix("chaos").tempdir()?;
         let path = directory.path().canonicalize()?;
@@ -79,7 +91,7 @@ fn run_one(schedule: &Schedule, library: &Path, options: &Options) -> Checked<St
             text = format!("{text}\n    its files are in {}", kept.display());
         }
         Ok(if output.status.success() {
-            Ok(text)
+            Ok((text, Exercised::of_run(&path).events()))
         } else {
             Err(text)
         })

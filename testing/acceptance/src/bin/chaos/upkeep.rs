@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::Checked;
 use crate::clients::BRIEFLY;
+use crate::exercised::Event;
 use crate::history::Outcome;
 use crate::schedule::REPLICAS;
 use crate::setup::{Feature, RESTART_EVERY, State};
@@ -182,15 +183,27 @@ impl World {
         Err(format!("nothing was pruned\n{}", self.describe().await))
     }
 
-    /// Makes a restart point due, and sends nothing until no replica has one due any more.
+    /// Makes a restart point due, and sends nothing until no replica has one due any more. That
+    /// point may have been forced, so the next one is reached with no call to spare.
     pub(crate) async fn idle(&self) -> Checked {
+        let point = |status: &Value| status["directory"]["certifiedOrdinal"].as_u64();
+        let due = |status: &Value| point(status).unwrap_or_default() + u64::from(RESTART_EVERY);
+        let calls = |status: &Value| status["ordinal"].as_u64();
         self.clients.traffic(RESTART_EVERY).await;
-        let has_passed = |status: &Value| {
-            let point = status["directory"]["certifiedOrdinal"].as_u64();
-            let due = point.unwrap_or_default() + u64::from(RESTART_EVERY);
-            status["ordinal"].as_u64().is_some_and(|calls| calls < due)
-        };
-        let all_have = async || self.statuses(&REPLICAS).await.iter().all(has_passed);
+        self.await_point(|it| calls(it).is_some_and(|made| made < due(it)))
+            .await?;
+        let statuses = self.statuses(&REPLICAS).await;
+        let next = statuses.iter().map(due).max().unwrap_or_default();
+        for _ in statuses.iter().filter_map(calls).max().unwrap_or_default()..next {
+            self.clients.send(self.clients.read(), self.patience).await;
+        }
+        self.await_point(|it| point(it) >= Some(next)).await?;
+        self.exercised.note(Event::IdlePoint);
+        Ok(())
+    }
+
+    async fn await_point(&self, has_passed: impl Fn(&Value) -> bool) -> Checked {
+        let all_have = async || self.statuses(&REPLICAS).await.iter().all(&has_passed);
         if within(self.patience, all_have).await {
             return Ok(());
         }
@@ -206,10 +219,25 @@ impl World {
                 .iter()
                 .all(|it| it["ledger"]["horizon"].as_u64() >= sequence)
         };
-        if !self.setup.has(Feature::Bounded) || within(self.patience, has_passed).await {
+        if !self.setup.has(Feature::Bounded) {
             return Ok(());
         }
-        Err(format!("no entries were pruned\n{}", self.describe().await))
+        if !within(self.patience, has_passed).await {
+            return Err(format!("no entries were pruned\n{}", self.describe().await));
+        }
+        if sequence > Some(0) {
+            self.exercised.note(Event::HorizonMove);
+        }
+        Ok(())
+    }
+
+    /// For a replica that was rebuilt without a ledger, after all had pruned their first entries.
+    pub(crate) async fn look_for_anchor(&self, replica: u8) {
+        let has_horizon =
+            async || self.status(replica).await["ledger"]["horizon"].as_u64() > Some(0);
+        if self.setup.prunes_entries() && within(BRIEFLY, has_horizon).await {
+            self.exercised.note(Event::Anchor);
+        }
     }
 
     pub(crate) async fn reconfigure(&mut self, change: &[&str]) -> Checked {

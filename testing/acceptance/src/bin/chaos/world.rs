@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use crate::Checked;
 use crate::clients::Clients;
+use crate::exercised::Exercised;
 use crate::machine::Machine;
 use crate::schedule::{REPLICAS, Schedule};
 use crate::script::{Id, Script};
@@ -33,6 +34,7 @@ pub(crate) struct World {
     pub(crate) script: Script,
     pub(crate) machine: Machine,
     pub(crate) setup: Setup,
+    pub(crate) exercised: Exercised,
     /// How long the service may take to recover.
     pub(crate) patience: Duration,
     /// An acknowledged write that kills replays, which an administrator may void.
@@ -87,6 +89,7 @@ impl World {
             script,
             machine: Machine::new(directory),
             setup,
+            exercised: Exercised::of_run(directory),
             patience,
             voidable: Cell::default(),
             volumes: Vec::new(),

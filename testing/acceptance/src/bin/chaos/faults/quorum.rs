@@ -11,6 +11,7 @@ use nix::sys::signal::Signal;
 
 use super::Fault;
 use crate::Checked;
+use crate::exercised::Event;
 use crate::schedule::REPLICAS;
 use crate::world::{World, harness};
 
@@ -47,6 +48,7 @@ pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
     let digest =
         digest.ok_or_else(|| format!("byz recover failed: {}{}", ran.output, ran.errors))?;
     harness(world.clients.accept_recovery(digest).await)?;
+    world.exercised.note(Event::Recovery);
     world.spawn(&[]).await;
     Ok(())
 }
