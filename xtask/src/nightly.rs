@@ -98,6 +98,8 @@ const STEPS: &[Step] = &[
     step("settlement", 60, "cargo xtask settlement --seed {seed}"),
     step("chaos", 180, "cargo xtask chaos --seeds 200 --from {seed} --jobs 2 \
         --keep {target}/logs/nightly/chaos"),
+    step("chaos-lifecycle", 150, "cargo xtask chaos --lifecycle --seeds 100 --from {seed} \
+        --jobs 2 --keep {target}/logs/nightly/chaos-lifecycle"),
     step("soak", 90, "cargo xtask bench soak"),
 ];
 

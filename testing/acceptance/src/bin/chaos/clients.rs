@@ -134,6 +134,17 @@ impl Clients {
         )
     }
 
+    /// The file with their policy. It is not in the service's data directory.
+    pub(crate) fn policy(&self) -> PathBuf {
+        self.policy.clone()
+    }
+
+    /// Whether a replica's gateway answers an ordered read. Its ledger then has all earlier requests.
+    pub(crate) async fn reads_at(&self, replica: u8) -> bool {
+        let call = self.read().call();
+        self.client.once(&call, replica.into()).await.is_ok()
+    }
+
     pub(crate) fn void(&self, id: Id) {
         self.history.borrow_mut().void(id);
     }

@@ -1,6 +1,7 @@
 //! The kinds of fault. To add one, write a function that injects and heals it, and list it here.
 
 mod app;
+mod backup;
 mod disk;
 mod quorum;
 mod replica;
@@ -101,7 +102,22 @@ pub(crate) const KINDS: &[Kind] = &[
         features: &[Feature::Snapshots, Feature::UnequalSnapshots]),
 ];
 
+/// Only `--lifecycle` has these. In [`KINDS`] they would change the schedule of every seed.
+const LIFECYCLE_KINDS: &[Kind] = &[
+    kind!("backup", backup::back_up, reach: ONE),
+    kind!("restore", backup::restore, reach: ONE),
+];
+
 impl Kind {
+    pub(crate) fn all() -> impl Iterator<Item = &'static Self> {
+        KINDS.iter().chain(LIFECYCLE_KINDS)
+    }
+
+    pub(crate) fn named(name: &str) -> &'static Self {
+        let found = Self::all().find(|it| it.name == name);
+        found.expect("a kind has that name")
+    }
+
     const fn new(name: &'static str, inject: Inject) -> Self {
         Self {
             name,

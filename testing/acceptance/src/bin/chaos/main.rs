@@ -54,12 +54,16 @@ struct Options {
     /// The number of seeds that run at once
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=32))]
     jobs: u8,
+    /// In every seed, prune entries, pass an idle restart point, rotate the secret, take a backup,
+    /// and recover from survivors or from a backup; then inject one fault
+    #[arg(long)]
+    lifecycle: bool,
     /// Print the schedules, and run nothing
     #[arg(long)]
     print: bool,
     /// Leave these faults, or idle-points, out of the schedules, separated by commas
     #[arg(long, value_name = "FAULT", value_delimiter = ',',
-        value_parser = PossibleValuesParser::new(faults::KINDS.iter().map(|it| it.name)
+        value_parser = PossibleValuesParser::new(faults::Kind::all().map(|it| it.name)
             .chain([schedule::IDLE_POINTS])))]
     without: Vec<String>,
     /// Test the `byz` in this directory
@@ -109,7 +113,12 @@ impl Options {
         if seeds.is_empty() {
             seeds.extend((0..self.seeds).map(|it| self.from.wrapping_add(it.into())));
         }
-        let of = |seed| Schedule::of(seed).without(&self.without);
+        let draw = if self.lifecycle {
+            Schedule::of_lifecycle
+        } else {
+            Schedule::of
+        };
+        let of = |seed| draw(seed).without(&self.without);
         seeds.into_iter().map(of).collect()
     }
 }

@@ -19,10 +19,21 @@ pub(crate) fn run(schedule: &Schedule, directory: &Path, options: &Options) -> C
         let patience = Duration::from_secs(options.patience);
         let mut world = World::start(schedule, directory, patience).await;
         let ended = play(&mut world, schedule).await;
+        let ended = ended.and_then(|ending| check_exercised(&world, schedule).map(|()| ending));
         let summary = world.clients.summary();
         world.abandon();
         ended.map(|ending| println!("{summary}{ending}"))
     })
+}
+
+fn check_exercised(world: &World, schedule: &Schedule) -> Checked {
+    let seen = world.exercised.events();
+    let mut missing = schedule.required();
+    missing.retain(|it| !seen.contains(it));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(format!("the run has not exercised {missing:?}"))
 }
 
 /// Returns a remark if the service has stopped, as it may after more than it can survive.

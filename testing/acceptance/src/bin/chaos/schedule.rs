@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::ValueEnum as _;
 
+use crate::exercised::Event;
 use crate::faults::{Fault, KINDS, Kind, Needs};
 use crate::setup::{Feature, Setup, State};
 
@@ -12,6 +13,17 @@ pub(crate) const REPLICAS: [u8; 4] = [0, 1, 2, 3];
 /// For `--without`: the feature that release f637b30f does not have.
 pub(crate) const IDLE_POINTS: &str = "idle-points";
 
+/// What `--lifecycle` turns on, as far as the state type allows it.
+const LIFECYCLE: &[Feature] = &[
+    Feature::Aged,
+    Feature::Bounded,
+    Feature::Snapshots,
+    Feature::IdlePoints,
+    Feature::Rotated,
+];
+
+const RECOVERIES: [&str; 2] = ["lost-quorum", "restore"];
+
 pub(crate) struct Schedule {
     pub(crate) seed: u64,
     pub(crate) setup: Setup,
@@ -19,13 +31,13 @@ pub(crate) struct Schedule {
     pub(crate) faults: Vec<Fault>,
     /// The replica that is rebuilt from its keys at the end.
     pub(crate) rebuilt: u8,
+    is_lifecycle: bool,
 }
 
 impl Schedule {
     pub(crate) fn of(seed: u64) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
-        let states = State::value_variants();
-        let state = states[usize::from(seed.to_le_bytes()[0]) % states.len()];
+        let state = state_of(seed);
         let kinds = KINDS.iter().filter(|kind| kind.states.contains(&state));
         let mut kinds: Vec<&Kind> = kinds.flat_map(|it| vec![it; it.weight]).collect();
         random.shuffle(&mut kinds);
@@ -43,7 +55,50 @@ impl Schedule {
             setup,
             faults,
             rebuilt: REPLICAS[random.usize(..REPLICAS.len())],
+            is_lifecycle: false,
         }
+    }
+
+    /// A service that ages, is backed up and is recovered, and then has one fault that it must
+    /// survive. Damage before the recovery could leave too few intact survivors.
+    pub(crate) fn of_lifecycle(seed: u64) -> Self {
+        let (mut random, state) = (fastrand::Rng::with_seed(seed), state_of(seed));
+        // A hung app takes minutes, and small volumes need a privilege.
+        let fits = |kind: &&Kind| {
+            let is_simple = matches!(kind.needs, Needs::Nothing | Needs::UndoLog);
+            is_simple && kind.states.contains(&state) && !RECOVERIES.contains(&kind.name)
+        };
+        let kinds: Vec<&Kind> = KINDS.iter().filter(fits).collect();
+        let (setup, fault) = loop {
+            let kind = kinds[random.usize(..kinds.len())];
+            let setup = Setup::draw(state, &[kind.features, LIFECYCLE].concat(), &mut random);
+            let fault = Fault::draw(kind, &mut random);
+            // Unequal snapshots rule out a rotation.
+            if setup.has(Feature::Rotated) && fault.is_survivable(&setup) {
+                break (setup, fault);
+            }
+        };
+        let names = ["backup", RECOVERIES[random.usize(..RECOVERIES.len())]];
+        let [backup, recovery] = names.map(|it| Fault::draw(Kind::named(it), &mut random));
+        Self {
+            seed,
+            setup,
+            faults: vec![backup, recovery, fault],
+            rebuilt: REPLICAS[random.usize(..REPLICAS.len())],
+            is_lifecycle: true,
+        }
+    }
+
+    /// What a run must see in order to pass. A backup or a recovery fails by itself.
+    pub(crate) fn required(&self) -> Vec<Event> {
+        let events = [
+            (Event::HorizonMove, self.setup.prunes_entries()),
+            (Event::Anchor, self.setup.prunes_entries()),
+            (Event::IdlePoint, self.setup.has(Feature::IdlePoints)),
+            (Event::Rotation, self.setup.has(Feature::Rotated)),
+        ];
+        let required = events.into_iter().filter(|it| it.1 && self.is_lifecycle);
+        required.map(|(event, _)| event).collect()
     }
 
     /// Everything else stays as it is, which helps to narrow a failure down.
@@ -80,6 +135,11 @@ impl Schedule {
     }
 }
 
+fn state_of(seed: u64) -> State {
+    let states = State::value_variants();
+    states[usize::from(seed.to_le_bytes()[0]) % states.len()]
+}
+
 impl fmt::Display for Schedule {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "seed {}: {}", self.seed, self.setup)?;
@@ -99,6 +159,41 @@ mod tests {
         let text = |seed| Schedule::of(seed).to_string();
         assert_eq!(text(7), text(7));
         assert_ne!(text(7).replace("seed 7", "seed 11"), text(11));
+    }
+
+    /// CI chooses its seeds for what they cover.
+    #[test]
+    fn the_seeds_of_ci_keep_their_schedules() {
+        for (seed, expected) in [
+            (
+                9,
+                "Memory {Bounded, Snapshots, Digests, Rotated}; lost-quorum on [0, 1]; \
+                 clock ahead on [0, 1, 2, 3]; differ-once on [0, 1, 2, 3]; restart; rebuild 2",
+            ),
+            (
+                54,
+                "Directory {SavesAtExit, IdlePoints}; kill sidecar on [0, 1, 2, 3]; \
+                 clock behind on [1, 2]; restart; rebuild 1",
+            ),
+        ] {
+            let expected = format!("seed {seed}: {expected}");
+            assert_eq!(Schedule::of(seed).to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn every_lifecycle_has_all_of_its_parts() {
+        let mut recoveries = std::collections::BTreeSet::new();
+        for schedule in (0..100).map(Schedule::of_lifecycle) {
+            let (setup, faults) = (&schedule.setup, &schedule.faults);
+            let parts = 3 + usize::from(setup.state == State::Directory);
+            assert_eq!(schedule.required().len(), parts, "{schedule}");
+            assert_eq!(faults[0].kind.name, "backup");
+            assert!(faults.iter().all(|it| it.is_survivable(setup)));
+            recoveries.insert((faults[1].kind.name, format!("{:?}", setup.state)));
+        }
+        let states = State::value_variants().len();
+        assert_eq!(recoveries.len(), RECOVERIES.len() * states);
     }
 
     #[test]

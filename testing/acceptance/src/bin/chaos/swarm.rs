@@ -55,8 +55,13 @@ pub(crate) fn run(options: &Options) -> Checked {
     let (count, total) = (failed.len(), schedules.len());
     if count > 0 {
         let seeds = failed.join(",");
+        let mode = if options.lifecycle {
+            " --lifecycle"
+        } else {
+            ""
+        };
         return Err(format!(
-            "{count} of {total} seeds failed; repeat them with --seed {seeds}"
+            "{count} of {total} seeds failed; repeat them with{mode} --seed {seeds}"
         ));
     }
     println!("{total} of {total} seeds passed");
@@ -108,6 +113,7 @@ fn command(schedule: &Schedule, options: &Options) -> std::io::Result<Command> {
     };
     command.args(["--seed", &schedule.seed.to_string()]);
     command.args(["--patience", &options.patience.to_string()]);
+    command.args(options.lifecycle.then_some("--lifecycle"));
     for name in &options.without {
         command.args(["--without", name]);
     }

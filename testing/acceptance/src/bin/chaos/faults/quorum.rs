@@ -39,8 +39,15 @@ pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
             harness(fs::remove_file(file))?;
         }
     }
+    start_recovered(world, &["--yes"]).await?;
+    world.exercised.note(Event::Recovery);
+    Ok(())
+}
+
+/// Runs `byz recover` with these options, has the clients accept it, and starts the service.
+pub(super) async fn start_recovered(world: &mut World, options: &[&str]) -> Checked {
     let data = world.service.data().display().to_string();
-    let ran = byz(["recover", "--yes", "--data", &data]);
+    let ran = byz([&["recover", "--data", &data], options].concat());
     let digest = ran.output.lines().find_map(|it| it.strip_prefix("digest "));
     let digest = digest
         .and_then(Digest::from_hex)
@@ -48,7 +55,6 @@ pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
     let digest =
         digest.ok_or_else(|| format!("byz recover failed: {}{}", ran.output, ran.errors))?;
     harness(world.clients.accept_recovery(digest).await)?;
-    world.exercised.note(Event::Recovery);
     world.spawn(&[]).await;
     Ok(())
 }
