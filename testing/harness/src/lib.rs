@@ -10,6 +10,7 @@
     reason = "nobody else links this: a comment stands where a name does not say it"
 )]
 
+pub mod aging;
 pub mod backups;
 pub mod banks;
 pub mod client;
@@ -35,6 +36,7 @@ pub mod ports;
 pub mod programs;
 pub mod raw;
 pub mod reconfigure;
+pub mod recovery;
 pub mod relay;
 pub mod relayed;
 pub mod servers;

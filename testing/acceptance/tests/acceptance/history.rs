@@ -4,146 +4,20 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
 
-use byzantine_harness::client::Refusal;
+use byzantine_harness::aging::{Aging, checkpoint, horizon, keep_fewest_hashes, page};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
 use byzantine_harness::eventually::eventually;
-use byzantine_harness::exchange::{Http, Received};
-use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, program};
 use byzantine_harness::reconfigure::{all_in, apply};
 use byzantine_harness::volume::Volume;
-use byzantine_harness::wallet::Wallet;
-use byzantine_harness::{Call, Client, Launch, Service};
+use byzantine_harness::{Call, Service};
 use byzantine_proof::tree::verify_consistency;
-use byzantine_proof::{Chain, Checkpoint, Digest, ReplicaId, SignedNote};
-use byzantine_sidecar::storage::ledger::Ledger;
-use byzantine_sidecar::{Behavior, Config};
+use byzantine_proof::{Checkpoint, Digest};
 use serde_json::json;
-
-/// A snapshot every 128 sequences, and the shortest retention.
-const SPEC: &str = "  http: {keyRetention: 1m}\n  consensus: {checkpointInterval: 8}";
 
 /// More than the retention and two grace periods, in seconds.
 const EXPIRY: i64 = 22 * 60;
-
-/// More sequences than a window has.
-const WINDOW: usize = 36;
-
-struct Aging {
-    service: Service,
-    machine: Machine,
-    client: Arc<Client>,
-    wallet: Wallet,
-    rounds: usize,
-    _clocks: tempfile::TempDir,
-}
-
-fn launch(machine: &Machine, history: &str) -> Launch {
-    let options = ["--no-project", "--history", history];
-    Launch::wallet_with(SPEC).with_options(&options).on(machine)
-}
-
-impl Aging {
-    async fn start(history: &str, options: &[&str]) -> Self {
-        let clocks = tempfile::tempdir().unwrap();
-        let machine = Machine::preloaded(clocks.path());
-        let launch = launch(&machine, history).with_options(options);
-        let service = launch.start().await;
-        let client = service.following(None);
-        Self {
-            wallet: Wallet::open(&client, 1).await,
-            service,
-            machine,
-            client,
-            rounds: 0,
-            _clocks: clocks,
-        }
-    }
-
-    async fn pay(&mut self, count: usize) {
-        self.rounds += 1;
-        self.wallet.pay(&self.rounds.to_string(), count).await;
-    }
-
-    /// Adds about 12 MB to each ledger, and then snapshots.
-    async fn pay_in_bulk(&mut self) {
-        self.wallet.set_in_flight(64);
-        self.pay(8000).await;
-        self.wallet.set_in_flight(1);
-        self.pay(100).await;
-    }
-
-    async fn until_refused(&mut self) {
-        eventually("a request is refused", async || {
-            self.rounds += 1;
-            let call = Call::get("/total", format!("full-{}", self.rounds));
-            let refusal = self.client.once(&call, 0).await.err();
-            let status = self.service.status(0).await?;
-            let is_full = status.reasons.iter().any(|it| it.contains("nearly full"));
-            (is_full && refusal == Some(Refusal::Problem(503))).then_some(())
-        })
-        .await;
-    }
-
-    /// Lets two days pass, and pays until these replicas have pruned all bodies that they had.
-    async fn age(&mut self, replicas: &[u8]) -> u64 {
-        let status = self.service.status(replicas[0]).await.unwrap();
-        let last = status.settled_sequence;
-        // A horizon lies on a certificate, of which one is kept in each window.
-        self.pay(WINDOW).await;
-        self.machine.advance(2 * 86_400);
-        for replica in replicas {
-            eventually("bodies are pruned", async || {
-                let status = self.service.status(*replica).await?;
-                if status.past.first_bodies > last + WINDOW as u64 {
-                    return Some(());
-                }
-                self.pay(16).await;
-                None
-            })
-            .await;
-        }
-        last
-    }
-
-    /// The same for entries.
-    async fn prune(&mut self, replicas: &[u8]) {
-        let last = self.age(replicas).await;
-        for replica in replicas {
-            let is_past = async || (horizon(&self.service, *replica).await >= last).then_some(());
-            eventually("entries are pruned", is_past).await;
-        }
-    }
-
-    /// Restarts the service after a change to its files or its options.
-    async fn restart(&mut self, history: &str, change: impl FnOnce(&Service)) {
-        self.service.stop().await;
-        change(&self.service);
-        let manifest = self.service.data().with_file_name("byzantineservice.yaml");
-        let launch = launch(&self.machine, history);
-        self.service
-            .reconfigure(launch.with_options(&["-f", manifest.to_str().unwrap()]));
-        self.service.spawn();
-    }
-}
-
-async fn horizon(service: &Service, replica: u8) -> u64 {
-    service.horizon(replica).await.unwrap()
-}
-
-async fn page(service: &Service, replica: u8, name: &str) -> Received {
-    let url = format!("{}/.well-known/byzantine/{name}", service.gateway(replica));
-    let limit = Duration::from_secs(30);
-    Http::default().get(&url, limit).await.unwrap()
-}
-
-async fn checkpoint(service: &Service, replica: u8) -> Checkpoint {
-    let note = page(service, replica, "checkpoint").await.text();
-    SignedNote::parse(&note).unwrap().checkpoint
-}
 
 async fn proves_consistency(service: &Service, replica: u8, old: &Checkpoint) {
     let new = checkpoint(service, replica).await;
@@ -333,22 +207,5 @@ async fn a_checkpoint_below_the_hashes_is_expired_and_kept() {
         ("tile/0/001", 200),
     ] {
         assert_eq!(page(&aging.service, 1, name).await.status, status, "{name}");
-    }
-}
-
-/// Prunes the stopped ledgers as if their volumes had no space for hashes.
-fn keep_fewest_hashes(service: &Service) {
-    let membership = service.membership();
-    for replica in service.replicas() {
-        let directory = service.replica_directory(replica);
-        let config = Config::load(&directory.join("sidecar.json")).unwrap();
-        let (file, first) = (directory.join("ledger/ledger.redb"), membership.clone());
-        let ledger = Ledger::open(&file, Arc::new(first), ReplicaId(replica)).unwrap();
-        let http = config.http_settings(Behavior::LATEST);
-        ledger.sign_by(&Chain::new(membership.clone(), http));
-        ledger.bound(1);
-        while ledger.prune_entries().unwrap().has_more {}
-        ledger.make_durable().unwrap();
-        assert_eq!(ledger.oldest_provable_size(), 256);
     }
 }

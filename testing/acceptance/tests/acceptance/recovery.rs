@@ -13,6 +13,7 @@ use byzantine_harness::Service;
 use byzantine_harness::comeback::ledgers_are_equal;
 use byzantine_harness::programs::{Ran, byz};
 use byzantine_harness::reconfigure::{all_in, apply};
+use byzantine_harness::recovery::{destroy, digest, recover};
 use byzantine_harness::wallet::Wallet;
 use byzantine_proof::Digest;
 use tokio::sync::watch;
@@ -82,24 +83,6 @@ fn says(ran: &Ran, code: i32, parts: &[&str]) {
         ran.code == Some(code) && has_all,
         "not {code} and {parts:?}: {ran:#?}"
     );
-}
-
-fn recover(service: &Service, options: &[&str]) -> Ran {
-    byz([&["recover", "--data", &text(&service.data())], options].concat())
-}
-
-#[track_caller]
-fn digest(ran: &Ran) -> Digest {
-    let found = ran.output.lines().find_map(|it| it.strip_prefix("digest "));
-    found
-        .and_then(Digest::from_hex)
-        .unwrap_or_else(|| panic!("{ran:#?}"))
-}
-
-fn destroy(service: &Service, replicas: &[u8]) {
-    for replica in replicas {
-        fs::remove_dir_all(service.replica_directory(*replica)).unwrap();
-    }
 }
 
 fn copy(from: &Path, to: &Path) {
