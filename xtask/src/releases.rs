@@ -16,6 +16,9 @@ const OLDEST: &str = "c1146d4";
 
 const RELEASES: [&str; 2] = [OLDEST, LAST];
 
+/// The tests of what only releases after [`OLDEST`] are promised. Its clients know no epochs.
+const NOT_FOR_OLDEST: &str = "clients::continuity::";
+
 const BUILD: &str = "cargo build --locked --package byz --package wallet";
 
 const BUILD_OPERATOR: &str = "cargo build --locked --package byzantine-operator";
@@ -40,6 +43,10 @@ pub(crate) fn run(arguments: &[String]) -> Done {
         tests.env("BYZANTINE_RELEASE", release);
         tests.env("BYZANTINE_RELEASE_PROGRAMS", programs);
         tests.env("BYZANTINE_RELEASE_SOURCE", source(release));
+        if release == OLDEST {
+            println!("The tests {NOT_FOR_OLDEST} do not apply to this release");
+            tests.args(["--skip", NOT_FOR_OLDEST]);
+        }
         run_command(tests.args(&options.filter))?;
     }
     Ok(())

@@ -1,6 +1,8 @@
 // Sends requests with the JavaScript client in a given module, and prints the outcomes as JSON.
+// If the input names a `checkpoint` file, the client starts from it and saves its own there.
+// `deadline` is in seconds.
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 
 /**
@@ -13,9 +15,18 @@ import { pathToFileURL } from 'node:url'
  */
 
 const { createClient } = await import(pathToFileURL(process.argv[2]).href)
-/** @type {{ servers: string[], policy: string, requests: Request[] }} */
-const { servers, policy, requests } = JSON.parse(process.argv[3])
-const client = createClient({ servers, policy: readFileSync(policy, 'utf8') })
+/**
+ * @type {{
+ *   servers: string[], policy: string, requests: Request[], checkpoint?: string, deadline?: number
+ * }}
+ */
+const { servers, policy, requests, checkpoint, deadline } = JSON.parse(process.argv[3])
+const client = createClient({
+  servers,
+  policy: readFileSync(policy, 'utf8'),
+  ...(checkpoint && existsSync(checkpoint) && { checkpoint: readFileSync(checkpoint, 'utf8') }),
+  ...(deadline && { deadlineMs: 1000 * deadline }),
+})
 
 /**
  * @param {Request} request
@@ -33,4 +44,5 @@ async function send({ method, target, headers, body, key }) {
 
 const outcomes = []
 for (const request of requests) outcomes.push(await send(request))
+if (checkpoint && client.checkpoint()) writeFileSync(checkpoint, client.checkpoint())
 console.log(JSON.stringify(outcomes))

@@ -2,6 +2,8 @@
 //!
 //! The same exchanges run against a service of the release, which shows that they were supported.
 
+mod continuity;
+
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
@@ -182,14 +184,7 @@ impl Client {
                 .iter()
                 .map(|it| save_and_verify(service, it))
                 .collect(),
-            Self::JavaScript => {
-                let module = released_source("clients/js/byzantine.js");
-                script(
-                    Command::new("node").arg(driver("client.mjs")).arg(module),
-                    service,
-                    requests,
-                )
-            }
+            Self::JavaScript => script(&mut javascript(), service, requests),
             Self::Python => script(python().arg(driver("client.py")), service, requests),
         }
     }
@@ -287,6 +282,16 @@ fn script(command: &mut Command, service: &Service, requests: &[Request]) -> Vec
     let input = json!({"servers": gateways(service), "policy": service.policy_file(), "requests": requests});
     let printed = output(command.arg(input.to_string())).unwrap();
     serde_json::from_str(&printed).unwrap()
+}
+
+/// The driver with the release's JavaScript client.
+fn javascript() -> Command {
+    let mut command = Command::new("node");
+    command.args([
+        driver("client.mjs"),
+        released_source("clients/js/byzantine.js"),
+    ]);
+    command
 }
 
 /// A Python with the release's client and the versions of its dependencies that the release pinned.
