@@ -46,7 +46,8 @@ Usage: cargo xtask TASK
   abuse [--programs DIR] [WORD]  attacks by one client or one faulty replica
   fixtures [WORD]                the stored data and proofs of every release
   releases [OPTIONS] [WORD]      upgrade a service of a release; run its clients on a new one
-                                 (--release COMMIT; --programs DIR: use its byz and wallet from there)
+                                 (--release COMMIT; --programs DIR: use its byz and wallet from there;
+                                 --clients: test only its clients, and build only its byz)
   bench [OPTIONS] [CASE]         a benchmark (--record: rewrite its results in docs/performance.md;
                                  --programs DIR: use the programs from there;
                                  --against-release: fail on speed only if the last release is faster)

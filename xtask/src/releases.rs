@@ -21,6 +21,12 @@ const NOT_FOR_OLDEST: &str = "clients::continuity::";
 
 const BUILD: &str = "cargo build --locked --package byz --package wallet";
 
+/// For `--clients`: only `byz`, without optimization or debug information. The profile inherits from
+/// `release`, because `dev` optimizes many packages.
+const BUILD_CLIENT: &str = "cargo build --locked --package byz \
+    --config profile.client.inherits='release' --config profile.client.opt-level=0 \
+    --config profile.client.package.byz.opt-level=0";
+
 const BUILD_OPERATOR: &str = "cargo build --locked --package byzantine-operator";
 
 /// One at a time: each test runs a service of its own.
@@ -30,13 +36,15 @@ const TEST: &str =
 /// Runs the tests, or those whose name contains a word, for one release or for all.
 pub(crate) fn run(arguments: &[String]) -> Done {
     let options = Options::parse(arguments)?;
-    let given = options.programs.map(checked).transpose()?;
+    let given = options.programs.map(|it| checked(it, options.needed()));
+    let given = given.transpose()?;
     run_command(&mut command(BUILD_ALL))?;
     require_a_test(&options.filter)?;
     for release in options.releases {
         println!("\n== Release {release}");
         let programs = match &given {
             Some(directory) => export(release).map(|_| directory.clone())?,
+            None if options.only_clients => build(release, "client", BUILD_CLIENT)?,
             None => programs(release, "dev")?,
         };
         let mut tests = command(TEST);
@@ -81,6 +89,8 @@ fn build(release: &str, profile: &str, cargo: &str) -> Result<PathBuf, String> {
 struct Options<'a> {
     releases: Vec<&'static str>,
     programs: Option<&'a str>,
+    /// Whether the tests need no program of the release but `byz`.
+    only_clients: bool,
     /// Arguments for the test program.
     filter: Vec<&'a str>,
 }
@@ -88,6 +98,7 @@ struct Options<'a> {
 impl<'a> Options<'a> {
     fn parse(arguments: &'a [impl AsRef<str>]) -> Result<Self, String> {
         let (mut release, mut programs, mut filter) = (None, None, Vec::new());
+        let mut only_clients = false;
         let mut words = arguments.iter().map(AsRef::as_ref);
         while let Some(word) = words.next() {
             match word {
@@ -96,16 +107,29 @@ impl<'a> Options<'a> {
                     let missing = "--programs needs the directory with a release's byz and wallet";
                     programs = Some(words.next().ok_or(missing)?);
                 }
+                "--clients" => only_clients = true,
                 _ => filter.push(word),
             }
+        }
+        if only_clients && filter.is_empty() {
+            filter.push("clients::");
         }
         // Given programs belong to one release, which is the oldest unless another is named.
         let release = release.or(programs.and(Some(OLDEST)));
         Ok(Self {
             releases: release.map_or_else(|| RELEASES.to_vec(), |it| vec![it]),
             programs,
+            only_clients,
             filter,
         })
+    }
+
+    const fn needed(&self) -> &'static [&'static str] {
+        if self.only_clients {
+            &["byz"]
+        } else {
+            &["byz", "wallet"]
+        }
     }
 }
 
@@ -114,12 +138,9 @@ fn known(commit: &str) -> Result<&'static str, String> {
     release.ok_or_else(|| format!("--release needs one of {}", RELEASES.join(", ")))
 }
 
-fn checked(directory: &str) -> Result<PathBuf, String> {
+fn checked(directory: &str, needed: &[&str]) -> Result<PathBuf, String> {
     let path = std::path::absolute(directory).map_err(|error| format!("{directory}: {error}"))?;
-    match ["byz", "wallet"]
-        .iter()
-        .find(|name| !path.join(name).is_file())
-    {
+    match needed.iter().find(|name| !path.join(name).is_file()) {
         Some(name) => Err(format!(
             "{directory} has no program `{name}`\nLeave out --programs to build the release here."
         )),
@@ -174,6 +195,15 @@ mod tests {
         assert_eq!(options.releases, [LAST]);
         assert_eq!(options.programs, Some("old"));
         assert_eq!(options.filter, ["wallet"]);
+    }
+
+    #[test]
+    fn the_tests_of_clients_need_only_byz() {
+        let options = Options::parse(&["--clients"]).unwrap();
+        assert_eq!(options.needed(), ["byz"]);
+        assert_eq!(options.filter, ["clients::"]);
+        let options = Options::parse(&["--clients", "continuity::"]).unwrap();
+        assert_eq!(options.filter, ["continuity::"]);
     }
 
     #[test]
