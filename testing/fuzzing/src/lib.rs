@@ -4,6 +4,7 @@
 //! it gives the same bytes. `corpora/` holds at most 25 inputs for each, which every test run
 //! replays. `cargo xtask fuzz` lets libFuzzer look for more; what breaks a decoder is added to them.
 
+mod service;
 mod target;
 
 pub use target::{Check, DECODERS};

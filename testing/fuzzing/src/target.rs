@@ -16,6 +16,7 @@ mod policy;
 mod proof;
 mod read;
 mod reconfiguration;
+mod recovery;
 mod request;
 mod response;
 mod saved;
@@ -27,7 +28,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 21] = [
+pub const DECODERS: [(&str, Check); 22] = [
     ("backup", backup::check),
     ("configuration", configuration::check),
     ("copied", copied::check),
@@ -44,6 +45,7 @@ pub const DECODERS: [(&str, Check); 21] = [
     ("proof", proof::check),
     ("read", read::check),
     ("reconfiguration", reconfiguration::check),
+    ("recovery", recovery::check),
     ("request", request::check),
     ("response", response::check),
     ("saved", saved::check),
