@@ -1,5 +1,7 @@
 //! The decoders by name.
 
+mod anchor;
+mod archive;
 mod backup;
 mod configuration;
 mod copied;
@@ -28,7 +30,9 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 22] = [
+pub const DECODERS: [(&str, Check); 24] = [
+    ("anchor", anchor::check),
+    ("archive", archive::check),
     ("backup", backup::check),
     ("configuration", configuration::check),
     ("copied", copied::check),
