@@ -1,15 +1,16 @@
-//! An online backup, encrypted or as its plaintext, which anybody can write.
+//! An online backup, encrypted or as its plaintext, which anybody can write. And the keys of age.
 
 use std::io::Read as _;
 
 use byzantine_proof::Policy;
-use byzantine_sidecar::backup::{Decryptor, Identities, unpack_decrypted};
+use byzantine_sidecar::backup::{Decryptor, Identities, Recipient, unpack_decrypted};
 
 const IDENTITY: &str = include_str!("../../../acceptance/fixtures/online-backup-1/identity");
 const POLICY: &str = include_str!("../../../acceptance/fixtures/online-backup-1/directory.policy");
 
 /// Nothing is written beside the directory, and a refused backup leaves nothing at all.
 pub(super) fn check(bytes: &[u8]) {
+    check_keys(&String::from_utf8_lossy(bytes));
     let identities = Identities::parse(IDENTITY).expect("the fixture is an identity");
     let mut plain = Vec::new();
     let decrypted =
@@ -22,5 +23,17 @@ pub(super) fn check(bytes: &[u8]) {
     assert_eq!(left, usize::from(unpacked.is_ok()));
     if let Ok(unpacked) = unpacked {
         assert_eq!(Policy::of(unpacked.chain.at(0).membership()), policy);
+    }
+}
+
+/// An identity is read in either case, and a recipient in one form only.
+fn check_keys(text: &str) {
+    let is_identity = |text: &str| Identities::parse(text).is_ok();
+    assert_eq!(is_identity(text), is_identity(&text.to_ascii_lowercase()));
+    if text.parse::<Recipient>().is_ok() {
+        assert!(
+            text.len() == 62 && text == text.to_ascii_lowercase(),
+            "{text}"
+        );
     }
 }

@@ -6,10 +6,14 @@ const POLICY: &str = include_str!("../../../../crates/proof/vectors/policy.txt")
 
 pub(super) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
+    let mut again = Epochs::new(Policy::parse(POLICY).expect("the vector is a policy"));
     if let Ok(proof) = Reconfiguration::parse(&text) {
         assert_eq!(proof.to_text(), text);
+        // The search could not get past the digest of a recovery record.
+        if let Some(digest) = proof.recovery_digest() {
+            again.accept(digest);
+        }
     }
-    let mut again = Epochs::new(Policy::parse(POLICY).expect("the vector is a policy"));
     let mut epochs = again.clone();
     // The proofs before an invalid one are kept.
     let _ = epochs.load(&text);
