@@ -1,6 +1,6 @@
 //! `cargo xtask fuzz`: libFuzzer on the decoders, from the kept inputs on.
 
-use std::fs::create_dir_all;
+use std::fs::{create_dir_all, read_dir};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,10 @@ const INSTRUMENTATION: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-cov
      -Clink-dead-code -Ccodegen-units=1";
 
 /// What libFuzzer shall look out for.
-const OPTIONS: &str = "-print_final_stats=1 -timeout=10 -rss_limit_mb=2048 -max_len=4096";
+const OPTIONS: &str = "-print_final_stats=1 -timeout=10 -rss_limit_mb=2048";
+
+/// The limit on the length of inputs, unless a kept one is longer: libFuzzer would cut that off.
+const INPUT_BYTES: u64 = 4096;
 
 /// Builds with instrumentation, and lets libFuzzer look for some minutes at each decoder, or at
 /// those named. That needs a C++ compiler. What reaches something new goes to `target/fuzz/found`,
@@ -63,10 +66,14 @@ fn look(program: &Path, name: &str, seconds: u32, kept: &Path) -> Done {
     for directory in [&found, &broken] {
         create_dir_all(directory).map_err(|error| format!("{}: {error}", directory.display()))?;
     }
+    let inputs = read_dir(kept).map_err(|error| format!("{}: {error}", kept.display()))?;
+    let lengths = inputs.flatten().filter_map(|it| it.metadata().ok());
+    let longest = lengths.map(|it| it.len()).fold(INPUT_BYTES, u64::max);
     let mut fuzzer = Command::new(program);
     fuzzer
         .env("BYZANTINE_FUZZ_TARGET", name)
         .args(OPTIONS.split_whitespace());
+    fuzzer.arg(format!("-max_len={longest}"));
     fuzzer.arg(format!("-artifact_prefix={}/", broken.display()));
     run_command(
         fuzzer
