@@ -1,5 +1,7 @@
 //! The decoders by name.
 
+mod anchor;
+mod archive;
 mod backup;
 mod configuration;
 mod copied;
@@ -16,6 +18,7 @@ mod policy;
 mod proof;
 mod read;
 mod reconfiguration;
+mod recovery;
 mod request;
 mod response;
 mod saved;
@@ -27,7 +30,9 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 21] = [
+pub const DECODERS: [(&str, Check); 24] = [
+    ("anchor", anchor::check),
+    ("archive", archive::check),
     ("backup", backup::check),
     ("configuration", configuration::check),
     ("copied", copied::check),
@@ -44,6 +49,7 @@ pub const DECODERS: [(&str, Check); 21] = [
     ("proof", proof::check),
     ("read", read::check),
     ("reconfiguration", reconfiguration::check),
+    ("recovery", recovery::check),
     ("request", request::check),
     ("response", response::check),
     ("saved", saved::check),
