@@ -218,7 +218,7 @@ fn replica(text: &str, pause: &Configuration) -> Replica {
             "Failed" => (app.phase, app.detail) = (VersionPhase::Failed, "got 409".to_owned()),
             "Standby" => app.phase = VersionPhase::Standby,
             "told" => app.detail = format!("Idle. The switch to {NEW} was aborted: got 409"),
-            "retold" => app.detail = "The switch to older was aborted: got 500".to_owned(),
+            "retold" => "The switch to older was aborted: got 500".clone_into(&mut app.detail),
             other => assert_eq!(other, "mute"),
         }
     }

@@ -208,7 +208,7 @@ impl World {
 fn forge(anchor: &mut CheckpointCertificate, flaw: u64) {
     let mut leaf = BatchLeaf::parse(&anchor.batch_leaf).expect("a certificate has a batch leaf");
     match flaw {
-        0 => leaf.time_ms -= 1,
+        0 => leaf.time_ms = leaf.time_ms.checked_sub(1).unwrap_or(1),
         _ => leaf.calls += 1,
     }
     anchor.batch_leaf = leaf.to_text();
