@@ -316,6 +316,13 @@ impl Service {
         for process in running.into_iter().chain(run) {
             group::wait_for_end(process, DEADLINE);
         }
+        // The guard of an app that was just starting had not named it yet, and ends it by itself.
+        for replica in self.replicas() {
+            let file = self.replica_directory(replica).join("app.pid");
+            while let Some(guard) = group::with_argument(&file) {
+                group::wait_for_end(guard, DEADLINE);
+            }
+        }
     }
 
     /// SIGKILL to `byz run` alone: what it started must notice by itself.
