@@ -177,8 +177,9 @@ impl Driver {
             time(started),
         )
         .judging_after(parts.world.ledger.lacks_keys_until());
+        let snapshots = parts.retained.needed_snapshots();
         Self {
-            world: DriverIo::new(parts.world, &config, &mut configuration),
+            world: DriverIo::new(parts.world, &config, &mut configuration, snapshots),
             health: PeerHealth::new(config.membership.n(), config.membership.f(), started),
             departure: Departure::new(config.membership.f()),
             witness: Witness::new(configuration.members.clone(), config.membership.n()),

@@ -9,6 +9,7 @@
 
 mod anchors;
 mod catalog;
+mod disclosure;
 mod downloader;
 mod horizon;
 mod offers;
@@ -22,6 +23,7 @@ mod voids;
 
 pub use anchors::AnchorSearch;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
+pub use disclosure::Disclosure;
 pub use downloader::{CHUNK_TIMEOUT, Downloader, WINDOW_BYTES, WINDOW_CHUNKS};
 pub use horizon::{choose_anchor, key_expiry};
 pub use offers::Offers;

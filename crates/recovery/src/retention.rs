@@ -78,9 +78,24 @@ impl Retention<Sequence> {
     /// a `certified` sequence. A replica that follows without bodies stops at a certificate, up to
     /// a window beyond the pruned ones. It then needs a snapshot from there on that it can verify.
     pub fn prunable(&self, certified: Sequence, window: u64) -> Option<Sequence> {
-        let newest = self.with(Standing::Verified).find(|it| *it <= certified)?;
-        let reachable = Sequence(newest.0.saturating_sub(window));
+        let reachable = self.reachable(certified, window)?;
         self.covered().map(|covered| covered.min(reachable))
+    }
+
+    /// The sequence below which a peer can do without bodies and still find a snapshot, if they
+    /// begin at `first` here. That is `first`, unless it is beyond what may be
+    /// [pruned](Self::prunable): the last step without bodies may have passed the pruned ones by
+    /// less than a `window`.
+    pub fn assured(&self, first: Sequence, certified: Sequence, window: u64) -> Sequence {
+        let before_step = Sequence(first.next().0.saturating_sub(window));
+        let reachable = self.reachable(certified, window);
+        let assured = reachable.map_or(before_step, |it| it.next().max(before_step));
+        assured.min(first)
+    }
+
+    fn reachable(&self, certified: Sequence, window: u64) -> Option<Sequence> {
+        let newest = self.with(Standing::Verified).find(|it| *it <= certified)?;
+        Some(Sequence(newest.0.saturating_sub(window)))
     }
 }
 

@@ -9,12 +9,13 @@ use super::comparison::Comparison;
 use super::lifecycle::Core;
 use super::{Driver, time};
 use crate::error::SidecarError;
-use crate::transfer::Command;
+use crate::transfer::{Command, Message};
 
 impl Driver {
     /// Does what the transfer asks for. One that has gone needs no answer.
     pub(super) fn on_command(&mut self, command: Command) -> Result<(), SidecarError> {
         match command {
+            Command::Send(to, Message::Bodies { first }) => self.world.tell_bodies(to, first),
             Command::Send(to, message) => self
                 .world
                 .queue(Recipients::One(to), &Frame::State(message.encode())),

@@ -50,6 +50,13 @@ pub struct Retained {
     pub room: Arc<DiskMonitor>,
 }
 
+impl Retained {
+    /// The snapshots, if the app needs one in place of pruned bodies.
+    pub(super) fn needed_snapshots(&self) -> Option<Arc<Snapshots>> {
+        (self.replays == Replays::FromSnapshots).then(|| Arc::clone(&self.snapshots))
+    }
+}
+
 /// When each kind of upkeep was last done.
 pub(super) struct Upkeep {
     durable: Sequence,

@@ -14,6 +14,7 @@ use byzantine_consensus::{
     Stopped, World,
 };
 use byzantine_proof::{ClientSignature, Digest, ReplicaId};
+use byzantine_recovery::Disclosure;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 
@@ -30,6 +31,7 @@ use crate::runtime::interposer::{Interposer, Outbound};
 use crate::storage::blobs::BlobStore;
 use crate::storage::directory;
 use crate::storage::ledger::{Ledger, LedgerError};
+use crate::storage::snapshots::Snapshots;
 use crate::submission::restart_points::DuePoint;
 use crate::submission::{AppHealth, Proved};
 use crate::telemetry::Telemetry;
@@ -72,6 +74,9 @@ pub(super) struct DriverIo {
     lacking: Lacking,
     /// The long bodies that each peer has just asked for.
     owed: BTreeMap<ReplicaId, Vec<Blob>>,
+    disclosure: Disclosure,
+    /// The snapshots, if the app needs one in place of pruned bodies.
+    snapshots: Option<Arc<Snapshots>>,
     pub(super) others: Vec<ReplicaId>,
     own: ReplicaId,
     members: Members,
@@ -93,6 +98,7 @@ impl DriverIo {
         parts: WorldParts,
         config: &Config,
         configuration: &mut ConfigurationParts,
+        snapshots: Option<Arc<Snapshots>>,
     ) -> Self {
         let (own, membership) = (config.replica, &config.membership);
         Self {
@@ -103,6 +109,8 @@ impl DriverIo {
             comparison: Comparison::new(own, parts.ledger.sequence()),
             lacking: Lacking::default(),
             owed: BTreeMap::new(),
+            disclosure: Disclosure::default(),
+            snapshots,
             others: membership.ids().filter(|id| *id != own).collect(),
             own,
             members: configuration.members.clone(),
@@ -149,6 +157,15 @@ impl DriverIo {
         }) {
             self.parts.peers.queue(outgoing);
         }
+    }
+
+    /// Rule 32: tells a peer which bodies to do without, given that they begin at `first` here.
+    pub(super) fn tell_bodies(&self, to: ReplicaId, first: Sequence) {
+        let (snapshots, certified) = (self.snapshots.as_ref(), self.parts.ledger.sequence());
+        let assured = snapshots.map_or(first, |it| it.assured(first, certified));
+        let first = self.disclosure.told(to, first, assured);
+        let bodies = Message::Bodies { first };
+        self.queue(Recipients::One(to), &Frame::State(bodies.encode()));
     }
 
     /// Sends and tells what the comparison of answers has come to.
@@ -269,10 +286,8 @@ impl World for DriverIo {
     fn entries(&mut self, to: ReplicaId, first: Sequence) -> Result<Option<Entries>, Stopped> {
         match self.parts.ledger.entries(first) {
             Err(LedgerError::Pruned { first, .. }) => {
-                let bodies = Message::Bodies {
-                    first: Sequence(first),
-                };
-                self.queue(Recipients::One(to), &Frame::State(bodies.encode()));
+                self.disclosure.note_refusal(to, Sequence(first));
+                self.tell_bodies(to, Sequence(first));
                 Ok(None)
             }
             entries => entries.map_err(|error| self.stop(error)),

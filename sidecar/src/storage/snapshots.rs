@@ -203,6 +203,15 @@ impl Snapshots {
         retention.prunable(certified, WINDOW)
     }
 
+    /// The sequence below which a lagging peer can do without bodies, if they begin at `first` here.
+    pub(crate) fn assured(&self, first: Sequence, certified: Sequence) -> Sequence {
+        if self.directories.is_some() {
+            return first;
+        }
+        let retention = lock(&self.state).catalog.retention();
+        retention.assured(first, certified, WINDOW)
+    }
+
     /// The sequence of the newest one that a rebuild would use. Unless it is a directory's, it may
     /// be unverified.
     pub fn newest(&self) -> Option<Sequence> {

@@ -7,7 +7,9 @@ use std::time::Duration;
 use byzantine_consensus::{
     CheckpointCertificate, Digest, Entries, Follower, LedgerState, Membership, ReplicaId, Sequence,
 };
-use byzantine_recovery::{AnchorSearch, Downloader, Offers, Snapshot as _, Trust, WINDOW_BYTES};
+use byzantine_recovery::{
+    AnchorSearch, Disclosure, Downloader, Offers, Snapshot as _, Trust, WINDOW_BYTES,
+};
 
 use crate::plan::{MILLISECOND, SECOND};
 use crate::snapshots::{Image, Store};
@@ -77,6 +79,7 @@ pub struct Transfer {
     pub others: Vec<ReplicaId>,
     /// From where on each peer has bodies.
     pub bodies: BTreeMap<ReplicaId, Sequence>,
+    pub disclosure: Disclosure,
     pub following: Option<Following>,
     pub offers: Offers<Image>,
     /// The newest uncertified snapshot at the last poll, the poll's time, and the pause after it.
@@ -99,6 +102,7 @@ impl Transfer {
         Self {
             others: membership.ids().filter(|it| *it != own).collect(),
             bodies: BTreeMap::new(),
+            disclosure: Disclosure::default(),
             following: None,
             offers: Offers::new(membership, own),
             poll: None,

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use byzantine_consensus::Sequence;
+use byzantine_proof::ReplicaId;
 use byzantine_recovery::Standing::{Defective, Doubtful, Unverified, Verified};
 use byzantine_recovery::{
-    DirectoryRetention, DirectoryStanding, MAX_SNAPSHOTS, Retention, Standing,
+    DirectoryRetention, DirectoryStanding, Disclosure, MAX_SNAPSHOTS, Retention, Standing,
 };
 use fastrand::Rng;
 
@@ -87,6 +88,33 @@ fn a_window_of_bodies_stays_below_the_newest_verified_snapshot() {
     assert_eq!(prunable(Verified, 255), Some(Sequence(96)));
     assert_eq!(prunable(Verified, 256), Some(Sequence(128)));
     assert_eq!(prunable(Doubtful, 300), None);
+}
+
+#[test]
+fn bodies_that_were_only_passed_over_do_not_count_as_pruned() {
+    let assured = |first, snapshot: Option<u64>| {
+        let held = Retention::new(snapshot.map(|it| (Sequence(it), Verified)));
+        held.assured(Sequence(first), Sequence(32), 4).0
+    };
+    // One replica has pruned up to 24, and another has followed from there to 27.
+    assert_eq!(assured(25, Some(28)), 25);
+    assert_eq!(assured(28, None), 25);
+    assert_eq!(assured(28, Some(8)), 25);
+    assert_eq!(assured(28, Some(28)), 25);
+    assert_eq!(assured(28, Some(32)), 28);
+}
+
+#[test]
+fn a_peer_that_no_member_supplies_is_told_where_bodies_really_begin() {
+    let (peer, first, assured) = (ReplicaId(4), Sequence(28), Sequence(25));
+    let mut disclosure = Disclosure::default();
+    let told = [(); 4].map(|()| {
+        disclosure.note_refusal(peer, first);
+        disclosure.told(peer, first, assured)
+    });
+    assert_eq!(told, [assured, assured, assured, first]);
+    assert_eq!(disclosure.told(ReplicaId(5), first, assured), assured);
+    assert_eq!(disclosure.told(peer, first.next(), assured), assured);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! State transfer between the machines: messages, certifying, pruning, and following without bodies.
 
 use byzantine_consensus::{Entries, Event, ReplicaId, Sequence};
-use byzantine_recovery::{Floor, Snapshot as _, is_pruned_by_peers};
+use byzantine_recovery::{Floor, Retention, Snapshot as _, is_pruned_by_peers};
 
 use super::happening::Parcel;
 use super::{Happening, NEVER, World};
@@ -171,7 +171,7 @@ impl World {
         });
         let replies = self.false_anchor(slot, parcel.from, &parcel.message);
         let replies = replies.or_else(|| self.false_replies(slot, parcel.from, &parcel.message));
-        let replies = replies.unwrap_or_else(|| self.replies(slot, &parcel.message));
+        let replies = replies.unwrap_or_else(|| self.replies(slot, from, &parcel.message));
         self.post(slot, replies.into_iter().map(|it| (from, it)).collect());
         self.take_in(slot, from, parcel.message)?;
         // A process that has just ended knows its floor again only at its next start.
@@ -182,7 +182,7 @@ impl World {
     }
 
     /// What a correct replica responds.
-    pub(super) fn replies(&self, slot: usize, message: &Message) -> Vec<Message> {
+    pub(super) fn replies(&self, slot: usize, asker: ReplicaId, message: &Message) -> Vec<Message> {
         let (ledger, store) = (&self.places[slot].node.ledger, self.exchanged(slot));
         match *message {
             Message::AskEntries(first) => {
@@ -191,7 +191,7 @@ impl World {
                 let anchor = ledger
                     .anchor()
                     .filter(|it| first.min(ledger.last()) <= it.sequence());
-                [Message::Bodies(ledger.first_bodies())]
+                [self.bodies_for(slot, asker)]
                     .into_iter()
                     .chain(anchor.map(|it| Message::Anchor(Box::new(it.clone()))))
                     .chain(entries)
@@ -334,13 +334,24 @@ impl World {
     /// Tells the peers that asked the core for pruned entries where bodies begin.
     pub(super) fn tell_pruned(&mut self, slot: usize, peers: &[ReplicaId]) {
         let first = self.places[slot].node.ledger.first_bodies();
-        self.post(
-            slot,
-            peers
-                .iter()
-                .map(|it| (*it, Message::Bodies(first)))
-                .collect(),
-        );
+        for &peer in peers {
+            if let Some(transfer) = &mut self.places[slot].transfer {
+                transfer.disclosure.note_refusal(peer, first);
+            }
+            let out = vec![(peer, self.bodies_for(slot, peer))];
+            self.post(slot, out);
+        }
+    }
+
+    /// Rule 32: tells a peer which bodies to do without.
+    fn bodies_for(&self, slot: usize, peer: ReplicaId) -> Message {
+        let (place, service) = (&self.places[slot], self.stage(slot).chain.current().app());
+        let (first, certified) = (place.node.ledger.first_bodies(), place.node.ledger.last());
+        let store = place.node.executor.versions.store(service);
+        let retention = store.map_or_else(|| Retention::new([]), |it| it.catalog().retention());
+        let assured = retention.assured(first, certified, self.plan.window);
+        let transfer = place.transfer.as_ref();
+        Message::Bodies(transfer.map_or(first, |it| it.disclosure.told(peer, first, assured)))
     }
 
     /// Only a correct peer's pruning is a reason to give up bodies.
