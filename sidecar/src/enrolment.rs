@@ -144,8 +144,9 @@ impl Enroller {
     ) -> Result<Membership, Obstacle> {
         loop {
             match self.enrol(keys, genesis, None).await? {
-                Answer::Complete(text) => {
-                    let membership = Membership::parse(&text);
+                Answer::Complete(complete) => {
+                    self.volume.accept_recoveries(&complete.recoveries)?;
+                    let membership = Membership::parse(&complete.membership);
                     return membership.map_err(|source| Obstacle::Membership { source });
                 }
                 // Only the next enrolment says whether these keys may use the membership.

@@ -129,6 +129,13 @@ impl Pins {
         self.pinned(id).ok()??.member(id).ok()
     }
 
+    /// The digests that `byz recover` has recorded. A replica that joins needs all of them.
+    pub(super) fn recoveries(&self) -> Vec<String> {
+        let entries = self.0.iter();
+        let recoveries = entries.filter(|(key, _)| key.starts_with("recovery-"));
+        recoveries.map(|(_, digest)| digest.clone()).collect()
+    }
+
     /// Whether a replica has a first membership on its volume.
     pub(crate) fn has_vouchers(&self) -> bool {
         self.0.keys().any(|key| key.starts_with("genesis-"))

@@ -35,8 +35,12 @@ const EVENTS_PER_SECOND: f64 = 0.2;
 /// What became of an enrolment that was not refused.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Receipt {
-    /// All are in: the membership's text.
-    Complete(String),
+    /// All are in.
+    Complete {
+        /// The text of the first membership.
+        membership: String,
+        recoveries: Vec<String>,
+    },
     /// These are missing.
     Pinned { missing: Vec<u8> },
 }
@@ -66,7 +70,7 @@ impl Register {
             Err(refusal) => Err(refusal.clone()),
         };
         let result = match &decided {
-            Ok(Receipt::Complete(_)) => "complete".to_owned(),
+            Ok(Receipt::Complete { .. }) => "complete".to_owned(),
             Ok(Receipt::Pinned { .. }) => "pinned".to_owned(),
             Err(refusal) => refusal.reason.to_string(),
         };
@@ -96,8 +100,8 @@ impl Register {
             return Err(Refusal::new(Reason::UnknownReplica, detail));
         }
         application.check_possession(&pod)?;
-        if let Some(text) = self.settled(&service, application, is_outdated).await? {
-            return Ok(Receipt::Complete(text));
+        if let Some(receipt) = self.settled(&service, application, is_outdated).await? {
+            return Ok(receipt);
         }
         if let Some(genesis) = &application.genesis {
             return self.restore(&service, genesis, application).await;
@@ -175,7 +179,7 @@ impl Register {
         service: &ByzantineService,
         application: &Application,
         is_outdated: bool,
-    ) -> Result<Option<String>, Refusal> {
+    ) -> Result<Option<Receipt>, Refusal> {
         let name = names::epoch_config_map(&service.name_any(), GENESIS);
         let map = self.maps(&service.namespace_name()).get_opt(&name).await?;
         let Some(map) = map else { return Ok(None) };
@@ -183,8 +187,10 @@ impl Register {
         let membership = membership_of(&map)?;
         let admit =
             |pins: &mut Pins| admit(service, &membership, application, is_outdated, pins).map(drop);
-        self.update(service, admit).await?;
-        Ok(Some(membership.to_text()))
+        Ok(Some(Receipt::Complete {
+            recoveries: self.update(service, admit).await?.recoveries(),
+            membership: membership.to_text(),
+        }))
     }
 
     /// Changes the pins: read, decide, write only what was read.
@@ -255,7 +261,7 @@ impl Register {
             )
         };
         let settled = self.settled(service, application, true).await?;
-        Ok(Receipt::Complete(settled.ok_or_else(gone)?))
+        settled.ok_or_else(gone)
     }
 
     /// The membership of a service, waiting for it at most that long.

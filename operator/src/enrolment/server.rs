@@ -173,8 +173,14 @@ impl Connection {
         let decided = timeout(DECISION_TIMEOUT, deciding).await;
         let decided = decided.map_err(|_| late())?.map_err(|_| late())?;
         Ok(match decided? {
-            Receipt::Complete(membership) => {
-                let text = json!({"epoch": GENESIS, "membership": membership});
+            Receipt::Complete {
+                membership,
+                recoveries,
+            } => {
+                let mut text = json!({"epoch": GENESIS, "membership": membership});
+                if !recoveries.is_empty() {
+                    text["recoveries"] = json!(recoveries);
+                }
                 answer(StatusCode::OK, "application/json", text.to_string())
             }
             Receipt::Pinned { missing } => {

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 /// What the operator answers to an enrolment that it accepts.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// Everybody is in: the membership's text.
-    Complete(String),
+    /// Everybody is in.
+    Complete(Complete),
     /// This one is in, these are not.
     Pinned { missing: Vec<u8> },
 }
@@ -46,9 +46,13 @@ struct Signatures {
 }
 
 /// The answer 200.
-#[derive(Deserialize)]
+#[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct Complete {
+    /// The text of the first membership.
     pub(super) membership: String,
+    /// The digests of the recoveries that the administrator has accepted since.
+    #[serde(default)]
+    pub(super) recoveries: Vec<String>,
 }
 
 /// The answer 202.

@@ -21,7 +21,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::exchange::{Answer, Application, Complete, Directive, Pinned, Refusal};
+use super::exchange::{Answer, Application, Directive, Pinned, Refusal};
 use super::obstacle::Obstacle;
 use super::token::Token;
 use crate::config::{self, ConfigError};
@@ -75,10 +75,7 @@ impl Operator {
             .header(header::CONTENT_TYPE, "application/json");
         let (status, body) = self.exchange(request, Bytes::from(body)).await?;
         match status {
-            StatusCode::OK => {
-                let complete: Complete = self.parse(status, &body)?;
-                Ok(Answer::Complete(complete.membership))
-            }
+            StatusCode::OK => Ok(Answer::Complete(self.parse(status, &body)?)),
             StatusCode::ACCEPTED => {
                 let Pinned { missing } = self.parse(status, &body)?;
                 Ok(Answer::Pinned { missing })

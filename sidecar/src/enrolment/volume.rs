@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use byzantine_proof::{Configuration, Membership, ReplicaId, ServiceName};
+use byzantine_proof::{Configuration, Digest, Membership, ReplicaId, ServiceName};
 
 use super::obstacle::Obstacle;
 use crate::storage::configurations::Configurations;
@@ -74,6 +74,13 @@ impl Volume {
             None => files.withdraw(),
         };
         kept.map_err(|error| unusable(&self.keys, io::Error::other(error)))
+    }
+
+    /// Stores the digests of the recoveries through which a joining replica follows the log.
+    pub(super) fn accept_recoveries(&self, digests: &[String]) -> Result<(), Obstacle> {
+        let digests = digests.iter().filter_map(|it| Digest::from_hex(it));
+        let accepted = Configurations::new(&self.keys).accept(&digests.collect::<Vec<_>>());
+        accepted.map_err(|error| unusable(&self.keys, io::Error::other(error)))
     }
 
     /// Whether the first membership, the keys and the configuration belong together. Keys that it

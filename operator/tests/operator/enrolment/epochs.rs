@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use byzantine_proof::{Change, Configuration, HttpSettings, Membership, ReplicaId};
+use byzantine_proof::{Change, Configuration, Digest, HttpSettings, Membership, ReplicaId};
+use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_sidecar::storage::keystore::Keystore;
 use serde_json::{Value, json};
 
@@ -130,4 +131,20 @@ async fn the_first_membership_comes_back_from_volumes_whose_keys_were_rotated() 
     tokio::join!(replicas[0].affirm(a), replicas[1].affirm(b));
     let map = service.api.get(&service.map_path("epoch-0")).unwrap();
     assert_eq!(map["data"]["membership"], genesis.to_text());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_joins_after_a_recovery_accepts_its_digest() {
+    let (service, replicas, _) = started().await;
+    let (path, digest) = (service.map_path("enrolment"), Digest::of(b"recovery"));
+    let pin = json!(digest.to_string());
+    service.api.edit(&path, |it| it["data"]["recovery-1"] = pin);
+    std::fs::remove_dir_all(&replicas[2].volume).unwrap();
+    service.edit(
+        "spec",
+        json!({"app": {"image": "x"}, "overrides": [{"ordinal": 2, "incarnation": 2}]}),
+    );
+    Replica::new(&service, 2).enrol().await;
+    let files = Configurations::new(&replicas[2].volume.join("keys"));
+    assert_eq!(files.accepted().unwrap(), [digest]);
 }
