@@ -13,10 +13,22 @@ pub(super) fn actions(observed: &Observed, claims: &Claims) -> Option<Vec<Action
         return None;
     }
     let updates = claims.actions.iter();
-    let updates = updates.filter(|it| matches!(it, Action::Apply { uid: Some(_), .. }));
+    let updates = updates.filter_map(|it| unless_changed(observed, it));
     let sets = observed.all(Kind::StatefulSet);
     let sets = sets.filter(|it| observed.owns(it) && !it.is_going());
     let deletions = sets.map(|it| delete(Kind::StatefulSet, it));
     let retention = super::secret::retention(observed).into_iter();
-    Some(retention.chain(updates.cloned()).chain(deletions).collect())
+    Some(retention.chain(updates).chain(deletions).collect())
+}
+
+/// An update that fails if the claim has changed since it was read. `byz recover` takes claims away
+/// from a stopped service, and a late update would give them back.
+fn unless_changed(observed: &Observed, action: &Action) -> Option<Action> {
+    let Action::Apply { object, uid } = action else {
+        return None;
+    };
+    let (mut object, uid) = (object.clone(), Some(uid.clone()?));
+    let read = &observed.object(object.kind, &object.name)?.body["metadata"];
+    object.body["metadata"]["resourceVersion"] = read["resourceVersion"].clone();
+    Some(Action::Apply { object, uid })
 }
