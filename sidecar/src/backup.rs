@@ -12,6 +12,7 @@ mod socket;
 mod source;
 mod unpack;
 
+pub use crate::storage::archive::export as pack;
 pub use age::{AgeError, Decryptor, Identities, Recipient};
 pub use error::BackupError;
 pub use socket::connect;

@@ -15,6 +15,7 @@ mod holdings;
 mod install;
 mod pins;
 mod plan;
+mod pod;
 mod report;
 mod survivor;
 
@@ -28,6 +29,7 @@ use crate::config::{Behavior, StateKind};
 pub use error::RecoveryError;
 pub use install::{abandon, complete, is_prepared, prepare};
 pub use plan::Plan;
+pub(crate) use pod::Pod;
 pub use report::{MAX_REPORT_BYTES, Report};
 pub use survivor::Survivor;
 
@@ -41,6 +43,8 @@ pub struct Service {
     is_stateless: bool,
     /// The pins that a new replica would take from beside the secret.
     beside_secret: pins::Pins,
+    /// By replica, the incarnation of a member that continues on another volume.
+    incarnations: Vec<u64>,
 }
 
 /// Where one replica's files are.
@@ -59,6 +63,7 @@ impl Service {
             first: Chain::new(first.membership().clone(), first.http().clone()),
             is_stateless: state == StateKind::None,
             beside_secret: Vec::new(),
+            incarnations: Vec::new(),
         }
     }
 

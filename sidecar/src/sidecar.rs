@@ -12,6 +12,7 @@ mod full_disk;
 mod history;
 mod identity;
 pub mod program;
+mod recover_tool;
 mod retention;
 mod state_roots;
 mod successor;

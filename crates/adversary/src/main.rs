@@ -24,6 +24,7 @@ fn main() -> ExitCode {
     program::run_volume_tool()
         .or_else(program::run_void_tool)
         .or_else(program::run_backup_tool)
+        .or_else(program::run_recover_tool)
         .or_else(copy::run_if_asked)
         .unwrap_or_else(|| {
             program::serve(NAME, &Arguments::parse(), |it| faulty(&it.data, it.replica))

@@ -8,6 +8,7 @@ mod configuration;
 mod directory;
 mod evidence;
 mod ledger;
+mod recovery;
 mod version;
 mod void;
 
@@ -20,6 +21,7 @@ pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
+pub use recovery::{RecoveryPlan, RecoveryRequest};
 pub use version::{AppVersionStatus, VersionPhase};
 pub use void::{BlockingRequest, VoidStatus};
 

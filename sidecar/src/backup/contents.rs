@@ -42,10 +42,11 @@ const LATER_SECRET: &str = "secret-g";
 const OTHER_SECRET: &str = "configured-secret";
 
 /// What describes a service. `shared` becomes the data directory of `byz run` in a restore.
-const DESCRIPTIONS: [&str; 12] = [
+const DESCRIPTIONS: [&str; 13] = [
     "sidecar.json",
     "resource.json",
     "configmaps.json",
+    "replicas.json",
     "service.json",
     "options.json",
     "versions/serving.json",

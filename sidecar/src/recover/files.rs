@@ -96,6 +96,14 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
     copy_down(from, to, MAX_DEPTH)
 }
 
+/// Links a file into the same file system, and leaves out what [`copy`] does.
+pub(super) fn take(from: &Path, to: &Path) -> Result<()> {
+    if !fs::symlink_metadata(from).is_ok_and(|it| it.is_file()) {
+        return Ok(());
+    }
+    fs::hard_link(from, to).map_err(failed(from))
+}
+
 fn copy_down(from: &Path, to: &Path, depth: usize) -> Result<()> {
     match fs::symlink_metadata(from) {
         Ok(found) if found.is_file() => fs::copy(from, to).map(drop).map_err(failed(from)),

@@ -33,8 +33,8 @@ pub struct Plan {
     pub(super) pins: Pins,
     /// One line for each report.
     findings: Vec<String>,
-    /// The survivors whose data an installation needs.
-    sources: Vec<String>,
+    /// The survivors whose data an installation needs, and how messages call them.
+    pub(super) sources: Vec<(ReplicaId, String)>,
     risks: Vec<String>,
 }
 
@@ -87,7 +87,7 @@ impl Plan {
                 is_newest,
             ),
             pins: agreement::pins(&reports, &service.beside_secret)?,
-            chain: with_record(chain.clone(), &end, &carried, &reports)?,
+            chain: with_record(service, chain.clone(), (&end, &carried), &reports)?,
             witnesses: proved.into_iter().map(|it| it.end).collect(),
             is_stateless: service.is_stateless,
             end,
@@ -142,6 +142,7 @@ impl fmt::Display for Plan {
         }
         let (new, time) = (self.chain.current().membership(), self.end.time.0);
         let time = std::time::UNIX_EPOCH + std::time::Duration::from_millis(time);
+        let sources: Vec<&str> = self.sources.iter().map(|(_, name)| &**name).collect();
         writeln!(
             out,
             "Epoch {} continues the log after sequence {} ({}), with the data of {}.\n\
@@ -149,7 +150,7 @@ impl fmt::Display for Plan {
             new.epoch(),
             self.end.sequence,
             humantime::format_rfc3339_seconds(time),
-            self.sources.join(" and "),
+            sources.join(" and "),
             self.carried.batches.len(),
         )?;
         if self.risks.is_empty() {
@@ -284,7 +285,8 @@ fn end_of_log(chain: &Chain, proved: &[Proved<'_>]) -> Result<LedgerState> {
     let Some(highest) = proved.iter().max_by_key(|it| it.end.sequence) else {
         return Err(refused(
             "no survivor has a certified log",
-            "recover from a backup, or create a new service",
+            "if no replica has lost its data, start the service; otherwise recover from a backup, \
+             or create a new service",
         ));
     };
     let differs = |it: &&Proved<'_>| {
@@ -319,7 +321,8 @@ fn chain_up_to(longest: &Chain, end: &LedgerState) -> Result<Chain> {
 }
 
 /// The survivor to begin with, and those that have what it lacks.
-fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<String>> {
+fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<(ReplicaId, String)>> {
+    let source = |it: &Proved<'_>| (it.report.replica, it.report.name());
     let all: Vec<_> = proved.iter().map(|it| &it.remains.holdings).collect();
     let alone = |it: &&Proved<'_>| goal.base(&[&it.remains.holdings]).is_ok();
     let has_bodies = |it: &&Proved<'_>| {
@@ -330,7 +333,7 @@ fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<String>> {
     let enough: Vec<_> = proved.iter().filter(alone).filter(has_bodies).collect();
     let holdings: Vec<_> = enough.iter().map(|it| &it.remains.holdings).collect();
     if let Ok(best) = goal.base(&holdings) {
-        return Ok(vec![enough[best].report.name()]);
+        return Ok(vec![source(enough[best])]);
     }
     goal.base(&all).map_err(|obstacles| {
         let lines = proved.iter().zip(obstacles);
@@ -344,7 +347,7 @@ fn sources(goal: Goal<'_>, proved: &[Proved<'_>]) -> Result<Vec<String>> {
              they have",
         )
     })?;
-    Ok(proved.iter().map(|it| it.report.name()).collect())
+    Ok(proved.iter().map(source).collect())
 }
 
 fn risks(needed: usize, voters: usize, obstacle: Option<Obstacle>, is_newest: bool) -> Vec<String> {
@@ -380,9 +383,9 @@ fn risks(needed: usize, voters: usize, obstacle: Option<Obstacle>, is_newest: bo
 
 /// Rule 72: appends the recovery record.
 fn with_record(
+    service: &Service,
     chain: Chain,
-    end: &LedgerState,
-    carried: &Carried,
+    (end, carried): (&LedgerState, &Carried),
     reports: &[Report],
 ) -> Result<Chain> {
     let (old, members) = (chain.current(), chain.current().membership());
@@ -392,11 +395,11 @@ fn with_record(
         root: end.frontier.root(),
     };
     let recovery = Recovery::new(tree, carried.batches.iter().map(|it| it.digest).collect());
-    let next = old.recovered(
-        recovery,
-        new_members(members, reports)?,
-        old.seats().to_vec(),
-    );
+    let mut seats = old.seats().to_vec();
+    for (seat, incarnation) in seats.iter_mut().zip(&service.incarnations) {
+        seat.incarnation = *incarnation;
+    }
+    let next = old.recovered(recovery, new_members(members, reports)?, seats);
     let next = next.map_err(invalid)?;
     let ending = end.checkpoint.clone().map(|checkpoint| Ending {
         text: next.to_text(),

@@ -60,8 +60,17 @@ impl Report {
     /// The report of a future member. It generates the member's new keys, unless an earlier call
     /// did. `found` is what [`Survivor::open`] made of its data directory.
     pub fn inspect(site: &Site, found: &std::result::Result<Survivor, String>) -> Result<Self> {
+        Self::inspect_moving(site, site, found)
+    }
+
+    /// The same for a member that has been at `earlier`, and continues at `site`.
+    pub(super) fn inspect_moving(
+        earlier: &Site,
+        site: &Site,
+        found: &std::result::Result<Survivor, String>,
+    ) -> Result<Self> {
         let _lock = files::lock_out_recovery(&site.keys)?;
-        directory::check_not_recovering(&site.data)?;
+        directory::check_not_recovering(&earlier.data)?;
         let (staging, new) = (site.keys.join("recovery.new"), site.keys.join(NEW_KEYS));
         if !new.exists() {
             files::remove(&staging)?;
@@ -69,14 +78,14 @@ impl Report {
             files::sync_all(&staging)?;
             files::rename(&staging, &new)?;
         }
-        let old = [site.keys.clone(), site.keys.join(NEXT_KEYS)].into_iter();
+        let old = [earlier.keys.clone(), earlier.keys.join(NEXT_KEYS)].into_iter();
         let old = old.filter_map(|it| Keystore::load(&it).ok());
         Ok(Self {
             new_keys: Some(public_keys(&Keystore::load(&new)?.member(site.replica))),
             old_keys: old
                 .map(|it| public_keys(&it.member(site.replica)))
                 .collect(),
-            ..Self::of_copy(site, found)?
+            ..Self::of_copy(earlier, found)?
         })
     }
 

@@ -43,13 +43,32 @@ impl Survivor {
         data: &Path,
         scratch: &Path,
     ) -> Result<std::result::Result<Self, String>> {
+        Self::open_through(service, data, scratch, files::copy)
+    }
+
+    /// The same for a copy that nothing else needs. Its own ledger is opened, which saves the room.
+    pub(super) fn consume(
+        service: &Service,
+        data: &Path,
+        scratch: &Path,
+    ) -> Result<std::result::Result<Self, String>> {
+        Self::open_through(service, data, scratch, files::take)
+    }
+
+    fn open_through(
+        service: &Service,
+        data: &Path,
+        scratch: &Path,
+        transfer: fn(&Path, &Path) -> Result<()>,
+    ) -> Result<std::result::Result<Self, String>> {
         let lock = files::lock_out_sidecar(data)?;
         if !data.join(LEDGER).is_file() {
             return Ok(Err("it has no ledger".to_owned()));
         }
         directory::check(data)?;
         let scratch = Scratch::new(scratch)?;
-        for name in [LEDGER, "ledger.corrupt", JOURNAL] {
+        transfer(&data.join(LEDGER), &scratch.path().join(LEDGER))?;
+        for name in ["ledger.corrupt", JOURNAL] {
             files::copy(&data.join(name), &scratch.path().join(name))?;
         }
         match Self::read(service, data, scratch, lock) {

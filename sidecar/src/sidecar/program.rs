@@ -16,6 +16,7 @@ use crate::storage::inputs_record;
 use crate::telemetry::logging;
 
 pub use super::backups::run_backup_tool;
+pub use super::recover_tool::run_recover_tool;
 pub use super::void_tool::run_void_tool;
 pub use super::volume_tool::run_volume_tool;
 

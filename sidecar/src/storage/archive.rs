@@ -19,7 +19,10 @@ const STAGING: &str = ".byzantine-restore";
 
 /// Writes the files, directories and links under `root`. Returns the stream's SHA-256 in
 /// hexadecimal.
-pub(crate) fn export(root: &Path, output: impl Write) -> io::Result<String> {
+///
+/// # Errors
+/// If a file cannot be read, or the stream cannot be written.
+pub fn export(root: &Path, output: impl Write) -> io::Result<String> {
     let mut archive = tar::Builder::new(Hashed::new(output));
     archive.follow_symlinks(false);
     let top = contents(root)?.into_iter();
@@ -83,6 +86,15 @@ pub(crate) fn import(root: &Path, input: impl Read, sha256: &str) -> io::Result<
 
 /// Unpacks in place, and leaves what it has written after an error.
 pub(crate) fn unpack(directory: &Path, input: impl Read, sha256: &str) -> io::Result<()> {
+    if receive(directory, input)? == sha256 {
+        return Ok(());
+    }
+    let why = "the stream is truncated or corrupt: its SHA-256 differs";
+    Err(io::Error::new(ErrorKind::InvalidData, why))
+}
+
+/// Unpacks in place, and returns the stream's SHA-256 for the caller to compare.
+pub(crate) fn receive(directory: &Path, input: impl Read) -> io::Result<String> {
     let mut archive = tar::Archive::new(Hashed::new(input));
     archive.set_preserve_permissions(true);
     let mut directories = Vec::new();
@@ -101,11 +113,18 @@ pub(crate) fn unpack(directory: &Path, input: impl Read, sha256: &str) -> io::Re
     }
     let mut rest = archive.into_inner();
     io::copy(&mut rest, &mut io::sink())?;
-    if rest.digest() == sha256 {
-        return Ok(());
-    }
-    let why = "the stream is truncated or corrupt: its SHA-256 differs";
-    Err(io::Error::new(ErrorKind::InvalidData, why))
+    Ok(rest.digest())
+}
+
+/// Copies what is under `from` into the directory `to`, as an export and an import would.
+pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    let (input, output) = io::pipe()?;
+    std::thread::scope(|scope| {
+        let exporting = scope.spawn(|| export(from, io::BufWriter::new(output)));
+        let received = receive(to, input);
+        let exported = exporting.join().expect("an export does not panic");
+        received.and(exported).map(drop)
+    })
 }
 
 fn unpack_entry(directory: &Path, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
