@@ -30,7 +30,6 @@ use crate::policy::PolicyArguments;
 use crate::proxy::ProxyArguments;
 #[cfg(target_os = "linux")]
 use crate::reconfigure::ReconfigureArguments;
-#[cfg(target_os = "linux")]
 use crate::recover::RecoverArguments;
 use crate::replace::ReplaceArguments;
 #[cfg(target_os = "linux")]
@@ -40,8 +39,7 @@ use crate::status::StatusArguments;
 use crate::unsupported::{
     Ignored as AuditArguments, Ignored as BenchArguments, Ignored as DoctorArguments,
     Ignored as GuardArguments, Ignored as MigrateArguments, Ignored as ReconfigureArguments,
-    Ignored as RecoverArguments, Ignored as RunArguments, Ignored as SidecarArguments,
-    Ignored as VerifyBackupArguments,
+    Ignored as RunArguments, Ignored as SidecarArguments, Ignored as VerifyBackupArguments,
 };
 use crate::verify::VerifyArguments;
 #[cfg(target_os = "linux")]

@@ -1,10 +1,12 @@
-//! `byz backup` and `byz restore`: a cold copy of a service on Kubernetes, through `kubectl`.
+//! Work on the volumes of a stopped service on Kubernetes, through `kubectl`: the cold copy of
+//! `byz backup` and `byz restore`, and the new volumes of `byz recover`.
 
 mod catalog;
 mod copy_pods;
 mod leftovers;
 mod original;
 mod preflight;
+pub(crate) mod recovery;
 mod restore;
 mod save;
 mod secrets;

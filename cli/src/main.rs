@@ -67,7 +67,6 @@ mod proxy;
 mod reconfiguration;
 #[cfg(target_os = "linux")]
 mod reconfigure;
-#[cfg(target_os = "linux")]
 mod recover;
 mod replace;
 #[cfg(target_os = "linux")]
@@ -134,7 +133,6 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         Command::Migrate(arguments) => migrate::execute(&arguments),
         #[cfg(target_os = "linux")]
         Command::Reconfigure(arguments) => block_on(reconfigure::execute(*arguments)),
-        #[cfg(target_os = "linux")]
         Command::Recover(arguments) => block_on(recover::execute(&arguments)),
         Command::Void(arguments) => block_on(void::execute(arguments)),
         Command::Replace(arguments) => block_on(replace::execute(arguments)),

@@ -1,19 +1,23 @@
 //! `byz recover`: a new epoch from the survivors of a lost quorum.
 
-mod backup;
+#[cfg(target_os = "linux")]
 mod host;
+#[cfg(target_os = "linux")]
 mod local;
+#[cfg(target_os = "linux")]
+mod unpacked;
 
-use std::path::{Path, PathBuf};
+use std::fmt::Display;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use byzantine_proof::Digest;
-use byzantine_sidecar::recover::{MAX_REPORT_BYTES, Plan, Report};
-use clap::{Args, Subcommand};
+use clap::{Arg, ArgGroup, Args};
 
+use crate::backup::recovery::{Consent, Task, recover_from_survivors};
 use crate::error::CliError;
-use crate::input::parse_digest;
-use crate::{files, output};
+use crate::kubectl::Kubectl;
+use crate::kubectl::resource::resource_name_or;
+use crate::output;
 
 /// Arguments of `byz recover`.
 #[derive(Debug, Args)]
@@ -28,103 +32,106 @@ If it is interrupted, run it again.
 Clients refuse the new epoch until they accept the printed digest with `byz policy`.
 
 Examples:
+  byz recover wallet -n shop
+  byz recover wallet -n shop --backup wallet.age --identity identity --policy policy
   byz recover --data .byzantine/wallet
   byz recover --data wallet --backup wallet.age --identity identity --policy policy
   byz recover inspect --config sidecar.json report-0
   byz recover plan --config sidecar.json report-0 report-1 report-2 report-3
   byz recover install --config sidecar.json --accept-recovery DIGEST --from copy report-*"
 )]
+#[command(mut_args(for_kubernetes), group(ArgGroup::new("place").args(["name", "data"])))]
+#[allow(clippy::doc_markdown, reason = "these are help texts")]
 pub(crate) struct RecoverArguments {
+    #[cfg(target_os = "linux")]
     #[command(subcommand)]
-    step: Option<Step>,
+    step: Option<host::Step>,
+    /// A ByzantineService on Kubernetes, to reach through kubectl
+    #[arg(value_parser = resource_name_or("--data DIR"), requires = "namespace")]
+    name: Option<String>,
+    #[command(flatten)]
+    kubectl: Kubectl,
+    /// Treat this replica as lost although its claim exists, as on a dead node; may be repeated
+    #[arg(long, value_name = "I", requires = "name", conflicts_with_all = ["data", "backup"])]
+    without: Vec<usize>,
+    /// The sidecar image that fills the new volumes [default: the service's]
+    #[arg(long, requires = "name", conflicts_with = "data")]
+    image: Option<String>,
     /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]
-    backup: backup::BackupArguments,
-    /// Do not ask, if no acknowledged request can be lost
-    #[arg(short, long)]
-    yes: bool,
-    /// Do not ask, even if acknowledged requests may be lost
-    #[arg(long)]
-    accept_loss: bool,
-}
-
-/// The steps on plain hosts.
-#[derive(Debug, Subcommand)]
-enum Step {
-    /// Write the report of one stopped replica, and generate its new keys; it may have no data
-    Inspect {
-        #[command(flatten)]
-        replica: host::Replica,
-        /// The file to write; it holds the latest requests
-        #[arg(value_name = "REPORT")]
-        report: PathBuf,
-    },
-    /// Say what a recovery from these reports may lose, and print its digest
-    Plan(Decision),
-    /// Make one stopped replica a member of the recovered service
-    Install {
-        #[command(flatten)]
-        decision: Decision,
-        /// A copy of another survivor's data directory; may be repeated
-        #[arg(long, value_name = "DIR")]
-        from: Vec<PathBuf>,
-        /// Confirm that the data of this replica's Durable app has been moved away
-        #[arg(long)]
-        app_is_empty: bool,
-    },
-}
-
-/// What a plan is made from.
-#[derive(Debug, Args)]
-struct Decision {
+    backup: BackupArguments,
     #[command(flatten)]
-    replica: host::Replica,
-    /// The digest of the recovery to install, or of an earlier one; may be repeated
-    #[arg(long, value_name = "DIGEST", value_parser = parse_digest)]
-    accept_recovery: Vec<Digest>,
-    /// The report of every member
-    #[arg(value_name = "REPORT", required = true)]
-    reports: Vec<PathBuf>,
+    consent: Consent,
+}
+
+/// The options that name a backup.
+#[derive(Debug, Args)]
+struct BackupArguments {
+    /// Create the service or the data directory from this file of `byz online-backup`
+    #[arg(long, value_name = "FILE", requires_all = ["place", "identity", "policy"])]
+    backup: Option<PathBuf>,
+    /// The file of age-keygen that decrypts the backup
+    #[arg(long, value_name = "FILE", requires = "backup")]
+    identity: Option<PathBuf>,
+    /// The trusted policy, of the backup's epoch or an earlier one
+    #[arg(long, value_name = "FILE", requires = "backup")]
+    policy: Option<PathBuf>,
 }
 
 pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, CliError> {
-    arguments.backup.restore(arguments.data.as_deref()).await?;
-    match &arguments.step {
-        None => local::recover(arguments)?,
-        Some(Step::Inspect { replica, report }) => host::inspect(replica, report)?,
-        Some(Step::Plan(decision)) => host::plan(decision)?,
-        Some(Step::Install {
-            decision,
-            from,
-            app_is_empty,
-        }) => host::install(decision, from, *app_is_empty)?,
-    }
+    let Some(name) = &arguments.name else {
+        #[cfg(target_os = "linux")]
+        return on_this_machine(arguments).await.map(|()| ExitCode::SUCCESS);
+        #[cfg(not(target_os = "linux"))]
+        return Err(CliError::NeedsLinux);
+    };
+    let task = Task {
+        kubectl: &arguments.kubectl,
+        name,
+        image: arguments.image.as_deref(),
+        consent: arguments.consent,
+    };
+    let recovered = match &arguments.backup.backup {
+        None => recover_from_survivors(task, &arguments.without).await?,
+        #[cfg(target_os = "linux")]
+        Some(_) => arguments.backup.restore(task).await?,
+        #[cfg(not(target_os = "linux"))]
+        Some(_) => return Err(CliError::NeedsLinux),
+    };
+    print_next_steps(recovered.digest, recovered.may_lose);
     Ok(ExitCode::SUCCESS)
 }
 
-fn read_report(path: &Path) -> Result<Report, CliError> {
-    let report = Report::decode(&files::read_start(path, MAX_REPORT_BYTES)?);
-    report.map_err(|source| CliError::Report {
-        path: path.to_owned(),
-        source,
-    })
+#[cfg(target_os = "linux")]
+async fn on_this_machine(arguments: &RecoverArguments) -> Result<(), CliError> {
+    if let Some(step) = &arguments.step {
+        return host::run(step);
+    }
+    if let (Some(_), Some(directory)) = (&arguments.backup.backup, &arguments.data) {
+        arguments.backup.restore_into(directory).await?;
+    }
+    local::recover(arguments)
 }
 
-fn refusal(why: impl Into<String>, next: &'static str) -> CliError {
-    let why = why.into();
-    byzantine_sidecar::recover::RecoveryError::Refused { why, next }.into()
+/// For `mut_args`: the options of `kubectl` need a name.
+fn for_kubernetes(argument: Arg) -> Arg {
+    let argument = match argument.get_id().as_str() {
+        "namespace" => argument.help("The namespace of NAME"),
+        "context" | "kubeconfig" => argument,
+        _ => return argument,
+    };
+    argument.requires("name").conflicts_with("data")
 }
 
 /// What is left to do once the replicas are installed.
-fn print_next_steps(plan: &Plan) {
+fn print_next_steps(digest: impl Display, may_lose: bool) {
     output::print(format_args!(
         "Give clients the digest, by a way that they trust. Each of them runs:\n  byz policy URL \
-         --policy FILE --accept-recovery {}",
-        plan.digest()
+         --policy FILE --accept-recovery {digest}"
     ));
-    if plan.may_lose() {
+    if may_lose {
         output::print(
             "Before that, rotate the secret by raising --secret-generation \
              (spec.app.secretGeneration): a new request can get the random numbers of a lost one.",

@@ -16,7 +16,10 @@ rules:
     resourceNames: [wallet]
     verbs: [get]
   - apiGroups: [""]
-    resources: [configmaps]
+    resources: [configmaps, persistentvolumeclaims]
+    verbs: [list]
+  - apiGroups: [apps]
+    resources: [controllerrevisions]
     verbs: [list]
   # Whoever may run commands in a pod can read that replica's keys. Name at most f pods.
   - apiGroups: [""]

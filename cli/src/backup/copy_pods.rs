@@ -21,7 +21,7 @@ const MOUNT: &str = "/volume";
 const CHUNK_BYTES: usize = 1 << 16;
 
 /// Progress is reported after each of these.
-const PROGRESS_BYTES: u64 = 256 << 20;
+pub(super) const PROGRESS_BYTES: u64 = 256 << 20;
 
 /// One pod for each replica, with one container for each volume.
 pub(super) struct CopyPods<'a> {
@@ -54,7 +54,10 @@ impl<'a> CopyPods<'a> {
             return Ok(());
         };
         Err(failure(
-            format_args!("pod {} belongs to another backup or restore", name_of(pod)),
+            format_args!(
+                "pod {} belongs to another backup or restore, or to a recovery",
+                name_of(pod)
+            ),
             format_args!(
                 "wait for it; if it has died, run kubectl delete {} pods -l {selector}",
                 self.kubectl.options()
@@ -69,9 +72,14 @@ impl<'a> CopyPods<'a> {
         replicas: &[Replica],
         spread: bool,
     ) -> Result<(), CliError> {
+        let pods = replicas.iter().map(|it| self.pod(it, spread));
+        self.create(pods.collect()).await
+    }
+
+    /// Starts these pods, which must have [`COPY_LABEL`].
+    pub(super) async fn create(&mut self, pods: Vec<Value>) -> Result<(), CliError> {
         let (kubectl, selector) = (self.kubectl, &format!("{COPY_LABEL}={}", self.service));
         self.check_unused().await?;
-        let pods: Vec<_> = replicas.iter().map(|it| self.pod(it, spread)).collect();
         self.created = pods.iter().map(|it| name_of(it).to_owned()).collect();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": pods});
         kubectl.create(&list, &[]).await?;

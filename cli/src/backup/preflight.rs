@@ -67,14 +67,13 @@ impl Pods {
         }
         for replica in replicas {
             for claim in replica.volumes.iter().map(|it| name_of(&it.claim)) {
-                let is_bound = |volume: &&Value| {
-                    let bound = &volume["spec"]["claimRef"];
-                    bound["name"] == claim
-                        && bound["namespace"] == kubectl.required_namespace()
-                        && volume["status"]["phase"] == "Bound"
-                };
-                if let Some(volume) = items(&volumes["items"]).find(is_bound) {
-                    check_volume(claim, volume, &nodes, &replica.pod["tolerations"])?;
+                let volume = volume_of(&volumes, kubectl.required_namespace(), claim);
+                let tolerations = &replica.pod["tolerations"];
+                if let Some(why) = volume.and_then(|it| barrier(it, &nodes, tolerations)) {
+                    return Err(failure(
+                        format_args!("no new pod could mount claim {claim}: {why}"),
+                        format_args!("uncordon the node or remove the taint; or {BRING_BACK}"),
+                    ));
                 }
             }
         }
@@ -101,8 +100,7 @@ fn check_pod(
     is_stopping: bool,
 ) -> Result<(), CliError> {
     let (name, node) = (name_of(pod), pod["spec"]["nodeName"].as_str());
-    let is_down = |node: &&str| nodes.iter().any(|it| name_of(it) == *node && !is_ready(it));
-    if let Some(node) = node.filter(is_down) {
+    if let Some(node) = dead_node(pod, nodes) {
         let why =
             format!("pod {name} is on node {node}, which is not ready, so it cannot be stopped");
         return Err(failure(why, BRING_BACK));
@@ -125,16 +123,27 @@ fn check_pod(
     Ok(())
 }
 
-/// A volume on a node's own disk needs that node to take new pods.
-fn check_volume(
-    claim: &str,
-    volume: &Value,
-    nodes: &[&Value],
-    tolerations: &Value,
-) -> Result<(), CliError> {
+/// A pod's node, if that is not ready.
+pub(super) fn dead_node<'a>(pod: &'a Value, nodes: &[&Value]) -> Option<&'a str> {
+    let is_down = |node: &&str| nodes.iter().any(|it| name_of(it) == *node && !is_ready(it));
+    pod["spec"]["nodeName"].as_str().filter(is_down)
+}
+
+/// The one in a list of volumes that is bound to a claim.
+pub(super) fn volume_of<'a>(volumes: &'a Value, namespace: &str, claim: &str) -> Option<&'a Value> {
+    items(&volumes["items"]).find(|volume| {
+        let bound = &volume["spec"]["claimRef"];
+        bound["name"] == claim
+            && bound["namespace"] == namespace
+            && volume["status"]["phase"] == "Bound"
+    })
+}
+
+/// Why no new pod could mount a volume. One on a node's own disk needs that node to take new pods.
+pub(super) fn barrier(volume: &Value, nodes: &[&Value], tolerations: &Value) -> Option<String> {
     let terms = &volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"];
     if !terms.is_array() || nodes.is_empty() {
-        return Ok(());
+        return None;
     }
     let mut why = "no node of the cluster can mount it".to_owned();
     for node in nodes
@@ -144,15 +153,10 @@ fn check_volume(
         let taints = items(&node["spec"]["taints"]);
         let mut taints = taints.filter(|it| it["effect"] != "PreferNoSchedule");
         let barring = taints.find(|taint| !items(tolerations).any(|it| tolerates(it, taint)));
-        why = match barring.and_then(|it| it["key"].as_str()) {
-            Some(key) => format!("its node {} has the taint {key}", name_of(node)),
-            None => return Ok(()),
-        };
+        let key = barring?["key"].as_str()?;
+        why = format!("its node {} has the taint {key}", name_of(node));
     }
-    Err(failure(
-        format_args!("no new pod could mount claim {claim}: {why}"),
-        format_args!("uncordon the node or remove the taint; or {BRING_BACK}"),
-    ))
+    Some(why)
 }
 
 /// Kubernetes reports a dead node as ready for most of a minute. Other failures, such as that of
@@ -197,6 +201,6 @@ fn is_ready(node: &Value) -> bool {
     items(&node["status"]["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
-fn is_going(object: &Value) -> bool {
+pub(super) fn is_going(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }

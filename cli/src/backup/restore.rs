@@ -18,7 +18,7 @@ use crate::kubectl::{Kubectl, name_of};
 use crate::output;
 
 /// The value of the annotation that keeps the operator from starting pods on incomplete claims.
-const RESTORING: &str = "restoring";
+pub(super) const RESTORING: &str = "restoring";
 
 /// Arguments of `byz restore`.
 #[derive(Debug, Args)]
@@ -62,14 +62,7 @@ pub(crate) async fn restore(arguments: RestoreArguments) -> Result<ExitCode, Cli
     kubectl.create(&resource, &["--dry-run=server"]).await?;
 
     let mut interruptions = Interruptions::catch()?;
-    let mut restore = Restore {
-        kubectl,
-        pods: CopyPods::new(kubectl, name, arguments.image.as_deref()),
-        name,
-        created: Vec::new(),
-        secret_owner: Value::Null,
-        original: None,
-    };
+    let mut restore = Restore::new(kubectl, name, arguments.image.as_deref());
     let filled = interruptions.guard(async {
         restore.fill(&folder, &catalog, &resource).await?;
         // The original may have been started while the volumes were filled.
@@ -89,9 +82,8 @@ pub(crate) async fn restore(arguments: RestoreArguments) -> Result<ExitCode, Cli
     Ok(ExitCode::SUCCESS)
 }
 
-/// The resource for that namespace. Elsewhere than before, it keeps signing under its old name.
 fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value, CliError> {
-    let mut resource: Value = folder.json(RESOURCE_FILE)?;
+    let resource: Value = folder.json(RESOURCE_FILE)?;
     let is_own = resource["kind"] == byzantine_resource::KIND
         && service_name(name_of(&resource)).as_ref() == Ok(&catalog.name)
         && resource["spec"]["proofs"].is_object();
@@ -99,6 +91,15 @@ fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value
         let why = format!("it is not the resource {}", catalog.name);
         return Err(folder.unusable(RESOURCE_FILE, why));
     }
+    relocated(resource, catalog, namespace)
+}
+
+/// The resource for that namespace. Elsewhere than before, it keeps signing under its old name.
+pub(super) fn relocated(
+    mut resource: Value,
+    catalog: &Catalog,
+    namespace: &str,
+) -> Result<Value, CliError> {
     if namespace == catalog.namespace {
         return Ok(resource);
     }
@@ -118,9 +119,9 @@ fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value
     Ok(resource)
 }
 
-struct Restore<'a> {
+pub(super) struct Restore<'a> {
     kubectl: &'a Kubectl,
-    pods: CopyPods<'a>,
+    pub(super) pods: CopyPods<'a>,
     name: &'a str,
     /// What it has created besides pods, as `KIND/NAME`.
     created: Vec<String>,
@@ -130,7 +131,18 @@ struct Restore<'a> {
     original: Option<Original>,
 }
 
-impl Restore<'_> {
+impl<'a> Restore<'a> {
+    pub(super) fn new(kubectl: &'a Kubectl, name: &'a str, image: Option<&'a str>) -> Self {
+        Self {
+            kubectl,
+            pods: CopyPods::new(kubectl, name, image),
+            name,
+            created: Vec::new(),
+            secret_owner: Value::Null,
+            original: None,
+        }
+    }
+
     /// Creates everything but the resource. The claims stop the service, so that no replica starts
     /// on half a volume even if somebody else applies the resource.
     async fn fill(
@@ -154,6 +166,23 @@ impl Restore<'_> {
             objects.push(folder.json(file)?);
         }
         objects.extend(catalog.config_maps.iter().cloned().chain(claims));
+        self.create(objects, resource).await?;
+        output::note("filling the volumes");
+        self.pods.start(&catalog.replicas, true).await?;
+        let import = |stream: Stream| {
+            let checksum = catalog.files[&stream.file].clone();
+            stream.import(checksum)
+        };
+        self.pods.copy(&catalog.replicas, folder, import).await?;
+        self.pods.remove().await
+    }
+
+    /// Creates these objects, and what is to own the Secrets among them.
+    pub(super) async fn create(
+        &mut self,
+        objects: Vec<Value>,
+        resource: &Value,
+    ) -> Result<(), CliError> {
         for object in objects {
             self.kubectl.create(&object, &[]).await?;
             self.created.push(reference(&object));
@@ -165,18 +194,11 @@ impl Restore<'_> {
             self.secret_owner = self.kubectl.create(&map, &[]).await?;
             self.created.push(reference(&map));
         }
-        output::note("filling the volumes");
-        self.pods.start(&catalog.replicas, true).await?;
-        let import = |stream: Stream| {
-            let checksum = catalog.files[&stream.file].clone();
-            stream.import(checksum)
-        };
-        self.pods.copy(&catalog.replicas, folder, import).await?;
-        self.pods.remove().await
+        Ok(())
     }
 
     /// Gives up a copy that cannot have started, because its claims still stop it.
-    async fn undo(&mut self) {
+    pub(super) async fn undo(&mut self) {
         if let Some(original) = &self.original {
             let reinstated = original.reinstate(self.kubectl).await;
             reinstated.unwrap_or_else(|error| {
@@ -210,7 +232,7 @@ impl Restore<'_> {
     }
 
     /// Creates the resource, and then lets it start.
-    async fn finish(&mut self, resource: &Value) -> Result<(), CliError> {
+    pub(super) async fn finish(&mut self, resource: &Value) -> Result<(), CliError> {
         let created = match self.kubectl.create(resource, &[]).await {
             Ok(created) => created,
             // The response may have been lost, or somebody else may have applied the resource.

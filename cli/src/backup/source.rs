@@ -12,7 +12,7 @@ use crate::kubectl::{Kubectl, REPLICA_LABEL, items, name_of};
 pub(super) const RECORD: &str = "byzantine.dev/record";
 
 /// The fields of a pod's spec that decide its node, its user and its access to images.
-const POD_FIELDS: [&str; 9] = [
+pub(super) const POD_FIELDS: [&str; 9] = [
     "securityContext",
     "serviceAccountName",
     "imagePullSecrets",
@@ -86,7 +86,7 @@ impl Source {
                 ),
                 "if their volumes still exist, bind them again. Otherwise the quorum is lost for \
                  good, and replacing replicas cannot bring it back: keep the remaining claims, \
-                 which hold the latest data, and see docs/operations/backup-and-recovery.md",
+                 which hold the latest data, and run `byz recover`",
             ));
         }
         let mut ledgers = self.replicas.iter().map(|it| &it.volumes[0].claim);
@@ -153,12 +153,7 @@ fn replica(
     claims: &[Value],
     revisions: &[Value],
 ) -> Option<Replica> {
-    let label = json!(ordinal.to_string());
-    let own = revisions.iter();
-    let own = own.filter(|it| it["metadata"]["labels"][REPLICA_LABEL] == label);
-    // Those of the StatefulSet have the same labels.
-    let own = own.filter(|it| it["data"]["template"].is_object());
-    let template = &own.max_by_key(|it| it["revision"].as_i64())?["data"]["template"];
+    let template = &newest_revision(revisions, ordinal)?["template"];
     let spec = &template["spec"];
     let mounting = |role: Role| {
         let mut all = items(&spec["containers"]).chain(items(&spec["initContainers"]));
@@ -191,6 +186,16 @@ fn replica(
     })
 }
 
+/// What a replica is assigned to run.
+pub(super) fn newest_revision(revisions: &[Value], ordinal: u64) -> Option<&Value> {
+    let label = json!(ordinal.to_string());
+    let own = revisions.iter();
+    let own = own.filter(|it| it["metadata"]["labels"][REPLICA_LABEL] == label);
+    // Those of the StatefulSet have the same labels.
+    let own = own.filter(|it| it["data"]["template"].is_object());
+    Some(&own.max_by_key(|it| it["revision"].as_i64())?["data"])
+}
+
 /// An object with these fields, and without what ties it to its cluster, namespace or owner.
 pub(super) fn portable(object: &Value, fields: &[&str]) -> Value {
     let mut kept = only(object, &[&["apiVersion", "kind"], fields].concat());
@@ -202,7 +207,7 @@ pub(super) fn portable(object: &Value, fields: &[&str]) -> Value {
     kept
 }
 
-fn only(object: &Value, fields: &[&str]) -> Value {
+pub(super) fn only(object: &Value, fields: &[&str]) -> Value {
     let found = fields.iter();
     let found = found.filter_map(|it| Some(((*it).to_owned(), object.get(it)?.clone())));
     Value::Object(found.collect::<Map<_, _>>())

@@ -9,12 +9,14 @@ use serde_json::Value;
 use tempfile::NamedTempFile;
 
 use super::response::{Failure, exchange};
+use crate::backup::recovery::{BLUEPRINT_FILE, Blueprint};
 use crate::error::CliError;
 use crate::kubectl::resource::pods;
 use crate::kubectl::{
     CONTAINER_PROGRAM, Kubectl, POD_CONFIG, REQUEST_TIMEOUT, RESOURCE, SERVICE_LABEL, failure,
     items,
 };
+use crate::output;
 use crate::target::ServiceArguments;
 
 /// Which replicas the command is for.
@@ -79,8 +81,16 @@ impl ReplicaArguments {
         let mut maps = kubectl.list("configmaps", &selector).await?;
         maps.retain(|it| items(&it["metadata"]["ownerReferences"]).next().is_none());
         let mut request = BackupRequest::default();
+        let resource = kubectl.get(&[RESOURCE, name]).await?;
+        let blueprint = Blueprint::read(kubectl, &resource).await?;
+        if let Err(error) = blueprint.check(1) {
+            output::warn(format_args!(
+                "the backup cannot be restored on Kubernetes: {error}"
+            ));
+        }
         let documents = [
-            ("resource.json", kubectl.get(&[RESOURCE, name]).await?),
+            ("resource.json", resource),
+            (BLUEPRINT_FILE, serde_json::json!(blueprint)),
             ("configmaps.json", Value::Array(maps)),
         ];
         let documents = documents.map(|(file, it)| (file.to_owned(), format!("{it:#}\n")));

@@ -5,18 +5,58 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use byzantine_config::{Config, StateKind};
-use byzantine_proof::{Chain, HttpSettings, Membership, ReplicaId};
+use byzantine_proof::{Chain, Digest, HttpSettings, Membership, ReplicaId};
 use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
+use byzantine_sidecar::recover::{self, MAX_REPORT_BYTES, Plan, Report, Service, Site, Survivor};
 use byzantine_sidecar::storage::configurations::Configurations;
-use clap::Args;
+use clap::{Args, Subcommand};
 
-use super::{Decision, print_next_steps, read_report, refusal};
+use super::print_next_steps;
 use crate::error::CliError;
+use crate::input::parse_digest;
 use crate::{files, membership, output};
 
 /// For a connection to another member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The steps on plain hosts.
+#[derive(Debug, Subcommand)]
+pub(super) enum Step {
+    /// Write the report of one stopped replica, and generate its new keys; it may have no data
+    Inspect {
+        #[command(flatten)]
+        replica: Replica,
+        /// The file to write; it holds the latest requests
+        #[arg(value_name = "REPORT")]
+        report: PathBuf,
+    },
+    /// Say what a recovery from these reports may lose, and print its digest
+    Plan(Decision),
+    /// Make one stopped replica a member of the recovered service
+    Install {
+        #[command(flatten)]
+        decision: Decision,
+        /// A copy of another survivor's data directory; may be repeated
+        #[arg(long, value_name = "DIR")]
+        from: Vec<PathBuf>,
+        /// Confirm that the data of this replica's Durable app has been moved away
+        #[arg(long)]
+        app_is_empty: bool,
+    },
+}
+
+/// What a plan is made from.
+#[derive(Debug, Args)]
+pub(super) struct Decision {
+    #[command(flatten)]
+    replica: Replica,
+    /// The digest of the recovery to install, or of an earlier one; may be repeated
+    #[arg(long, value_name = "DIGEST", value_parser = parse_digest)]
+    accept_recovery: Vec<Digest>,
+    /// The report of every member
+    #[arg(value_name = "REPORT", required = true)]
+    reports: Vec<PathBuf>,
+}
 
 /// Which replica a step is for.
 #[derive(Debug, Args)]
@@ -37,7 +77,32 @@ struct Host {
     site: Site,
 }
 
-pub(super) fn inspect(replica: &Replica, file: &Path) -> Result<(), CliError> {
+pub(super) fn run(step: &Step) -> Result<(), CliError> {
+    match step {
+        Step::Inspect { replica, report } => inspect(replica, report),
+        Step::Plan(decision) => plan(decision),
+        Step::Install {
+            decision,
+            from,
+            app_is_empty,
+        } => install(decision, from, *app_is_empty),
+    }
+}
+
+pub(super) fn read_report(path: &Path) -> Result<Report, CliError> {
+    let report = Report::decode(&files::read_start(path, MAX_REPORT_BYTES)?);
+    report.map_err(|source| CliError::Report {
+        path: path.to_owned(),
+        source,
+    })
+}
+
+pub(super) fn refusal(why: impl Into<String>, next: &'static str) -> CliError {
+    let why = why.into();
+    byzantine_sidecar::recover::RecoveryError::Refused { why, next }.into()
+}
+
+fn inspect(replica: &Replica, file: &Path) -> Result<(), CliError> {
     let host = Host::of(replica)?;
     host.check_quorum_is_silent()?;
     let found = host.open(&host.config.data, 0)?;
@@ -50,16 +115,12 @@ pub(super) fn inspect(replica: &Replica, file: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-pub(super) fn plan(decision: &Decision) -> Result<(), CliError> {
+fn plan(decision: &Decision) -> Result<(), CliError> {
     output::print(Host::of(&decision.replica)?.decide(decision)?);
     Ok(())
 }
 
-pub(super) fn install(
-    decision: &Decision,
-    copies: &[PathBuf],
-    is_app_empty: bool,
-) -> Result<(), CliError> {
+fn install(decision: &Decision, copies: &[PathBuf], is_app_empty: bool) -> Result<(), CliError> {
     let host = Host::of(&decision.replica)?;
     let (plan, data) = (host.decide(decision)?, &host.config.data);
     if !decision.accept_recovery.contains(&plan.digest()) {
@@ -93,7 +154,7 @@ pub(super) fn install(
         plan.chain().current().membership().epoch(),
         data.join(plan.aside()).display()
     ));
-    print_next_steps(&plan);
+    print_next_steps(plan.digest(), plan.may_lose());
     Ok(())
 }
 

@@ -11,7 +11,8 @@ use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
 use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
 use byzantine_sidecar::storage::configurations::Configurations;
 
-use super::{RecoverArguments, print_next_steps, read_report, refusal};
+use super::host::{read_report, refusal};
+use super::{RecoverArguments, print_next_steps};
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
@@ -20,7 +21,7 @@ use crate::paths::{
 };
 use crate::reconfiguration::Local;
 use crate::versions::Description;
-use crate::{membership, output, prompt};
+use crate::{membership, output};
 
 /// A stopped service.
 struct Stopped {
@@ -32,7 +33,13 @@ struct Stopped {
 
 pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     let directory = data::find(arguments.data.as_deref())?;
-    let _lock = data::lock(&directory)?;
+    let _lock = data::lock(&directory).map_err(|error| match error {
+        CliError::DataInUse { .. } => refusal(
+            format!("{} is in use", directory.display()),
+            "stop `byz run` first; while it serves, the quorum is not lost",
+        ),
+        other => other,
+    })?;
     let stopped = Stopped::read(directory)?;
     let recovered = stopped.recover(arguments);
     // Without reports it holds only copies.
@@ -44,7 +51,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         plan.aside(),
         stopped.directory.display()
     ));
-    print_next_steps(&plan);
+    print_next_steps(plan.digest(), plan.may_lose());
     Ok(())
 }
 
@@ -107,7 +114,7 @@ impl Stopped {
             let plan = Plan::decide(&self.service, reports.clone())?;
             output::print(&plan);
             self.check_version(&plan)?;
-            consent(arguments, &plan)?;
+            arguments.consent.check(plan.may_lose())?;
             write_reports(&stored, &reports)?;
             (plan, Some(survivors))
         };
@@ -200,20 +207,6 @@ impl Stopped {
         let directory = ReplicaDirectory::of(&self.directory, replica.into());
         Site::new(ReplicaId(replica), directory.keys(), directory.ledger())
     }
-}
-
-fn consent(arguments: &RecoverArguments, plan: &Plan) -> Result<(), CliError> {
-    let is_given = arguments.accept_loss || (arguments.yes && !plan.may_lose());
-    let question = "Erase the survivors' keys, and begin the new epoch?";
-    if is_given || (!arguments.yes && prompt::confirm(question, None) == Some(true)) {
-        return Ok(());
-    }
-    let next = if plan.may_lose() {
-        "look for more survivors; to accept the possible loss, add --accept-loss"
-    } else {
-        "to begin the new epoch, add --yes"
-    };
-    Err(refusal("the service is not recovered", next))
 }
 
 fn write_reports(directory: &Path, reports: &[Report]) -> Result<(), CliError> {

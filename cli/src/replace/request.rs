@@ -205,7 +205,8 @@ fn check(resource: &Value, ordinal: u32) -> Result<(), CliError> {
     } else if resource["spec"]["paused"] == true {
         ("is paused".to_owned(), "set spec.paused to false")
     } else if condition(resource, "Stalled")["reason"] == "QuorumLost" {
-        let next = "keep the remaining claims, and see QuorumLost in the runbook";
+        let next =
+            "keep the remaining claims, and run `byz recover`; see QuorumLost in the runbook";
         (
             "has lost its quorum, which a replacement needs".to_owned(),
             next,

@@ -87,13 +87,12 @@ impl Verdict {
             Self::NoQuorum => {
                 "see the details of the replicas that are not ready: wait for those that are \
                  catching up or\n  replaying, and start or reconnect any that are missing. If their volumes are \
-                 lost,\n  waiting does not help: see docs/operations/backup-and-recovery.md"
+                 lost,\n  waiting does not help: see docs/operations/recovery.md"
             }
             Self::VotesLost => {
                 "too many replicas lost their votes, so the service does not resume; waiting, \
                  restarting and\n  replacing replicas do not help. Keep the remaining data, and \
-                 run `byz recover` (not on\n  Kubernetes), restore the whole service from a backup or \
-                 move to a new service:\n  see docs/operations/backup-and-recovery.md"
+                 run `byz recover`:\n  see docs/operations/recovery.md"
             }
             Self::AppsFail => {
                 "repair the apps: see the details and the apps' logs. After a crash or a hang,\n  \

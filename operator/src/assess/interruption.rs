@@ -32,6 +32,12 @@ pub(crate) fn stopped(observed: &Observed) -> Status {
              copy would fork the log",
             claim.name()
         ),
+        None if is_recovering(observed) => format!(
+            "byz recover has stopped all replicas. Next: wait for it; if it was interrupted, run \
+             kubectl byz recover {} -n {} again",
+            observed.subject().name(),
+            observed.service.namespace_name()
+        ),
         None => format!(
             "the annotation {annotation} stops all replicas, as during byz backup. Next: unless a \
              backup is running, start them with kubectl annotate bzs NAME {annotation}-"
@@ -42,6 +48,12 @@ pub(crate) fn stopped(observed: &Observed) -> Status {
     let mut status = unavailable(observed, &ready, &Verdict::no(Reason::Paused, waiting));
     status.phase = Some(Phase::Paused);
     status
+}
+
+fn is_recovering(observed: &Observed) -> bool {
+    let annotations = observed.service.metadata.annotations.as_ref();
+    let mark = annotations.and_then(|it| it.get(names::STOPPED_ANNOTATION));
+    mark.is_some_and(|it| it.starts_with("byz recover "))
 }
 
 /// Names the replicas' `StatefulSet`s that have another owner, and so keep their pods.

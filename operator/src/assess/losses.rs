@@ -29,11 +29,13 @@ pub(super) fn quorum(situation: &Situation<'_>) -> Option<Verdict> {
     let message = format!(
         "replicas {} have lost their ledger volumes and keys, and {} of {} are needed to order \
          anything, including a replacement. Waiting or increasing an incarnation does not help. \
-         Next: bind the same volumes again if they still exist; otherwise {keep}see QuorumLost in \
-         the runbook",
+         Next: bind the same volumes again if they still exist; otherwise {keep}run kubectl \
+         byz recover {} -n {}; see QuorumLost in the runbook",
         listed(lost),
         sizes.quorum(),
-        sizes.replicas
+        sizes.replicas,
+        situation.subject().name(),
+        situation.observed.service.namespace_name()
     );
     Some(Verdict::no(Reason::QuorumLost, message))
 }

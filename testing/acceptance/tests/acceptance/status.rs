@@ -29,7 +29,7 @@ async fn without_a_quorum_of_ledgers_it_names_the_way_out() {
     let lost = |it: &Ran| it.output.contains("none can form again");
     let told = until("it reports the loss", async || status(&service), lost).await;
     assert_eq!(told.code, Some(1), "{told:#?}");
-    assert!(told.output.contains("backup-and-recovery.md"), "{told:#?}");
+    assert!(told.output.contains("operations/recovery.md"), "{told:#?}");
     assert!(!told.output.contains("next: wait"), "{told:#?}");
     service.stop().await;
 }

@@ -1,4 +1,4 @@
-//! Makes a data directory of `byz run` from an online backup. Its one survivor has no keys or journal.
+//! Unpacks an online backup for a recovery, in which it is a survivor without keys or a journal.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -6,36 +6,19 @@ use std::path::{Path, PathBuf};
 
 use byzantine_sidecar::backup::Unpacked;
 use byzantine_sidecar::storage::configurations::Configurations;
-use clap::Args;
 
-use super::refusal;
+use super::BackupArguments;
+use super::host::refusal;
+use crate::backup::recovery::{Recovered, Task, recover_from_backup};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
 use crate::paths::{ReplicaDirectory, SERVICE_FILE};
-use crate::{input, output, signals, unpacking};
-
-/// The options that name a backup.
-#[derive(Debug, Args)]
-pub(super) struct BackupArguments {
-    /// Create the data directory from this file of `byz online-backup`
-    #[arg(long, value_name = "FILE", requires_all = ["data", "identity", "policy"])]
-    backup: Option<PathBuf>,
-    /// The file of age-keygen that decrypts the backup
-    #[arg(long, value_name = "FILE", requires = "backup")]
-    identity: Option<PathBuf>,
-    /// The trusted policy, of the backup's epoch or an earlier one
-    #[arg(long, value_name = "FILE", requires = "backup")]
-    policy: Option<PathBuf>,
-}
+use crate::unpacking::{self, Scratch};
+use crate::{input, output, signals};
 
 impl BackupArguments {
-    /// Creates `directory` whole or not at all, if a backup is named.
-    pub(super) async fn restore(&self, directory: Option<&Path>) -> Result<(), CliError> {
-        let (Some(backup), Some(identity), Some(directory)) =
-            (&self.backup, &self.identity, directory)
-        else {
-            return Ok(());
-        };
+    /// Creates the data directory of `byz run` whole or not at all.
+    pub(super) async fn restore_into(&self, directory: &Path) -> Result<(), CliError> {
         if !files::is_empty(directory) {
             return Err(refusal(
                 format!("{} is not empty", directory.display()),
@@ -43,12 +26,8 @@ impl BackupArguments {
                  otherwise name a new directory",
             ));
         }
-        let policy = input::read_policy(self.policy.as_deref())?;
         let parent = Path::new(".").join(directory.with_file_name(""));
-        let scratch = fs::create_dir_all(&parent).and_then(|()| tempfile::tempdir_in(&parent));
-        let scratch = unpacking::Scratch(scratch.map_err(write_error(&parent))?);
-        let plain = scratch.0.path().join("backup");
-        let unpacked = unpacking::unpack((backup, identity), policy, &plain).await?;
+        let (_scratch, plain, unpacked) = self.unpack_in(&parent).await?;
         let service = arrange(&plain, &unpacked)?;
         byzantine_files::rename_durably(&service, directory).map_err(write_error(directory))?;
         output::note(format_args!(
@@ -58,6 +37,27 @@ impl BackupArguments {
         // Unpacking has caught the signals, and the rest of a recovery can be interrupted anywhere.
         signals::exit_with_kubectl()
     }
+
+    /// Creates the service on Kubernetes.
+    pub(super) async fn restore(&self, task: Task<'_>) -> Result<Recovered, CliError> {
+        let (_scratch, plain, unpacked) = self.unpack_in(&std::env::temp_dir()).await?;
+        recover_from_backup(task, &plain, &unpacked).await
+    }
+
+    /// Returns a private directory below `parent`, and where in it the backup is.
+    async fn unpack_in(&self, parent: &Path) -> Result<(Scratch, PathBuf, Unpacked), CliError> {
+        let named = self.backup.as_deref().zip(self.identity.as_deref());
+        let policy = input::read_policy(self.policy.as_deref())?;
+        let scratch = fs::create_dir_all(parent).and_then(|()| {
+            let private = Permissions::from_mode(0o700);
+            (tempfile::Builder::new().permissions(private)).tempdir_in(parent)
+        });
+        let scratch = Scratch(scratch.map_err(write_error(parent))?);
+        let plain = scratch.0.path().join("backup");
+        let unpacked =
+            unpacking::unpack(named.expect("clap requires both"), policy, &plain).await?;
+        Ok((scratch, plain, unpacked))
+    }
 }
 
 /// Moves the replica's files below those of the service, and returns that directory.
@@ -66,7 +66,8 @@ fn arrange(plain: &Path, unpacked: &Unpacked) -> Result<PathBuf, CliError> {
     if !service.join(SERVICE_FILE).exists() {
         return Err(refusal(
             "the backup was not made from the data directory of `byz run`",
-            "unpack it with `byz verify-backup --unpack`, and recover as on plain hosts",
+            "for Kubernetes, give the service's name and -n NAMESPACE instead of --data; for plain \
+             hosts, unpack it with `byz verify-backup --unpack`",
         ));
     }
     // It leaves the private directory in which it was unpacked.
