@@ -1,6 +1,7 @@
 //! What one node hides. `cargo xtask e2e --nodes` runs these on kind with four nodes.
 
 mod dead_node;
+mod lost_nodes;
 mod nginx;
 mod spreading;
 mod teller;

@@ -1,8 +1,10 @@
 //! A service keeps its policy and its state when it is deleted and applied again, and when it is
-//! restored from a backup.
+//! restored from a backup. It keeps its state when it loses its quorum.
 
 mod apps;
 mod backup;
+pub(crate) mod holder;
+pub(crate) mod lost_quorum;
 mod online_backup;
 
 use byzantine_e2e::cluster::eventually;

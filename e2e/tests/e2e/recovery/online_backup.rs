@@ -1,14 +1,17 @@
-//! Online backups through `kubectl exec`, with no more rights than the scheduled job has.
+//! Online backups through `kubectl exec`, with no more rights than the scheduled job has, and their
+//! restore into an empty namespace.
 
 use std::fs;
 
-use byzantine_e2e::Namespace;
 use byzantine_e2e::customer::Customer;
+use byzantine_e2e::{Namespace, Service};
 use byzantine_harness::backups;
 use byzantine_harness::programs::{byz, repository};
 
 use super::apps::{self, App};
+use super::holder::Holder;
 use super::kubectl;
+use super::lost_quorum::{digest, recover, says, serves_in};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
@@ -59,4 +62,59 @@ async fn backed_up_while_it_serves() {
     let report = backups::unpack(&file, &policy, &plain);
     assert!(report["sequence"].as_u64() >= Some(50), "{report}");
     assert!(plain.join("shared/resource.json").exists() && !plain.join("data/journal").exists());
+}
+
+#[test]
+#[ignore = "long"]
+fn restored_into_an_empty_namespace_after_a_rotation() {
+    let (namespace, target) = (Namespace::new("e2e-saved"), Namespace::new("e2e-empty"));
+    let mut manifest = apps::durable();
+    manifest["metadata"]["namespace"] = namespace.name().into();
+    let service = Service::apply(namespace.cluster(), &manifest);
+    service.full_strength();
+    let mut holder = Holder::open_accounts(&service);
+    holder.pay(5);
+    service.patch(&serde_json::json!({"spec": {"app": {"secretGeneration": 1}}}));
+    service.changes_until("Switched");
+    service.comes_to("Progressing", "UpToDate");
+    service.full_strength();
+    holder.pay(5);
+    assert_eq!(holder.credited(), 10);
+    let (file, recipient) = (holder.file("backup.age"), backups::recipient());
+    let words = ["online-backup", &file, "durable", "-n", namespace.name()];
+    says(&byz([&words[..], &["-r", &recipient]].concat()), 0, &[]);
+    holder.pay(2);
+
+    let copy = Service::named(target.cluster(), target.name(), "durable");
+    let (identity, policy) = (
+        backups::identity().display().to_string(),
+        holder.file("policy"),
+    );
+    let options = [
+        "--backup",
+        &file,
+        "--identity",
+        &identity,
+        "--policy",
+        &policy,
+    ];
+    let accepted = [&options[..], &["--accept-loss"]].concat();
+    says(&recover(&service, &accepted), 1, &["is not empty"]);
+    says(&recover(&copy, &accepted), 1, &["still runs in namespace"]);
+    kubectl(&namespace, &["delete", "bzs,pvc", "--all"]);
+    says(&recover(&copy, &options), 1, &["LOST", "add --accept-loss"]);
+    assert_eq!(
+        kubectl(&target, &["get", "pvc,secrets,pods", "--output=name"]),
+        ""
+    );
+
+    let recovered = recover(&copy, &accepted);
+    says(&recovered, 0, &["is starting in namespace e2e-empty"]);
+    serves_in(&copy, 1);
+    holder.refuses(&copy);
+    holder.accept(&digest(&recovered), &[(10, "survived"), (12, "lost")]);
+    assert_eq!(holder.credited(), 10);
+    holder.resume_after(10);
+    holder.settle();
+    copy.comes_to("Progressing", "UpToDate");
 }
