@@ -13,6 +13,7 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_proof::Configuration;
 use clap::{Arg, Args};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
@@ -261,6 +262,14 @@ pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 pub(crate) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
+/// The incarnation of a replica that the members have admitted. A first member's is recorded as 0.
+pub(crate) fn admitted_incarnation(resource: &Value, ordinal: usize) -> u64 {
+    let text = resource["status"]["configuration"]["text"].as_str();
+    let configuration = text.and_then(|it| Configuration::parse(it).ok());
+    let seat = configuration.and_then(|it| Some(it.seats().get(ordinal)?.incarnation));
+    seat.unwrap_or_default()
 }
 
 /// Whether a word can name a service. Names become words and selectors of `kubectl`.

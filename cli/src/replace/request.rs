@@ -1,11 +1,10 @@
 //! What a resource says about a replica, and the edit that replaces it.
 
-use byzantine_proof::Configuration;
 use serde_json::{Value, json};
 
 use crate::error::CliError;
 use crate::kubectl::STOPPED;
-use crate::kubectl::{failure, items, name_of};
+use crate::kubectl::{admitted_incarnation, failure, items, name_of};
 
 /// A member that runs in this cluster.
 pub(super) struct Replica<'a> {
@@ -76,18 +75,8 @@ impl<'a> Replica<'a> {
         self.member["incarnation"].as_u64().unwrap_or(1)
     }
 
-    /// The incarnation that the members have admitted. A first member's is recorded as 0.
     fn seated(&self) -> u64 {
-        let text = self.resource["status"]["configuration"]["text"].as_str();
-        let configuration = text.and_then(|it| Configuration::parse(it).ok());
-        let seat = |it: Configuration| {
-            Some(
-                it.seats()
-                    .get(usize::try_from(self.ordinal).ok()?)?
-                    .incarnation,
-            )
-        };
-        configuration.and_then(seat).unwrap_or_default()
+        admitted_incarnation(self.resource, self.ordinal as usize)
     }
 
     /// Whether the spec has an incarnation that the members have yet to admit.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_proof::Configuration;
 use serde_json::Value;
 
 use super::super::copy_pods::COPY_LABEL;
@@ -12,7 +11,9 @@ use super::Task;
 use super::blueprint::{Blueprint, INCARNATION, ledger_claim, wanted_incarnation};
 use super::workshop::Layout;
 use crate::error::CliError;
-use crate::kubectl::{REPLICA_LABEL, SERVICE_LABEL, STOPPED, failure, items, name_of};
+use crate::kubectl::{
+    REPLICA_LABEL, SERVICE_LABEL, STOPPED, admitted_incarnation, failure, items, name_of,
+};
 use crate::output;
 
 /// Which claims are read, and which are made. The replicas in `without` count as lost.
@@ -40,7 +41,8 @@ pub(super) async fn layout(
     }
     let mut layout = Layout::default();
     for ordinal in 0..count {
-        let (own, seated) = (ledgers(name, &claims, ordinal), seated(resource, ordinal));
+        let own = ledgers(name, &claims, ordinal);
+        let seated = admitted_incarnation(resource, ordinal).max(1);
         let used = [seated, wanted_incarnation(resource, ordinal)];
         // The claims of earlier attempts keep their names.
         let named = ledgers(name, &all, ordinal).into_iter().map(|it| it.0);
@@ -154,14 +156,6 @@ fn ledgers<'a>(service: &str, claims: &'a [Value], ordinal: usize) -> Vec<(u64, 
         Some((number.parse().ok()?, claim))
     };
     claims.iter().filter_map(numbered).collect()
-}
-
-/// The incarnation that the members have admitted. A first member's is recorded as 0.
-fn seated(resource: &Value, ordinal: usize) -> u64 {
-    let text = resource["status"]["configuration"]["text"].as_str();
-    let configuration = text.and_then(|it| Configuration::parse(it).ok());
-    let seat = configuration.and_then(|it| Some(it.seats().get(ordinal)?.incarnation));
-    seat.unwrap_or_default().max(1)
 }
 
 /// During a replacement a replica has two claims, and the admitted one has its votes.
