@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{placement, plain_wallet};
 use crate::recovery::holder::Holder;
-use crate::recovery::lost_quorum::{LOSSLESS, digest, recover, says, serves_in};
+use crate::recovery::lost_quorum::{recover, recover_without_loss, says};
 
 #[test]
 #[ignore = "long"]
@@ -45,13 +45,7 @@ fn two_nodes_die_and_their_replicas_return_after_the_recovery() {
         &["is not ready", &without],
     );
     let options: Vec<_> = without.split(' ').chain(["--yes"]).collect();
-    let recovered = recover(&service, &options);
-    says(&recovered, 0, &[LOSSLESS]);
-    serves_in(&service, 1);
-    holder.refuses(&service);
-    holder.accept(&digest(&recovered), &[(1, "survived")]);
-    assert!(holder.credited() >= holder.paid());
-    holder.settle();
+    recover_without_loss(&service, &options, &mut holder);
 
     drop(dead);
     kind::nodes(cluster);

@@ -14,7 +14,7 @@ use super::apps::{self, App};
 use super::holder::Holder;
 use super::kubectl;
 
-pub(crate) const LOSSLESS: &str = "No acknowledged request is lost";
+const LOSSLESS: &str = "No acknowledged request is lost";
 
 pub(crate) fn recover(service: &Service, options: &[&str]) -> Ran {
     let words = ["recover", service.name(), "-n", service.namespace()];
@@ -45,6 +45,17 @@ pub(crate) fn digest(ran: &Ran) -> String {
         .split_once("--accept-recovery ")
         .expect("it names one");
     rest.lines().next().unwrap_or_default().to_owned()
+}
+
+/// Recovers a service in epoch 0. The holder refuses it, accepts it, and finds every payment.
+pub(crate) fn recover_without_loss(service: &Service, options: &[&str], holder: &mut Holder) {
+    let recovered = recover(service, options);
+    says(&recovered, 0, &[LOSSLESS]);
+    serves_in(service, 1);
+    holder.refuses(service);
+    holder.accept(&digest(&recovered), &[(1, "survived")]);
+    assert!(holder.credited() >= holder.paid());
+    holder.settle();
 }
 
 fn wallet(namespace: &Namespace) -> Service {
@@ -126,13 +137,7 @@ fn two_of_four_are_destroyed_and_no_payment_is_lost() {
     holder.pay_through(|| destroy(&namespace, &service, "0,3"));
     await_loss(&service);
 
-    let recovered = recover(&service, &["--yes"]);
-    says(&recovered, 0, &[LOSSLESS]);
-    serves_in(&service, 1);
-    holder.refuses(&service);
-    holder.accept(&digest(&recovered), &[(1, "survived")]);
-    assert!(holder.credited() >= holder.paid());
-    holder.settle();
+    recover_without_loss(&service, &["--yes"], &mut holder);
 
     // A member that joins later follows the log through the recovery.
     replace(&service, "1");
