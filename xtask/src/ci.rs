@@ -15,6 +15,9 @@ const INSTALLED: &[&str] = &["test-programs", "installation"];
 /// Chromium aborts its requests, also those on loopback, when a pod adds a network interface.
 const BROWSERS: &[&str] = &["js-client", "bank-page"];
 
+/// These have a target directory of their own, so that no test waits for an idle step's lock.
+const CHECKERS: &[&str] = &["lints", "api", "windows"];
+
 /// Each limit, in minutes, allows for a machine of half the speed. An idle step's limit includes
 /// the time in which other steps leave it no processor. `--all-targets` omits the long tests.
 #[rustfmt::skip]
@@ -42,13 +45,13 @@ const STEPS: &[Step] = &[
         --package byzantine-simulator --bin sim && \
         {target}/release/sim ci --schedules 10000 --jobs 2 --minutes 50 --from {seed}")
         .lane(Idle).needs(&["installation"]),
-    // Clippy reuses the macros and the C libraries of the debug build.
-    step("lints", 20, "cargo clippy --locked --workspace --all-targets -- --deny warnings && \
+    step("lints", 40, "export CARGO_TARGET_DIR={target}/lints && \
+        cargo clippy --locked --workspace --all-targets -- --deny warnings && \
         cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
-        --test fixtures --test releases -- --deny warnings"),
-    step("api", 15, "cargo xtask api"),
-    step("windows", 15, "cargo clippy --locked --package byz --target x86_64-pc-windows-gnu -- \
-        --deny warnings"),
+        --test fixtures --test releases -- --deny warnings").lane(Idle).after(INSTALLED),
+    step("api", 25, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(INSTALLED),
+    step("windows", 25, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
+        --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(INSTALLED),
     step("imports", 5, "cd testing/imports && export CARGO_TARGET_DIR=../../target/imports && \
         cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
         cargo test --locked"),
@@ -80,7 +83,9 @@ const STEPS: &[Step] = &[
     step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").needs(BUILT),
     step("fixtures", 15, "cargo xtask fixtures").needs(BUILT),
     step("acceptance", 40, "cargo xtask acceptance --programs target/installed/bin").needs(INSTALLED),
-    step("abuse", 20, "cargo xtask abuse --programs target/installed/bin").needs(INSTALLED),
+    // It compares the speeds of clients, which even an idle compiler would disturb.
+    step("abuse", 20, "cargo xtask abuse --programs target/installed/bin").needs(INSTALLED)
+        .after(CHECKERS),
     step("manual", 15, "python3 -B testing/manual/run.py target/installed/bin")
         .needs(&["installation"]),
 ];
