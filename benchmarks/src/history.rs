@@ -23,7 +23,7 @@ pub(crate) struct Arguments {
     #[arg(value_enum)]
     apps: Vec<App>,
     /// The size of each ledger volume, in MiB
-    #[arg(long, default_value_t = 128, value_parser = value_parser!(u32).range(96..=4096))]
+    #[arg(long, default_value_t = 96, value_parser = value_parser!(u32).range(96..=4096))]
     megabytes: u32,
     /// How many times that size is written
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..=1000))]
