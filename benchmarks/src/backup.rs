@@ -12,6 +12,9 @@ use crate::measuring::{Results, Table, Target, milliseconds, number};
 
 const CLIENTS: usize = 32;
 
+/// The payments between two lines of progress.
+const ROUND: usize = 10_000;
+
 const MAX_WAIT_MS: f64 = 1000.0;
 
 /// Backs up each replica of the wallet in turn while 32 clients pay, and records the longest wait.
@@ -26,7 +29,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
     let service = Launch::wallet().start().await;
     let client = service.client();
     let mut wallet = Wallet::open(&client, CLIENTS).await;
-    wallet.pay("history", arguments.payments).await;
+    for paid in (0..arguments.payments).step_by(ROUND) {
+        eprintln!("{paid:>9} of {} payments", arguments.payments);
+        let count = ROUND.min(arguments.payments - paid);
+        wallet.pay(&format!("history-{paid}"), count).await;
+    }
     let refused = || client.refusals().values().sum::<usize>();
     let (before, mut longest) = (refused(), Duration::ZERO);
     let mut table = Table::new(&["Replica", "Backup, MB", "Duration, s", "Longest wait, ms"]);
@@ -38,6 +45,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Results, String> {
         load.more(CLIENTS).await;
         stop.send_replace(true);
         let wait = wallet.finish(load).await;
+        eprintln!("replica {replica} was backed up in {seconds:.1} s");
         longest = longest.max(wait);
         table.row(
             replica,
