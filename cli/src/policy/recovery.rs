@@ -33,10 +33,10 @@ const PROOF_START: &str = "c2sp.org/tlog-proof@v1\n";
 #[derive(Debug, Args)]
 pub(super) struct RecoveryOptions {
     /// Add this digest of a recovery to --policy, if the gateway's service has that recovery. Get the
-    /// digest from the operator of the service
+    /// digest from the operator of the service; repeat the option for each recovery that was missed
     #[arg(long, value_name = "DIGEST", value_parser = parse_digest)]
     #[arg(requires_all = ["url", "policy"], conflicts_with = "compare")]
-    accept_recovery: Option<Digest>,
+    accept_recovery: Vec<Digest>,
     /// The trusted policy that is to accept the recovery
     #[arg(long, value_name = "FILE", requires = "accept_recovery")]
     policy: Option<PathBuf>,
@@ -67,9 +67,10 @@ struct Gateway {
 }
 
 impl RecoveryOptions {
-    /// Accepts the recovery, if the options name one. No file changes unless all is known.
+    /// Accepts the recoveries, if the options name any. No file changes unless all is known.
     pub(super) async fn accept(&self, address: &str) -> Result<Option<ExitCode>, CliError> {
-        let Some((digest, path)) = self.accept_recovery.zip(self.policy.as_deref()) else {
+        // Clap requires the policy and the digests together.
+        let Some(path) = self.policy.as_deref() else {
             return Ok(None);
         };
         let beside = |given: &Option<PathBuf>, extension| {
@@ -77,7 +78,7 @@ impl RecoveryOptions {
                 .clone()
                 .unwrap_or_else(|| path.with_added_extension(extension))
         };
-        let (text, policy) = accepting(path, digest)?;
+        let (text, policy) = accepting(path, &self.accept_recovery)?;
         let checkpoint = beside(&self.checkpoint, "checkpoint");
         let mut trees: Vec<_> = read_checkpoint(&checkpoint)?
             .map(|it| (&checkpoint, it))
@@ -91,7 +92,7 @@ impl RecoveryOptions {
             http: HttpClient::of([&url].into_iter())?,
             url,
         };
-        let (epochs, latest) = gateway.follow(policy, digest).await?;
+        let (epochs, latest) = gateway.follow(policy, &self.accept_recovery).await?;
         let mut fates = Vec::new();
         for (file, tree) in trees {
             fates.push((file, gateway.fate(tree, &latest).await?));
@@ -114,7 +115,7 @@ impl Gateway {
     async fn follow(
         &self,
         policy: Policy,
-        digest: Digest,
+        digests: &[Digest],
     ) -> Result<(Epochs, Checkpoint), CliError> {
         let note = self.checkpoint().await?;
         let (known, claimed) = (KnownEpochs::of(policy, None)?, &note.checkpoint.origin);
@@ -124,10 +125,12 @@ impl Gateway {
         followed.map_err(|error| self.refusal(&error))?;
         let epochs = known.get().clone();
         let proofs = epochs.as_text().split(PROOF_START).skip(1);
-        let mut proofs =
+        let proofs =
             proofs.filter_map(|it| Reconfiguration::parse(&[PROOF_START, it].concat()).ok());
-        if !proofs.any(|it| it.recovery_digest() == Some(digest)) {
-            return Err(self.refusal(&"it has no such recovery after the policy's epoch"));
+        let recoveries: Vec<_> = proofs.filter_map(|it| it.recovery_digest()).collect();
+        if let Some(digest) = digests.iter().find(|it| !recoveries.contains(it)) {
+            let why = format!("it has no recovery {digest} after the policy's epoch");
+            return Err(self.refusal(&why));
         }
         if !is_certified(&note, epochs.current()) {
             return Err(self.refusal(&"its checkpoint is not signed by the latest epoch"));
@@ -197,27 +200,30 @@ impl Gateway {
     fn refusal(&self, why: &dyn std::fmt::Display) -> CliError {
         CliError::NoAnswer {
             attempts: format!("  {}: {why}", self.url),
-            next: "check the digest with the operator, accept earlier recoveries first, or name \
-                   another gateway; the policy is unchanged"
+            next: "ask the operator for the digest of every recovery since the policy's epoch, and \
+                   give each with --accept-recovery, or name another gateway; the policy is unchanged"
                 .to_owned(),
             refused: true,
         }
     }
 }
 
-/// The text of a policy file with the comment that accepts a recovery, and the policy in it.
-fn accepting(path: &Path, digest: Digest) -> Result<(String, Policy), CliError> {
+/// The text of a policy file with the comments that accept recoveries, and the policy in it.
+fn accepting(path: &Path, digests: &[Digest]) -> Result<(String, Policy), CliError> {
     let invalid = |source| CliError::Policy {
         location: path.display().to_string(),
         source,
     };
-    let is_known = input::read_policy(Some(path))?
+    let mut known = input::read_policy(Some(path))?
         .accepted_recoveries()
-        .contains(&digest);
+        .to_vec();
     let bytes = files::read(path)?;
     let mut text = decode_text("policy", &bytes).map_err(invalid)?.into_owned();
-    if !is_known {
-        text = format!("{}\n# accept-recovery {digest}\n", text.trim_end());
+    for digest in digests {
+        if !known.contains(digest) {
+            text = format!("{}\n# accept-recovery {digest}\n", text.trim_end());
+            known.push(*digest);
+        }
     }
     let policy = Policy::parse(&text).map_err(invalid)?;
     Ok((text, policy))

@@ -171,7 +171,7 @@ async fn two_of_four_are_destroyed_under_load_and_no_payment_is_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     let mut service = Launch::wallet().start().await;
-    let user = User::of(&service, "user");
+    let [user, absent] = ["user", "absent"].map(|it| User::of(&service, it));
     says(&user.read(), 0, &[]);
     says(&user.open("early"), 0, &[]);
     byzantine_harness::comeback::caught_up(&mut service, 3).await;
@@ -231,8 +231,22 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
         "policy.checkpoint: survived",
     ];
     says(&user.accept(digest(&second), &["early", "late"]), 0, &fates);
+    let digests = [digest(&recovered), digest(&second)];
+    missed_recoveries_are_accepted_together(&absent, digests);
     service.stop().await;
-    replay_needs_acceptance(&service, [digest(&recovered), digest(&second)]);
+    replay_needs_acceptance(&service, digests);
+}
+
+fn missed_recoveries_are_accepted_together(user: &User, digests: [Digest; 2]) {
+    let option = |digest| format!("--accept-recovery={digest}");
+    let ([first, second], false_one) = (digests.map(option), option(Digest::of(b"another")));
+    let accept = |options: &[&str]| user.byz(&[&["policy", &user.gateway], options].concat());
+    for options in [&[&*first][..], &[&second], &[&first, &second, &false_one]] {
+        says(&accept(options), 1, &["every recovery", "unchanged"]);
+    }
+    says(&user.read(), 1, &["E_RECOVERED"]);
+    says(&accept(&[&second, &first, &first]), 0, &["accepted"]);
+    says(&user.read(), 0, &[]);
 }
 
 fn replay_needs_acceptance(service: &Service, digests: [Digest; 2]) {
