@@ -1,24 +1,30 @@
 //! The directories to which the sidecars write the entries that they delete.
 
+use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use byzantine_proof::Membership;
 use byzantine_resource::History;
 
 use super::plan::Plan;
 use crate::error::CliError;
-use crate::files;
 use crate::paths::{ARCHIVE_MARK, ReplicaDirectory};
+use crate::{files, membership};
 
 /// In the data directory: the archive of a manifest, without `--archive`.
 const DEFAULT: &str = "archive";
 
 /// Refuses an `--archive` that holds other files, which the mark would hide from the project.
 pub(super) fn check(plan: &Plan) -> Result<(), CliError> {
-    let Some(directory) = given(plan).filter(|it| !it.join(ARCHIVE_MARK).exists()) else {
+    let Some(directory) = given(plan) else {
         return Ok(());
     };
+    if directory.join(ARCHIVE_MARK).exists() {
+        return check_writer(plan, directory);
+    }
     let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
     if entries.all(|it| it.file_name() == "lost+found") {
         return Ok(());
@@ -29,6 +35,51 @@ pub(super) fn check(plan: &Plan) -> Result<(), CliError> {
         why: "it holds other files".to_owned(),
         next: "name a new or empty directory, or an existing archive".to_owned(),
     })
+}
+
+/// Refuses a second copy of a service, such as a restored backup. The replicas of both would share
+/// their unfinished files, and an audit would take the files of one log for those of the other.
+fn check_writer(plan: &Plan, archive: &Path) -> Result<(), CliError> {
+    let Some(ours) = membership::read(&plan.directory)
+        .ok()
+        .filter(|_| !plan.fresh)
+    else {
+        return Ok(());
+    };
+    let file = writer_file(archive, &ours);
+    if !file.exists() {
+        return Ok(());
+    }
+    let writer = PathBuf::from(OsString::from_vec(files::read(&file)?));
+    let is_another = writer.canonicalize().ok() != plan.directory.canonicalize().ok();
+    if !is_another || !membership::read(&writer).is_ok_and(|it| it == ours) {
+        return Ok(());
+    }
+    Err(CliError::Option {
+        option: "--archive",
+        given: archive.display().to_string(),
+        why: format!(
+            "another copy of this service, in {}, writes to it",
+            writer.display()
+        ),
+        next: "name another directory, or add --no-archive; if that copy will never run again, \
+               rename its data directory"
+            .to_owned(),
+    })
+}
+
+/// Records that this data directory writes the service's files. `first` is the membership of epoch 0.
+pub(super) fn claim(plan: &Plan, first: &Membership) -> Result<(), CliError> {
+    if let Some(archive) = given(plan) {
+        let writer = plan.directory.canonicalize();
+        let writer = writer.map_err(files::read_error(&plan.directory))?;
+        files::write_atomically(&writer_file(archive, first), writer.as_os_str().as_bytes())?;
+    }
+    Ok(())
+}
+
+fn writer_file(archive: &Path, first: &Membership) -> PathBuf {
+    archive.join(format!("writer-{:.16}", first.digest().to_string()))
 }
 
 /// Marks `--archive`, so that no project includes it.

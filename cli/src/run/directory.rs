@@ -132,6 +132,7 @@ impl Claim {
         }
         secret(&path, plan.service.spec.http.public_ledger)?;
         let membership = membership(plan, &path)?;
+        super::archive::claim(plan, &membership)?;
         write_policy(&path.join("policy"), &membership)?;
         let run = RunDirectory {
             library: Arc::new(Library::beside(&path)?),

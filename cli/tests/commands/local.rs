@@ -52,8 +52,12 @@ impl Project {
 
     /// Starts `byz run` on the data directory `data`, with its output in `run.log`.
     pub(crate) fn run(&self, options: &str) -> Run {
+        self.run_in("data", options)
+    }
+
+    pub(crate) fn run_in(&self, data: &str, options: &str) -> Run {
         let log = File::create(self.root.join("run.log")).unwrap();
-        let mut command = self.command(&format!("run --data ../data {options}"));
+        let mut command = self.command(&format!("run --data ../{data} {options}"));
         let mut run = Run(command
             .stdout(log.try_clone().unwrap())
             .stderr(log)

@@ -104,6 +104,39 @@ fn history_and_its_archive_last_until_they_are_changed() {
 }
 
 #[test]
+fn only_one_copy_of_a_service_writes_to_an_archive() {
+    let (project, port) = (Project::new(), free_ports());
+    let bounded = format!("--port {port} --faults 0 --history bounded");
+    let run = |data, options| drop(project.run_in(data, &format!("{bounded} {options} {APP}")));
+    run("original", "--archive ../old");
+    let [original, data, gone] = ["original", "data", "gone"].map(|it| project.root.join(it));
+    let mut copy = std::process::Command::new("cp");
+    assert!(
+        copy.arg("-a")
+            .args([&original, &data])
+            .status()
+            .unwrap()
+            .success()
+    );
+    for options in ["", "--archive ../old"] {
+        assert_refused(
+            &project,
+            &format!("{bounded} {options} {APP}"),
+            "another copy",
+        );
+    }
+    run("data", "--archive ../new");
+    run("other", "--archive ../old");
+    run("original", "");
+
+    std::fs::rename(&original, &gone).unwrap();
+    run("data", "--archive ../old");
+    std::fs::rename(&gone, &original).unwrap();
+    let (code, printed) = project.byz(&format!("run --data ../original {bounded} {APP}"));
+    assert!(code == 2 && printed.contains("another copy"), "{printed}");
+}
+
+#[test]
 fn a_restarted_service_says_why_it_does_not_prune_and_when_its_disk_is_full() {
     let (project, port) = (Project::new(), free_ports());
     let options = format!("--port {port} --faults 0 --state none");
