@@ -297,6 +297,17 @@ pub(crate) enum CliError {
     )]
     Recovering { directory: PathBuf },
     #[error(
+        "the quorum is lost: {left} of {members} members have a key directory, and it takes \
+         {quorum}\n  next: put the missing replica directories back, or run `byz recover --data {}`",
+        .directory.display()
+    )]
+    QuorumLost {
+        directory: PathBuf,
+        left: usize,
+        members: usize,
+        quorum: usize,
+    },
+    #[error(
         "this command requires Linux\n  next: run it in a Linux container, a virtual machine or \
          WSL; the commands for clients and for Kubernetes work here"
     )]

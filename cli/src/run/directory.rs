@@ -23,6 +23,7 @@ use crate::membership;
 use crate::paths::LOCK_FILE;
 use crate::paths::{RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE};
 use crate::project::{Base, ProjectCopy, Scan};
+use crate::reconfiguration::Local;
 
 /// The library that apps are started with.
 const LIBRARY_FILE: &str = "libbyzantine.so";
@@ -83,6 +84,7 @@ impl Claim {
             if creation::never_served(&path) {
                 replaces = same.is_err();
             } else if path.join("membership").exists() {
+                check_quorum(&path)?;
                 changes = Some(Changes::find(plan, &ours)?);
             } else {
                 same?;
@@ -225,6 +227,28 @@ fn check_ours(path: &Path) -> Result<(), CliError> {
             directory: path.to_owned(),
         })
     }
+}
+
+/// A sidecar without keys cannot tell that most of the others have lost theirs too.
+fn check_quorum(path: &Path) -> Result<(), CliError> {
+    let members = match Local::new(path).chain()? {
+        Some(chain) => chain.current().membership().clone(),
+        None => membership::read(path)?,
+    };
+    let has_keys = |replica: &usize| ReplicaDirectory::of(path, *replica).keys().exists();
+    let (left, quorum) = (
+        (0..members.n()).filter(has_keys).count(),
+        members.order_quorum(),
+    );
+    if left >= quorum {
+        return Ok(());
+    }
+    Err(CliError::QuorumLost {
+        directory: path.to_owned(),
+        left,
+        members: members.n(),
+        quorum,
+    })
 }
 
 fn create(path: &Path) -> Result<(), CliError> {

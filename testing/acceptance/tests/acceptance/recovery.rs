@@ -85,6 +85,15 @@ fn says(ran: &Ran, code: i32, parts: &[&str]) {
     );
 }
 
+/// `byz run` for a wallet that cannot start.
+fn restart(service: &Service) -> Ran {
+    let (data, port) = (
+        text(&service.data()),
+        service.gateway_address(0).port().to_string(),
+    );
+    byz(["run", "--data", &data, "--port", &port, "--", "wallet"])
+}
+
 fn copy(from: &Path, to: &Path) {
     let copied = std::process::Command::new("cp")
         .arg("-a")
@@ -118,6 +127,11 @@ async fn two_of_four_are_destroyed_under_load_and_no_payment_is_lost() {
     says(&needless, 1, &["the quorum is not lost"]);
 
     destroy(&service, &[0, 3]);
+    says(
+        &restart(&service),
+        1,
+        &["2 of 4 members", "byz recover --data"],
+    );
     let survivor = service.replica_directory(1);
     let (before, key) = (
         contents(&survivor.join("ledger")),
