@@ -16,6 +16,7 @@ use super::{RecoverArguments, print_next_steps};
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
+use crate::kubectl::failure;
 use crate::paths::{
     NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
 };
@@ -114,7 +115,7 @@ impl Stopped {
             let plan = Plan::decide(&self.service, reports.clone())?;
             output::print(&plan);
             self.check_version(&plan)?;
-            arguments.consent.check(plan.may_lose())?;
+            self.ask(arguments, &plan)?;
             write_reports(&stored, &reports)?;
             (plan, Some(survivors))
         };
@@ -123,6 +124,21 @@ impl Stopped {
         files::move_over(&stored, &stored.with_extension("done"))?;
         files::remove_all(&self.directory.join(RECOVERY_DIRECTORY))?;
         Ok(plan)
+    }
+
+    /// A backup is unpacked by now, so the same command would find the directory in use.
+    fn ask(&self, arguments: &RecoverArguments, plan: &Plan) -> Result<(), CliError> {
+        match arguments.consent.check(plan.may_lose()) {
+            Err(_) if arguments.backup.backup.is_some() => Err(failure(
+                "the backup is unpacked, but the service is not recovered",
+                format_args!(
+                    "look for survivors; to accept the loss of all that followed the backup, run \
+                     `byz recover --data {} --accept-loss`",
+                    self.directory.display()
+                ),
+            )),
+            answer => answer,
+        }
     }
 
     /// `byz run` would start the version that it has stored under the label of the recovered one.

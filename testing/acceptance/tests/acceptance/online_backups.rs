@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::until;
-use byzantine_harness::programs::{byz, program, repository};
+use byzantine_harness::programs::{Ran, byz, program, repository};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Launch, Load, Service, backups};
 use byzantine_proof::Digest;
@@ -23,9 +23,28 @@ fn unpack(service: &Service, file: &Path) -> (Value, PathBuf) {
     (report, directory)
 }
 
+/// Restores without consent, and then runs the command that the refusal names.
+fn restore_in_two_steps(service: &Service, mut words: Vec<&str>) -> Ran {
+    words.retain(|it| *it != "--accept-loss");
+    let (refused, data) = (byz(words), service.data());
+    let port = service.gateway_address(0).port().to_string();
+    let early = byz([
+        "run",
+        "--data",
+        data.to_str().unwrap(),
+        "--port",
+        &port,
+        "--",
+        "wallet",
+    ]);
+    assert!(early.errors.contains("byz recover"), "{early:?}");
+    let (_, hint) = refused.errors.rsplit_once("next:").unwrap();
+    byz(hint.split('`').nth(1).unwrap().split(' ').skip(1))
+}
+
 /// Backs up a replica, deletes the whole data directory, and starts the service from the backup.
 /// Returns the digest of the recovery.
-async fn destroy_and_restore(service: &mut Service) -> Digest {
+async fn destroy_and_restore(service: &mut Service, is_direct: bool) -> Digest {
     caught_up(service, 2).await;
     let (backup, policy) = (
         backups::take(service, 2).await,
@@ -45,7 +64,11 @@ async fn destroy_and_restore(service: &mut Service) -> Digest {
     let refused = byz(words.clone());
     assert!(refused.errors.contains("is not empty"), "{refused:?}");
     fs::remove_dir_all(service.data()).unwrap();
-    let ran = byz(words);
+    let ran = if is_direct {
+        byz(words)
+    } else {
+        restore_in_two_steps(service, words)
+    };
     assert!(
         ran.code == Some(0) && ran.output.contains("MAY BE LOST"),
         "{ran:#?}"
@@ -90,7 +113,7 @@ async fn a_backup_under_load_fails_no_request_and_restores_the_service() {
     }
 
     client
-        .accept_recovery(destroy_and_restore(&mut service).await)
+        .accept_recovery(destroy_and_restore(&mut service, false).await)
         .await;
     wallet.check("restored").await;
     wallet.repeat(10).await;
@@ -165,7 +188,7 @@ async fn a_directory_app_is_backed_up_with_a_certified_snapshot_and_its_base() {
     let client = service.following(None);
     let before = client.call(&Call::get("/", "before"), 2).await.json();
     client
-        .accept_recovery(destroy_and_restore(&mut service).await)
+        .accept_recovery(destroy_and_restore(&mut service, true).await)
         .await;
     assert_eq!(
         client.call(&Call::get("/", "after"), 0).await.json(),
