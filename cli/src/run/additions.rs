@@ -68,6 +68,13 @@ impl AdditionOptions {
             Some(HistoryOption::Bounded) => History::Bounded,
             None => additions.history,
         };
+        let is_dropped = last.additions.history == History::Bounded && self.history.is_none();
+        if is_dropped && additions.history == History::Keep {
+            output::warn(
+                "the last run had a bounded history, and this one prunes nothing; add --history \
+                 bounded, or set spec.storage.ledger.history",
+            );
+        }
         additions.restart_at_most = self.restart_at_most.or(additions.restart_at_most);
         if let Some(generation) = self.secret_generation {
             additions.secret_generation = generation;

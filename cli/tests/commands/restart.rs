@@ -104,6 +104,24 @@ fn history_and_its_archive_last_until_they_are_changed() {
 }
 
 #[test]
+fn a_manifest_that_ends_a_bounded_history_gets_a_warning() {
+    let (project, port) = (Project::new(), free_ports());
+    project.write(
+        "shop.yaml",
+        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
+        metadata: {name: shop}\nspec: {faultTolerance: 0, app: {image: local}}\n",
+    );
+    let warns = |options| {
+        drop(project.run(&format!("-f ../shop.yaml --port {port} {options} {APP}")));
+        project.read("run.log").contains("this one prunes nothing")
+    };
+    assert_eq!(
+        ["--history bounded", "", ""].map(warns),
+        [false, true, false]
+    );
+}
+
+#[test]
 fn only_one_copy_of_a_service_writes_to_an_archive() {
     let (project, port) = (Project::new(), free_ports());
     let bounded = format!("--port {port} --faults 0 --history bounded");
