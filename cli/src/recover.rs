@@ -134,7 +134,8 @@ fn print_next_steps(digest: impl Display, may_lose: bool) {
     if may_lose {
         output::print(
             "Before that, rotate the secret by raising --secret-generation \
-             (spec.app.secretGeneration): a new request can get the random numbers of a lost one.",
+             (spec.app.secretGeneration): a new request can get the random numbers of a lost one. \
+             An app that has state but no snapshots cannot do that; revoke what its lost requests issued.",
         );
     }
 }

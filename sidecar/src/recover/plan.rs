@@ -66,7 +66,7 @@ impl Plan {
                     "the quorum is not lost: {voters} of {} members are intact",
                     old.n()
                 ),
-                "start the service, and replace the other members with `byz reconfigure`",
+                "start the service, and replace any lost members with `byz reconfigure`",
             ));
         }
         let records = proved.iter().flat_map(|it| &it.remains.window);

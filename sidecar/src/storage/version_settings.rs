@@ -224,8 +224,8 @@ impl VersionSettings {
 /// The next step for the owner of an unconfirmed conversion.
 pub(crate) fn how_to_confirm(label: &str) -> String {
     format!(
-        "Check the app's data, and then confirm the conversion with `byz run --confirm-conversion \
-         {label}`, or with that label in the annotation byzantine.dev/confirm-conversion."
+        "Check the app's data, and then confirm the conversion: add `--confirm-conversion \
+         {label}` to the service's `byz run` command, or put that label in the annotation byzantine.dev/confirm-conversion."
     )
 }
 
