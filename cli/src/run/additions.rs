@@ -70,10 +70,14 @@ impl AdditionOptions {
         };
         let is_dropped = last.additions.history == History::Bounded && self.history.is_none();
         if is_dropped && additions.history == History::Keep {
-            output::warn(
-                "the last run had a bounded history, and this one prunes nothing; add --history \
-                 bounded, or set spec.storage.ledger.history",
-            );
+            let next = if last.additions.archive.is_some() {
+                "add --history bounded --archive DIR, or name a manifest that sets both"
+            } else {
+                "add --history bounded, or set spec.storage.ledger.history"
+            };
+            output::warn(format_args!(
+                "the last run had a bounded history, and this one prunes nothing; {next}"
+            ));
         }
         additions.restart_at_most = self.restart_at_most.or(additions.restart_at_most);
         if let Some(generation) = self.secret_generation {

@@ -122,6 +122,21 @@ fn a_manifest_that_ends_a_bounded_history_gets_a_warning() {
 }
 
 #[test]
+fn a_restart_without_its_manifest_is_not_advised_to_prune_without_an_archive() {
+    let (project, port) = (Project::new(), free_ports());
+    project.write(
+        "shop.yaml",
+        "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
+        metadata: {name: shop}\nspec: {faultTolerance: 0, app: {image: local}, \
+        storage: {ledger: {history: Bounded, archive: {claimName: old}}}}\n",
+    );
+    drop(project.run(&format!("-f ../shop.yaml --port {port} {APP}")));
+    drop(project.run(&format!("--port {port} {APP}")));
+    let printed = project.read("run.log");
+    assert!(printed.contains("bounded --archive DIR"), "{printed}");
+}
+
+#[test]
 fn only_one_copy_of_a_service_writes_to_an_archive() {
     let (project, port) = (Project::new(), free_ports());
     let bounded = format!("--port {port} --faults 0 --history bounded");
