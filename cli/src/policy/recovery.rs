@@ -69,8 +69,9 @@ struct Gateway {
 impl RecoveryOptions {
     /// Accepts the recoveries, if the options name any. No file changes unless all is known.
     pub(super) async fn accept(&self, address: &str) -> Result<Option<ExitCode>, CliError> {
-        // Clap requires the policy and the digests together.
-        let Some(path) = self.policy.as_deref() else {
+        // Beside --compare, Clap lets --policy pass without a digest.
+        let is_asked = !self.accept_recovery.is_empty();
+        let Some(path) = self.policy.as_deref().filter(|_| is_asked) else {
             return Ok(None);
         };
         let beside = |given: &Option<PathBuf>, extension| {

@@ -260,6 +260,8 @@ fn missed_recoveries_are_accepted_together(user: &User, digests: [Digest; 2]) {
     }
     says(&user.read(), 1, &["E_RECOVERED"]);
     says(&accept(&[&second, &first, &first]), 0, &["accepted"]);
+    let compared = accept(&["--compare", "no-such-policy"]);
+    assert!(compared.errors.contains("no-such-policy"), "{compared:?}");
     says(&user.read(), 0, &[]);
 }
 
