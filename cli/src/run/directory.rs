@@ -231,15 +231,16 @@ fn check_ours(path: &Path) -> Result<(), CliError> {
 
 /// A sidecar without keys cannot tell that most of the others have lost theirs too.
 fn check_quorum(path: &Path) -> Result<(), CliError> {
-    let members = match Local::new(path).chain()? {
+    let local = Local::new(path);
+    let members = match local.chain()? {
         Some(chain) => chain.current().membership().clone(),
         None => membership::read(path)?,
     };
-    let has_keys = |replica: &usize| ReplicaDirectory::of(path, *replica).keys().exists();
-    let (left, quorum) = (
-        (0..members.n()).filter(has_keys).count(),
-        members.order_quorum(),
-    );
+    let present = members.members().iter().filter(|member| {
+        let seat = ReplicaDirectory::of(path, member.id.0.into());
+        seat.keys().exists() || local.is_waiting(member)
+    });
+    let (left, quorum) = (present.count(), members.order_quorum());
     if left >= quorum {
         return Ok(());
     }
