@@ -123,6 +123,10 @@ impl LastRun {
         Ok(files::read_record(&directory.join(LAST_RUN_FILE))?.unwrap_or_default())
     }
 
+    pub(super) fn archive(&self) -> Option<&Path> {
+        self.archive.as_deref()
+    }
+
     pub(super) fn write(
         directory: &Path,
         additions: &Additions,

@@ -3,12 +3,13 @@
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::Membership;
 use byzantine_resource::History;
 
+use super::additions::LastRun;
 use super::plan::Plan;
 use crate::error::CliError;
 use crate::paths::{ARCHIVE_MARK, ReplicaDirectory};
@@ -51,8 +52,12 @@ fn check_writer(plan: &Plan, archive: &Path) -> Result<(), CliError> {
         return Ok(());
     }
     let writer = PathBuf::from(OsString::from_vec(files::read(&file)?));
-    let is_another = writer.canonicalize().ok() != plan.directory.canonicalize().ok();
-    if !is_another || !membership::read(&writer).is_ok_and(|it| it == ours) {
+    if is_same(&writer, &plan.directory) || !membership::read(&writer).is_ok_and(|it| it == ours) {
+        return Ok(());
+    }
+    // The file may be older than that copy's last run, or may have been copied with the archive.
+    let last = LastRun::read(&writer, false)?;
+    if !last.archive().is_some_and(|it| is_same(it, archive)) {
         return Ok(());
     }
     Err(CliError::Option {
@@ -62,10 +67,16 @@ fn check_writer(plan: &Plan, archive: &Path) -> Result<(), CliError> {
             "another copy of this service, in {}, writes to it",
             writer.display()
         ),
-        next: "name another directory, or add --no-archive; if that copy will never run again, \
-               rename its data directory"
+        next: "if that copy will never run again, rename its data directory; otherwise name \
+               another archive"
             .to_owned(),
     })
+}
+
+/// One directory can have several paths, also without symbolic links.
+fn is_same(one: &Path, other: &Path) -> bool {
+    let identity = |path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+    identity(one).is_some_and(|it| Some(it) == identity(other))
 }
 
 /// Records that this data directory writes the service's files. `first` is the membership of epoch 0.

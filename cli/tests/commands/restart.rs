@@ -142,15 +142,12 @@ fn only_one_copy_of_a_service_writes_to_an_archive() {
     let bounded = format!("--port {port} --faults 0 --history bounded");
     let run = |data, options| drop(project.run_in(data, &format!("{bounded} {options} {APP}")));
     run("original", "--archive ../old");
-    let [original, data, gone] = ["original", "data", "gone"].map(|it| project.root.join(it));
-    let mut copy = std::process::Command::new("cp");
-    assert!(
-        copy.arg("-a")
-            .args([&original, &data])
-            .status()
-            .unwrap()
-            .success()
-    );
+    let [original, gone] = ["original", "gone"].map(|it| project.root.join(it));
+    for (from, to) in [("original", "data"), ("old", "new")] {
+        let mut copy = std::process::Command::new("cp");
+        copy.args(["-a", from, to]).current_dir(&project.root);
+        assert!(copy.status().unwrap().success());
+    }
     for options in ["", "--archive ../old"] {
         assert_refused(
             &project,
