@@ -297,7 +297,7 @@ pub(crate) enum CliError {
     )]
     Recovering { directory: PathBuf },
     #[error(
-        "the quorum is lost: {left} of {members} members have a key directory, and it takes \
+        "the quorum is lost: {left} of {members} members have their keys, and it takes \
          {quorum}\n  next: put the missing replica directories back, or run `byz recover --data {}`",
         .directory.display()
     )]

@@ -237,8 +237,9 @@ fn check_quorum(path: &Path) -> Result<(), CliError> {
         None => membership::read(path)?,
     };
     let present = members.members().iter().filter(|member| {
-        let seat = ReplicaDirectory::of(path, member.id.0.into());
-        seat.keys().exists() || local.is_waiting(member)
+        // A recovery that was only planned creates the directory. A damaged key has its own error.
+        let keys = ReplicaDirectory::of(path, member.id.0.into()).keys();
+        keys.join("vote.key").exists() || local.is_installed(member) || local.is_waiting(member)
     });
     let (left, quorum) = (present.count(), members.order_quorum());
     if left >= quorum {
