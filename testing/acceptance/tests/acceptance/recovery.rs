@@ -85,13 +85,13 @@ fn says(ran: &Ran, code: i32, parts: &[&str]) {
     );
 }
 
-/// `byz run` for a wallet that cannot start.
-fn restart(service: &Service) -> Ran {
+fn start_is_refused(service: &Service, cause: &str) {
     let (data, port) = (
         text(&service.data()),
         service.gateway_address(0).port().to_string(),
     );
-    byz(["run", "--data", &data, "--port", &port, "--", "wallet"])
+    let ran = byz(["run", "--data", &data, "--port", &port, "--", "wallet"]);
+    says(&ran, 1, &[cause, "byz recover --data"]);
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -127,11 +127,6 @@ async fn two_of_four_are_destroyed_under_load_and_no_payment_is_lost() {
     says(&needless, 1, &["the quorum is not lost"]);
 
     destroy(&service, &[0, 3]);
-    says(
-        &restart(&service),
-        1,
-        &["2 of 4 members", "byz recover --data"],
-    );
     let survivor = service.replica_directory(1);
     let (before, key) = (
         contents(&survivor.join("ledger")),
@@ -139,6 +134,7 @@ async fn two_of_four_are_destroyed_under_load_and_no_payment_is_lost() {
     );
     let (old_key, preview) = (fs::read(&key).unwrap(), recover(&service, &[]));
     says(&preview, 1, &[LOSSLESS, "replica 0: not used", "add --yes"]);
+    start_is_refused(&service, "2 of 4 members");
     assert_eq!(contents(&survivor.join("ledger")), before);
     assert_eq!(fs::read(&key).unwrap(), old_key);
     let recovered = recover(&service, &["--yes"]);
