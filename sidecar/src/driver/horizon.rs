@@ -94,6 +94,9 @@ impl Driver {
             HorizonCommand::Send(to, bytes) => {
                 self.world.queue(Recipients::One(to), &Frame::State(bytes));
             }
+            HorizonCommand::IsConnected(peer, tell) => {
+                let _ = tell.send(self.world.parts.peers.is_connected(peer));
+            }
             HorizonCommand::Adopt(anchor, done) => {
                 assert!(
                     self.core.is_suspended(),

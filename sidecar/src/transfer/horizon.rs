@@ -31,6 +31,8 @@ pub(crate) enum HorizonCommand {
     Send(ReplicaId, Bytes),
     /// To continue the ledger at an anchor while the core is suspended; told once that is durable.
     Adopt(Box<LedgerState>, oneshot::Sender<()>),
+    /// To tell whether the link to a peer is up.
+    IsConnected(ReplicaId, oneshot::Sender<bool>),
 }
 
 impl HorizonMessage {

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use byzantine_proof::ReplicaId;
+use tokio::sync::oneshot;
 
 use super::following::ASK_TIMEOUT;
 use super::horizon::HorizonMessage;
-use super::{Ended, TICK, Transfer};
+use super::{Ended, HorizonCommand, TICK, Transfer};
 use crate::config::limits::FETCHED_HASHES;
+use crate::peers::guest_id;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::OldHashes;
 
@@ -25,9 +27,30 @@ pub(super) struct HashFetching {
     tried: BTreeMap<ReplicaId, bool>,
 }
 
+impl HashFetching {
+    /// Whom to ask, or `None` when every peer has given nothing and at most `f` of them were silent.
+    /// The peer that is `absent` counts as silent without being asked.
+    fn next_peer(
+        &mut self,
+        others: &[ReplicaId],
+        f: usize,
+        absent: Option<ReplicaId>,
+    ) -> Option<ReplicaId> {
+        if let Some(absent) = absent {
+            self.tried.entry(absent).or_insert(false);
+        }
+        let silent = self.tried.values().filter(|it| !**it).count();
+        if self.tried.len() == others.len() && silent <= f {
+            return None;
+        }
+        self.source += usize::from(Some(others[self.source % others.len()]) == absent);
+        self.source %= others.len();
+        Some(others[self.source])
+    }
+}
+
 impl Transfer {
-    /// Asks a peer, or ends: when the hashes fill their share, or every peer has given nothing and
-    /// at most f of them were silent.
+    /// Asks a peer, or ends: when the hashes fill their share, or no peer has more.
     pub(super) async fn check_hashes(&mut self) -> Result<(), Ended> {
         let (ledger, fetching) = (Arc::clone(&self.parts.ledger), &mut self.hashes);
         if !ledger.fetches_hashes() || self.following.is_some() {
@@ -43,10 +66,9 @@ impl Transfer {
             }
             None => {}
         }
-        let silent = fetching.tried.values().filter(|it| !**it).count();
-        let is_exhausted =
-            fetching.tried.len() == self.others.len() && silent <= self.parts.membership.f();
-        let Some(end) = ledger.wanted_hashes().filter(|_| !is_exhausted) else {
+        let (absent, f) = (self.absent_predecessor().await?, self.parts.membership.f());
+        let peer = self.hashes.next_peer(&self.others, f, absent);
+        let Some((end, peer)) = ledger.wanted_hashes().zip(peer) else {
             let size = ledger.oldest_provable_size();
             tracing::info!(
                 size,
@@ -54,10 +76,21 @@ impl Transfer {
             );
             return Ok(beside(move || ledger.stop_fetching_hashes()).await?);
         };
-        fetching.source %= self.others.len();
-        fetching.asked = Some((end, Instant::now()));
-        let peer = self.others[fetching.source];
+        self.hashes.asked = Some((end, Instant::now()));
         self.tell(peer, &HorizonMessage::AskHashes(end)).await
+    }
+
+    /// The member that this guest replaces, if it has no link. It is usually gone for good, so a
+    /// question to it would only delay each replacement by the timeout.
+    async fn absent_predecessor(&self) -> Result<Option<ReplicaId>, Ended> {
+        let mut others = self.others.iter().copied();
+        let Some(member) = others.find(|it| guest_id(*it) == self.parts.replica) else {
+            return Ok(None);
+        };
+        let (tell, told) = oneshot::channel();
+        self.command_horizon(HorizonCommand::IsConnected(member, tell))
+            .await?;
+        Ok((told.await == Ok(false)).then_some(member))
     }
 
     /// The source stays while it gives whole pieces quickly.
@@ -82,8 +115,10 @@ impl Transfer {
             return self.check_hashes().await;
         }
         // Pruning may have moved this ledger's first hash since the question.
-        if self.parts.ledger.wanted_hashes() == Some(end) {
-            self.hashes.tried.insert(from, true);
+        let is_current = self.parts.ledger.wanted_hashes() == Some(end);
+        // A repeated refusal waits for the tick, so that the questions cannot spin.
+        if is_current && self.hashes.tried.insert(from, true) != Some(true) {
+            return self.check_hashes().await;
         }
         Ok(())
     }
@@ -92,5 +127,30 @@ impl Transfer {
         let ledger = Arc::clone(&self.parts.ledger);
         let hashes = beside(move || ledger.old_hashes(end)).await?;
         self.tell(to, &HorizonMessage::Hashes(end, hashes)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The peers that are asked until the fetching ends, eight at most. None has any hashes.
+    fn asked(absent: Option<u8>, silent: &[u8]) -> Vec<u8> {
+        let (others, mut fetching) = ([0, 1, 2, 3].map(ReplicaId), HashFetching::default());
+        let ask = || {
+            let peer = fetching.next_peer(&others, 1, absent.map(ReplicaId))?;
+            fetching.tried.insert(peer, !silent.contains(&peer.0));
+            fetching.source += 1;
+            Some(peer.0)
+        };
+        std::iter::from_fn(ask).take(8).collect()
+    }
+
+    #[test]
+    fn an_absent_member_is_not_asked_and_counts_as_silent() {
+        assert_eq!(asked(None, &[3]), [0, 1, 2, 3]);
+        assert_eq!(asked(Some(3), &[]), [0, 1, 2]);
+        assert_eq!(asked(Some(0), &[]), [1, 2, 3]);
+        assert_eq!(asked(Some(3), &[1]), [0, 1, 2, 0, 1, 2, 0, 1]);
     }
 }
