@@ -89,6 +89,8 @@ pub struct Transfer {
     offers: Offers<Manifest>,
     following: Option<Following>,
     hashes: HashFetching,
+    /// The member that this guest replaces.
+    predecessor: Option<ReplicaId>,
     lookahead: Option<Lookahead>,
     poll: Option<Poll>,
     fetching: Fetching,
@@ -122,6 +124,7 @@ impl Transfer {
             bodies: BTreeMap::new(),
             following: None,
             hashes: HashFetching::default(),
+            predecessor: None,
             lookahead: None,
             poll: None,
             fetching: Fetching::default(),

@@ -16,13 +16,15 @@ impl Seat<'_> {
         &self,
     ) -> Result<(Transfer, mpsc::Sender<Delivered>, mpsc::Receiver<Command>), SnapshotError> {
         let stores = &self.foundation.stores;
-        Ok(Transfer::new(TransferParts {
+        let (mut transfer, messages, commands) = Transfer::new(TransferParts {
             membership: Arc::new(self.membership().clone()),
             replica: self.id,
             members: self.members(),
             ledger: Arc::clone(&stores.ledger),
             snapshots: stores.versions.exchanged(self.configuration())?,
-        }))
+        });
+        transfer.set_number(self.foundation.replica);
+        Ok((transfer, messages, commands))
     }
 
     /// An answer may be asked for up to the furthest end that its key can name.

@@ -12,7 +12,6 @@ use super::following::ASK_TIMEOUT;
 use super::horizon::HorizonMessage;
 use super::{Ended, HorizonCommand, TICK, Transfer};
 use crate::config::limits::FETCHED_HASHES;
-use crate::peers::guest_id;
 use crate::runtime::tasks::beside;
 use crate::storage::ledger::OldHashes;
 
@@ -50,6 +49,12 @@ impl HashFetching {
 }
 
 impl Transfer {
+    /// Names the number that this replica has or is to take. If a peer has it, this guest replaces
+    /// that peer.
+    pub(crate) fn set_number(&mut self, number: ReplicaId) {
+        self.predecessor = self.others.contains(&number).then_some(number);
+    }
+
     /// Asks a peer, or ends: when the hashes fill their share, or no peer has more.
     pub(super) async fn check_hashes(&mut self) -> Result<(), Ended> {
         let (ledger, fetching) = (Arc::clone(&self.parts.ledger), &mut self.hashes);
@@ -83,8 +88,7 @@ impl Transfer {
     /// The member that this guest replaces, if it has no link. It is usually gone for good, so a
     /// question to it would only delay each replacement by the timeout.
     async fn absent_predecessor(&self) -> Result<Option<ReplicaId>, Ended> {
-        let mut others = self.others.iter().copied();
-        let Some(member) = others.find(|it| guest_id(*it) == self.parts.replica) else {
+        let Some(member) = self.predecessor else {
             return Ok(None);
         };
         let (tell, told) = oneshot::channel();
