@@ -14,7 +14,7 @@ use crate::admin;
 use crate::error::CliError;
 use crate::http_client::{HttpClient, parse_url};
 pub(crate) use difference::describe;
-pub(crate) use local::{Local, has_keys, stored_chain};
+pub(crate) use local::{Local, has_keys, may_have_ended, stored_chain};
 pub(crate) use size::{next_membership, replica_id, resized};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -48,8 +48,8 @@ impl Local {
 
     /// Whether any replica has stored a proof that ends this configuration, valid or not.
     pub(crate) fn may_have_ended(&self, number: u64) -> bool {
-        let proof = |it: ReplicaDirectory| it.keys().join(format!("configurations/{number}"));
-        self.replicas().any(|(_, replica)| proof(replica).exists())
+        let mut replicas = self.replicas();
+        replicas.any(|(_, replica)| may_have_ended(&replica.keys(), number))
     }
 
     /// The approved text that `byz run` has not completed yet.
@@ -145,6 +145,11 @@ pub(crate) fn stored_chain(keys: &Path, first: Membership) -> Result<Option<Chai
     let unknown = HttpSettings::placeholder();
     let chain = Configurations::new(keys).load(first, unknown)?;
     Ok((chain.current().number() > 0).then_some(chain))
+}
+
+/// Whether a keys directory has a proof that ends this configuration, valid or not.
+pub(crate) fn may_have_ended(keys: &Path, number: u64) -> bool {
+    keys.join(format!("configurations/{number}")).exists()
 }
 
 /// Whether a keys directory has a member's secret keys, now or after a rotation.

@@ -12,7 +12,9 @@ use super::change::check_http;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::http_client::{HttpClient, parse_url};
-use crate::reconfiguration::{Local, fetch_configuration, has_keys, refusal, stored_chain};
+use crate::reconfiguration::{
+    Local, fetch_configuration, has_keys, may_have_ended, refusal, stored_chain,
+};
 use crate::target::TargetArguments;
 use crate::{activity, admin, files};
 
@@ -69,6 +71,15 @@ impl Target {
 
     /// Whether `next` is the configuration with its number; `None` while there is none yet.
     pub(super) fn has_reached(&self, next: &Configuration) -> Result<Option<bool>, CliError> {
+        // Verifying takes longer with each reconfiguration, and this is polled.
+        let before = next.number().saturating_sub(1);
+        let has_proof = match self {
+            Self::Sidecar(config) => may_have_ended(&config.keys, before),
+            Self::Run(local) => local.may_have_ended(before),
+        };
+        if !has_proof {
+            return Ok(None);
+        }
         Ok(self.chain()?.and_then(|chain| {
             let mut all = chain.configurations();
             Some(all.find(|it| it.number() == next.number())? == next)
