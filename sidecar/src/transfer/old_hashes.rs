@@ -97,7 +97,8 @@ impl Transfer {
         Ok((told.await == Ok(false)).then_some(member))
     }
 
-    /// The source stays while it gives whole pieces quickly.
+    /// The source stays while it gives whole pieces quickly, and reads the next piece while this one
+    /// is checked.
     pub(super) async fn on_hashes(
         &mut self,
         from: ReplicaId,
@@ -110,12 +111,18 @@ impl Transfer {
         };
         let count = given.as_ref().map_or(0, |it| it.leaves.len() as u64);
         let stays = asked.elapsed() <= TICK && count > FETCHED_HASHES / 2;
+        let next = given.as_ref().map(|it| it.first).filter(|_| stays);
+        if let Some(next) = next {
+            self.tell(from, &HorizonMessage::AskHashes(next)).await?;
+        }
         let ledger = Arc::clone(&self.parts.ledger);
         let take = move || given.map_or(Ok(false), |it| ledger.take_hashes(&it));
         let is_taken = beside(take).await?;
         self.hashes.source += usize::from(!(is_taken && stays));
         if is_taken {
             self.hashes.tried.clear();
+            let awaited = next.filter(|_| self.parts.ledger.wanted_hashes() == next);
+            self.hashes.asked = awaited.map(|it| (it, Instant::now()));
             return self.check_hashes().await;
         }
         // Pruning may have moved this ledger's first hash since the question.
