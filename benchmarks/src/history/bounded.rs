@@ -30,8 +30,12 @@ const MEASURED_ROUNDS: usize = 20;
 /// The replica that is replaced. It serves no clients, and has no small volume of its own.
 const REPLACED: u8 = 3;
 
-/// The restarts and replacements of which the median is taken.
-const REPEATS: u8 = 3;
+/// The restarts of which the median is taken.
+const RESTARTS: u8 = 3;
+
+/// A new member replays the requests since the last snapshot, so its time depends on the moment.
+/// So many replacements are spread over one round, which is about the time between two snapshots.
+const JOINS: u32 = 10;
 
 /// The file system in memory that holds everything else, in MiB.
 const HOME_MEGABYTES: u32 = 8192;
@@ -117,7 +121,7 @@ impl Bounded {
             horizon: horizon.ok_or("replica 0 has no status")?,
             disk_mib: median(last.iter().map(|it| it.0)),
             memory_mib: median(last.iter().map(|it| it.1)),
-            restart_seconds: self.run.restarts(victim, REPEATS).await?,
+            restart_seconds: self.run.restarts(victim, RESTARTS).await?,
             join_seconds: self.joins().await?,
         })
     }
@@ -135,21 +139,25 @@ impl Bounded {
     /// The median seconds from the command that replaces a member until the new one is ready.
     async fn joins(&mut self) -> Result<f64, String> {
         let mut times = Vec::new();
-        for _ in 0..REPEATS {
+        for _ in 0..JOINS {
             let started = Instant::now();
             apply(&self.run.service, &["--replace", &REPLACED.to_string()]).await;
             self.run.service.ready(REPLACED).await;
             times.push(started.elapsed().as_secs_f64());
             eprintln!("a new member has joined in {:.2?}", started.elapsed());
-            self.round().await?;
+            self.part_of_round(JOINS).await?;
         }
         Ok(median(times))
     }
 
-    /// No request is in flight while the clocks jump, so no key expires before its time.
     async fn round(&mut self) -> Result<Duration, String> {
-        let (_, elapsed) = self.run.send(PATIENCE, ROUND).await?;
-        self.machine.advance(ROUND_SECONDS);
+        self.part_of_round(1).await
+    }
+
+    /// No request is in flight while the clocks jump, so no key expires before its time.
+    async fn part_of_round(&mut self, parts: u32) -> Result<Duration, String> {
+        let (_, elapsed) = self.run.send(PATIENCE, ROUND / parts).await?;
+        self.machine.advance(ROUND_SECONDS / i64::from(parts));
         Ok(elapsed)
     }
 
