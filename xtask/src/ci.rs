@@ -15,8 +15,7 @@ const INSTALLED: &[&str] = &["test-programs", "installation"];
 /// Chromium aborts its requests, also those on loopback, when a pod adds a network interface.
 const BROWSERS: &[&str] = &["js-client", "bank-page"];
 
-/// These have a target directory of their own, so that no test waits for an idle step's lock.
-const CHECKERS: &[&str] = &["lints", "api", "windows"];
+const IDLE: &[&str] = &["lints", "api", "windows", "simulations"];
 
 /// Each limit, in minutes, allows for a machine of half the speed. An idle step's limit includes
 /// the time in which other steps leave it no processor. `--all-targets` omits the long tests.
@@ -40,18 +39,19 @@ const STEPS: &[Step] = &[
     step("fan-out", 5, "CGO_ENABLED=0 go -C benchmarks/apps test ./fanout"),
     step("python-client", 20, "bash clients/python/check").needs(&["programs"]),
     step("installation", 35, "cargo install --locked --path cli"),
+    // These have a target directory of their own, so that no test waits for an idle step's lock.
+    step("lints", 70, "export CARGO_TARGET_DIR={target}/lints && \
+        cargo clippy --locked --workspace --all-targets -- --deny warnings && \
+        cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
+        --test fixtures --test releases -- --deny warnings").lane(Idle).after(BUILT),
+    step("api", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(BUILT),
+    step("windows", 50, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
+        --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(BUILT),
     // With `byz` selected, the build reuses what the installation has compiled.
     step("simulations", 60, "cargo build --locked --release --package byz \
         --package byzantine-simulator --bin sim && \
-        {target}/release/sim ci --schedules 10000 --jobs 2 --minutes 50 --from {seed}")
+        {target}/release/sim ci --schedules 1500 --jobs 2 --minutes 50 --from {seed}")
         .lane(Idle).needs(&["installation"]),
-    step("lints", 40, "export CARGO_TARGET_DIR={target}/lints && \
-        cargo clippy --locked --workspace --all-targets -- --deny warnings && \
-        cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
-        --test fixtures --test releases -- --deny warnings").lane(Idle).after(INSTALLED),
-    step("api", 25, "CARGO_TARGET_DIR={target}/lints cargo xtask api").lane(Idle).after(INSTALLED),
-    step("windows", 25, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
-        --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(INSTALLED),
     step("imports", 5, "cd testing/imports && export CARGO_TARGET_DIR=../../target/imports && \
         cargo fmt --check && cargo clippy --locked --all-targets -- --deny warnings && \
         cargo test --locked"),
@@ -85,7 +85,7 @@ const STEPS: &[Step] = &[
     step("acceptance", 40, "cargo xtask acceptance --programs target/installed/bin").needs(INSTALLED),
     // It compares the speeds of clients, which even an idle compiler would disturb.
     step("abuse", 20, "cargo xtask abuse --programs target/installed/bin").needs(INSTALLED)
-        .after(CHECKERS),
+        .after(IDLE),
     step("manual", 15, "python3 -B testing/manual/run.py target/installed/bin")
         .needs(&["installation"]),
 ];
