@@ -35,11 +35,9 @@ impl HashFetching {
         f: usize,
         absent: Option<ReplicaId>,
     ) -> Option<ReplicaId> {
-        if let Some(absent) = absent {
-            self.tried.entry(absent).or_insert(false);
-        }
-        let silent = self.tried.values().filter(|it| !**it).count();
-        if self.tried.len() == others.len() && silent <= f {
+        let unasked = usize::from(absent.is_some_and(|it| !self.tried.contains_key(&it)));
+        let silent = unasked + self.tried.values().filter(|it| !**it).count();
+        if self.tried.len() + unasked == others.len() && silent <= f {
             return None;
         }
         self.source += usize::from(Some(others[self.source % others.len()]) == absent);
@@ -163,5 +161,17 @@ mod tests {
         assert_eq!(asked(Some(3), &[]), [0, 1, 2]);
         assert_eq!(asked(Some(0), &[]), [1, 2, 3]);
         assert_eq!(asked(Some(3), &[1]), [0, 1, 2, 0, 1, 2, 0, 1]);
+    }
+
+    #[test]
+    fn a_member_whose_link_returns_is_asked() {
+        let (others, mut fetching) = ([0, 1, 2, 3].map(ReplicaId), HashFetching::default());
+        for expected in &others[..3] {
+            let peer = fetching.next_peer(&others, 1, Some(ReplicaId(3)));
+            assert_eq!(peer, Some(*expected));
+            fetching.tried.insert(*expected, true);
+            fetching.source += 1;
+        }
+        assert_eq!(fetching.next_peer(&others, 1, None), Some(ReplicaId(3)));
     }
 }
