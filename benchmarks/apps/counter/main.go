@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 func main() {
@@ -45,6 +46,11 @@ func persist(file string, count *atomic.Uint64) {
 	go func() {
 		<-stop
 		if err := os.WriteFile(file, strconv.AppendUint(nil, count.Load(), 10), 0o600); err != nil {
+			log.Fatal(err)
+		}
+		// The history benchmark sets the sidecars' clocks days ahead of the kernel's. They would
+		// take the kernel's time for one that the app has chosen, and their snapshots would differ.
+		if err := os.Chtimes(file, time.Unix(0, 0), time.Unix(0, 0)); err != nil {
 			log.Fatal(err)
 		}
 		os.Exit(0)
