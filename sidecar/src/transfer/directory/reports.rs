@@ -67,6 +67,8 @@ impl Reports {
     /// The peers that have another snapshot in place of `own`, if one of them must be correct. If
     /// one of those snapshots is certified, only the peers that have that one.
     pub(super) fn dissent(&self, own: &Summary) -> Vec<(ReplicaId, &Summary)> {
+        // A switch takes two snapshots after the same call, and a batch can have several points.
+        let place = |it: &Summary| (it.point.sequence, it.point.ordinal);
         let digest = own.digest();
         let others = self
             .peers
@@ -74,10 +76,9 @@ impl Reports {
             .filter(|(_, (offers, _))| !offers.contains_key(&digest));
         let mut dissent: Vec<_> = others
             .filter_map(|(peer, (offers, _))| {
-                // A switch takes two snapshots, which may follow the same call and still differ.
                 let same_point = offers
                     .values()
-                    .filter(|it| it.summary.point.sequence == own.point.sequence);
+                    .filter(|it| place(&it.summary) == place(own));
                 Some((*peer, &same_point.max_by_key(|it| it.certified)?.summary))
             })
             .collect();

@@ -281,6 +281,19 @@ fn an_escaping_listing_is_refused_even_if_all_peers_offer_it() {
 }
 
 #[test]
+fn two_restart_points_in_one_batch_are_not_compared() {
+    let mut group = Group::new();
+    group.capture(4, 1, |_, replica| replica.write("db", "state"));
+    let (ahead, mut second) = (&group.replicas[LAST], point(1));
+    second.ordinal += 10;
+    ahead.write("db", "later state");
+    ahead.store.capture(second).unwrap();
+    group.settle();
+    assert_eq!(group.certified(), [Some(100); 4]);
+    assert_eq!(group.replicas[LAST].store.status().difference, None);
+}
+
+#[test]
 fn differing_files_are_named_until_the_directories_agree_again() {
     let mut group = Group::new();
     group.capture(4, 1, |index, replica| {
