@@ -37,6 +37,9 @@ const RESTARTS: u8 = 3;
 /// So many replacements are spread over one round, which is about the time between two snapshots.
 const JOINS: u32 = 10;
 
+/// How many of the service's last warnings follow a failed request.
+const SHOWN_WARNINGS: usize = 20;
+
 /// The file system in memory that holds everything else, in MiB.
 const HOME_MEGABYTES: u32 = 8192;
 
@@ -156,9 +159,19 @@ impl Bounded {
 
     /// No request is in flight while the clocks jump, so no key expires before its time.
     async fn part_of_round(&mut self, parts: u32) -> Result<Duration, String> {
-        let (_, elapsed) = self.run.send(PATIENCE, ROUND / parts).await?;
+        let sent = self.run.send(PATIENCE, ROUND / parts).await;
+        let (_, elapsed) = sent.map_err(|error| self.with_warnings(error))?;
         self.machine.advance(ROUND_SECONDS / i64::from(parts));
         Ok(elapsed)
+    }
+
+    /// The logs are deleted with the service, and a failure can take most of an hour to repeat.
+    fn with_warnings(&self, error: String) -> String {
+        let console = self.run.service.console();
+        let is_warning = |line: &&str| line.contains("WARN") || line.contains("ERROR");
+        let warnings: Vec<_> = console.lines().filter(is_warning).collect();
+        let last = &warnings[warnings.len().saturating_sub(SHOWN_WARNINGS)..];
+        last.iter().fold(error, |text, line| text + "\n" + line)
     }
 
     fn disk_mib(&self) -> f64 {
