@@ -103,7 +103,10 @@ impl Bounded {
         victim: u8,
     ) -> Result<Figures, String> {
         let mut samples = Vec::new();
-        while f64::from(self.run.sent) < requests {
+        // Both times, a restart must have equally many calls to replay since the last restart point.
+        let rest = ROUND - self.run.sent % ROUND;
+        self.run.send(PATIENCE, rest).await?;
+        while samples.is_empty() || f64::from(self.run.sent) < requests {
             let rate = f64::from(ROUND) / self.round().await?.as_secs_f64();
             let memory = self
                 .run
