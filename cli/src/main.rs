@@ -74,6 +74,8 @@ mod replica_keys;
 mod request;
 #[cfg(target_os = "linux")]
 mod run;
+#[cfg(target_os = "linux")]
+mod scratch;
 mod signals;
 mod spool;
 mod status;

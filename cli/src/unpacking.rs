@@ -54,15 +54,6 @@ pub(crate) async fn unpack(
     }
 }
 
-/// Is removed even with read-only directories in it, as an app's base may have.
-pub(crate) struct Scratch(pub(crate) tempfile::TempDir);
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        files::remove_all(self.0.path()).unwrap_or_else(output::warn);
-    }
-}
-
 struct Watched {
     file: File,
     /// How many were read, and how many there are.

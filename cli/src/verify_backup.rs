@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::error::CliError;
 use crate::files::write_error;
 use crate::output::{self, OutputFormat};
-use crate::unpacking::Scratch;
+use crate::scratch::Scratch;
 use crate::{input, unpacking};
 
 /// The last millisecond of the year 9999, after which a time cannot be shown.
@@ -52,8 +52,9 @@ pub(crate) async fn execute(arguments: VerifyBackupArguments) -> Result<ExitCode
     let (directory, _scratch) = if let Some(directory) = arguments.unpack {
         (directory, None)
     } else {
-        let scratch = Scratch(tempfile::tempdir().map_err(write_error(&std::env::temp_dir()))?);
-        (scratch.0.path().join("backup"), Some(scratch))
+        let scratch =
+            Scratch::new(tempfile::tempdir().map_err(write_error(&std::env::temp_dir()))?);
+        (scratch.path().join("backup"), Some(scratch))
     };
     let files = (&*arguments.file, &*arguments.identity);
     report(

@@ -2,18 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use tempfile::TempDir;
-
 use crate::app::command::Template;
 use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{AppLaunch, Variables, Workspace};
 use crate::error::CliError;
 use crate::executable;
-use crate::files;
-use crate::output;
 use crate::paths::ReplicaDirectory;
 use crate::paths::SERVING_FILE;
 use crate::project::{Base, ProjectArguments, ProjectCopy};
+use crate::scratch::Scratch;
 use crate::versions::Description;
 
 /// A running app in a temporary directory. It must be stopped, not dropped.
@@ -21,11 +18,8 @@ pub(super) struct BareApp {
     instance: Instance,
     /// Keeps the mount point of the view locked.
     _copy: Option<ProjectCopy>,
-    _scratch: ScratchDirectory,
+    _scratch: Scratch,
 }
-
-/// A view can contain read-only directories, which `TempDir` alone would leave behind.
-struct ScratchDirectory(TempDir);
 
 /// What is needed to start the version that serves, apart from its files.
 struct Serving {
@@ -48,8 +42,8 @@ impl BareApp {
         let directory = std::path::absolute(directory).map_err(failed)?;
         let serving = Serving::read(&directory, words)?;
         let (command, variables) = (serving.command, serving.variables);
-        let scratch = ScratchDirectory(tempfile::tempdir().map_err(failed)?);
-        let root = scratch.0.path();
+        let scratch = Scratch::new(tempfile::tempdir().map_err(failed)?);
+        let root = scratch.path();
         let base = Base::serving(&serving.project, &directory, command.layout())?;
         let copy = base.map(|base| ProjectCopy::new(&base, root));
         let (port, home) = (free_port()?, ReplicaDirectory(root.to_owned()));
@@ -78,14 +72,6 @@ impl BareApp {
     /// Ends it, and removes its files.
     pub(super) async fn stop(self) {
         self.instance.stop().await;
-    }
-}
-
-impl Drop for ScratchDirectory {
-    fn drop(&mut self) {
-        if let Err(error) = files::remove_all(self.0.path()) {
-            output::warn(error);
-        }
     }
 }
 

@@ -13,7 +13,8 @@ use crate::backup::recovery::{Recovered, Task, recover_from_backup};
 use crate::error::CliError;
 use crate::files::{self, read_error, write_error};
 use crate::paths::{ReplicaDirectory, SERVICE_FILE};
-use crate::unpacking::{self, Scratch};
+use crate::scratch::Scratch;
+use crate::unpacking;
 use crate::{input, output, signals};
 
 impl BackupArguments {
@@ -52,8 +53,8 @@ impl BackupArguments {
             let private = Permissions::from_mode(0o700);
             (tempfile::Builder::new().permissions(private)).tempdir_in(parent)
         });
-        let scratch = Scratch(scratch.map_err(write_error(parent))?);
-        let plain = scratch.0.path().join("backup");
+        let scratch = Scratch::new(scratch.map_err(write_error(parent))?);
+        let plain = scratch.path().join("backup");
         let unpacked =
             unpacking::unpack(named.expect("clap requires both"), policy, &plain).await?;
         Ok((scratch, plain, unpacked))
