@@ -7,6 +7,7 @@ pub(crate) mod control;
 mod error;
 pub(crate) mod guard;
 pub(crate) mod instance;
+pub(crate) mod interruption;
 pub(crate) mod launch;
 pub(crate) mod launcher;
 mod log_file;

@@ -16,6 +16,7 @@ use clap::Args;
 use http::HeaderMap;
 use serde_json::json;
 
+use crate::app::interruption::interruptible;
 use crate::data::{self, ServiceRecord};
 use crate::error::CliError;
 use crate::exchange::Exchange;
@@ -27,9 +28,6 @@ use machine::Machine;
 use sample::Sample;
 use stages::{Breakdown, Totals};
 use statuses::Statuses;
-
-/// What a shell reports for a program that SIGINT has ended.
-const INTERRUPTED: u8 = 130;
 
 const NO_STAGES: &str = "No times by stage: the first replica did not order these requests, \
                          restarted, or runs an older release.";
@@ -97,19 +95,19 @@ pub(crate) async fn execute(arguments: BenchArguments) -> Result<ExitCode, CliEr
     let directory = data::find(arguments.data.as_deref())?;
     let record = ServiceRecord::read(&directory)?;
     let unused_number = record.gateways().len();
-    let app = BareApp::start(&directory, &record.identity.command, unused_number).await?;
     let service = Target::service(record.gateways(), fields.clone());
-    let bare = Target::bare(app.port(), fields);
     let admin = record.admins().into_iter().next().unwrap_or_default();
-    let results = tokio::select! {
-        biased;
-        Ok(()) = tokio::signal::ctrl_c() => None,
-        results = measure(&arguments, &setup, &request, &service, &admin, &bare) => Some(results),
+    let measuring = async {
+        let app = BareApp::start(&directory, &record.identity.command, unused_number).await?;
+        let bare = Target::bare(app.port(), fields);
+        let results = measure(&arguments, &setup, &request, &service, &admin, &bare).await;
+        Ok::<_, CliError>((app, results))
+    };
+    let (app, results) = match interruptible(Box::pin(measuring)).await {
+        Ok(measured) => measured?,
+        Err(code) => return Ok(code),
     };
     app.stop().await;
-    let Some(results) = results else {
-        return Ok(ExitCode::from(INTERRUPTED));
-    };
     let results = results?;
     match arguments.output {
         OutputFormat::Text => output::print(results.markdown(&record)),

@@ -26,17 +26,15 @@ use std::process::ExitCode;
 use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use clap::Args;
 
+use crate::app::interruption::interruptible;
 use crate::app::options::{DeterminismOption, StateOption};
 use crate::error::CliError;
 use crate::exchange;
-use crate::files::remove_all;
 use crate::output::{self, OutputFormat};
 use crate::project::{Base, ProjectArguments};
+use crate::scratch::Scratch;
 use diagnosis::Diagnosis;
 use settings::Settings;
-
-/// The exit code of a process that was interrupted, as a shell reports it.
-const INTERRUPTED: i32 = 130;
 
 /// Arguments of `byz doctor`.
 #[derive(Debug, Args)]
@@ -115,28 +113,15 @@ fn body_limit(text: &str) -> Result<usize, String> {
 
 pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliError> {
     let settings = Settings::new(&arguments)?;
-    let directory = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
-    let examining = std::pin::pin!(async {
-        let base = Base::record(
-            &arguments.project,
-            directory.path(),
-            settings.template.layout(),
-        )?;
-        examination::examine(&settings, &base, directory.path()).await
-    });
-    let examined = tokio::select! {
-        biased;
-        Ok(()) = tokio::signal::ctrl_c() => None,
-        examined = examining => Some(examined),
+    let examining = async {
+        let directory = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
+        let (scratch, layout) = (Scratch::new(directory), settings.template.layout());
+        let base = Base::record(&arguments.project, scratch.path(), layout)?;
+        examination::examine(&settings, &base, scratch.path()).await
     };
-    // A view can contain read-only directories, which `TempDir` would leave behind.
-    if let Err(error) = remove_all(directory.path()) {
-        output::warn(error);
-    }
-    let Some(examination) = examined.transpose()? else {
-        // Dropping the instances would kill their guards and orphan the apps. On exit the guards'
-        // input ends, and they stop the apps.
-        std::process::exit(INTERRUPTED)
+    let examination = match interruptible(Box::pin(examining)).await {
+        Ok(examined) => examined?,
+        Err(code) => return Ok(code),
     };
     let diagnosis = Diagnosis::new(&settings, &examination);
     match arguments.output {

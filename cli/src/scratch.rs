@@ -1,10 +1,15 @@
 //! Temporary directories that may hold an app's files.
 
 use std::path::Path;
+use std::time::Duration;
 
 use tempfile::TempDir;
 
 use crate::{files, output};
+
+/// How often a removal is repeated, and the pause before each repetition.
+const RETRIES: usize = 20;
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// Is removed when it is dropped, even with read-only directories in it, unlike a `TempDir`.
 pub(crate) struct Scratch(TempDir);
@@ -20,7 +25,14 @@ impl Scratch {
 }
 
 impl Drop for Scratch {
+    /// A process that was just killed, or a cancelled task, can still finish creating a file.
     fn drop(&mut self) {
+        for _ in 0..RETRIES {
+            if files::remove_all(self.path()).is_ok() {
+                return;
+            }
+            std::thread::sleep(PAUSE);
+        }
         files::remove_all(self.path()).unwrap_or_else(output::warn);
     }
 }

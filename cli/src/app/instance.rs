@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 const STOP: Duration = Duration::from_secs(10);
 
-/// A running app.
+/// A running app. Dropping it ends the app, and blocks meanwhile.
 pub(crate) struct Instance {
     port: u16,
     process: Process,
@@ -28,6 +28,7 @@ impl Instance {
     /// Starts an app that will listen on `port`, and waits until it does.
     pub(crate) async fn start(launch: &Launch, port: u16) -> Result<Self, AppError> {
         let process = Process::start(launch, &Console::start(true), Echo::Immediately)?;
+        let process = process.ending_group_on_drop(STOP);
         Self { port, process }.listening().await
     }
 

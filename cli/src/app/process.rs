@@ -6,7 +6,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
@@ -49,6 +49,8 @@ pub(crate) struct Process {
     stdin: Option<ChildStdin>,
     sink: Arc<Mutex<Sink>>,
     readers: Vec<JoinHandle<()>>,
+    /// How long a drop waits for the guard.
+    drop_timeout: Option<Duration>,
 }
 
 /// When the output of a process appears on the console. It always goes to the log file at once.
@@ -106,7 +108,15 @@ impl Process {
             stdin,
             sink,
             readers,
+            drop_timeout: None,
         })
+    }
+
+    /// For a guard: a drop gives it `timeout` to end its app, and then kills the group.
+    /// Otherwise only the guard would be killed, and the app would run on.
+    pub(crate) fn ending_group_on_drop(mut self, timeout: Duration) -> Self {
+        self.drop_timeout = Some(timeout);
+        self
     }
 
     /// Shows the output that was withheld, and all further output.
@@ -123,6 +133,7 @@ impl Process {
     pub(crate) async fn reap(mut self) -> Transcript {
         // Nobody is left in most cases.
         let _ = killpg(self.group, Signal::SIGKILL);
+        self.drop_timeout = None;
         let _ = self.child.wait().await;
         for reader in &mut self.readers {
             if tokio::time::timeout(LAST_OUTPUT, &mut *reader)
@@ -161,6 +172,21 @@ impl Process {
             () = now => {}
         }
         self.reap().await;
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let Some(timeout) = self.drop_timeout else {
+            return;
+        };
+        drop(self.stdin.take());
+        let until = Instant::now() + timeout;
+        while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < until {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        // Nobody is left if the guard was in time.
+        let _ = killpg(self.group, Signal::SIGKILL);
     }
 }
 

@@ -21,12 +21,12 @@ use byzantine_consensus::Sequence;
 use byzantine_sidecar::config::StateKind;
 use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
 use clap::Args;
-use tokio::signal::unix::{SignalKind, signal};
 
+use crate::app::interruption::interruptible;
 use crate::error::CliError;
-use crate::files::remove_all;
-use crate::output::{self, OutputFormat};
+use crate::output::OutputFormat;
 use crate::project::ProjectArguments;
+use crate::scratch::Scratch;
 use apps::{Apps, Commands};
 use outcome::{Cause, Stop};
 use progress::Progress;
@@ -141,51 +141,29 @@ pub(super) async fn execute(
 ) -> Result<ExitCode, CliError> {
     arguments.check(files.data)?;
     let (commands, mut report) = (Commands::new(arguments)?, Report::default());
-    // It gets the service's secret and requests.
+    let auditing = async {
+        let (directory, _scratch) = private_directory()?;
+        Box::pin(audit(arguments, files, commands, &directory, &mut report)).await
+    };
+    match interruptible(auditing).await {
+        Err(code) => Ok(code),
+        Ok(Err(Stop::Usage(error))) => Err(*error),
+        Ok(ended) => Ok(report.print(ended.err().as_ref(), format)),
+    }
+}
+
+/// A directory for the service's secret and requests, and its canonical path.
+fn private_directory() -> Result<(PathBuf, Scratch), Stop> {
     let private = Permissions::from_mode(0o700);
-    let scratch = tempfile::Builder::new().permissions(private).tempdir();
-    let scratch = scratch.and_then(|it| Ok((it.path().canonicalize()?, it)));
-    let ended = match &scratch {
-        Ok((directory, _)) => {
-            let auditing = Box::pin(audit(arguments, files, commands, directory, &mut report));
-            interruptible(auditing, directory).await
-        }
-        Err(error) => Err(Stop::undecided(
+    let created = tempfile::Builder::new().permissions(private).tempdir();
+    let created = created.and_then(|it| Ok((it.path().canonicalize()?, Scratch::new(it))));
+    created.map_err(|error| {
+        Stop::undecided(
             Cause::Error,
             format!("cannot create a temporary directory: {error}"),
             "set TMPDIR to a writable directory",
-        )),
-    };
-    match ended {
-        Err(Stop::Usage(error)) => Err(*error),
-        ended => Ok(report.print(ended.err().as_ref(), format)),
-    }
-}
-
-/// Removes `directory` at the end, also after a signal.
-async fn interruptible(
-    mut auditing: impl Future<Output = Result<(), Stop>> + Unpin,
-    directory: &Path,
-) -> Result<(), Stop> {
-    let ended = tokio::select! {
-        biased;
-        Some(code) = caught(SignalKind::interrupt()) => Err(code),
-        Some(code) = caught(SignalKind::terminate()) => Err(code),
-        Some(code) = caught(SignalKind::hangup()) => Err(code),
-        ended = &mut auditing => Ok(ended),
-    };
-    // A view can contain read-only directories, which `TempDir` would leave behind.
-    if let Err(error) = remove_all(directory) {
-        output::warn(error);
-    }
-    // Dropping the audit would kill the guard and orphan the app. On exit the guard stops it.
-    ended.unwrap_or_else(|code| std::process::exit(code))
-}
-
-/// Waits for a signal, and returns the exit code that a shell reports for it.
-async fn caught(kind: SignalKind) -> Option<i32> {
-    signal(kind).ok()?.recv().await?;
-    Some(128 + kind.as_raw_value())
+        )
+    })
 }
 
 async fn audit(

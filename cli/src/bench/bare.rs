@@ -13,7 +13,7 @@ use crate::project::{Base, ProjectArguments, ProjectCopy};
 use crate::scratch::Scratch;
 use crate::versions::Description;
 
-/// A running app in a temporary directory. It must be stopped, not dropped.
+/// A running app in a temporary directory. The fields are dropped in this order.
 pub(super) struct BareApp {
     instance: Instance,
     /// Keeps the mount point of the view locked.

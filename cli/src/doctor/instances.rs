@@ -89,7 +89,7 @@ impl Series {
     }
 }
 
-/// An instance, treated as the app of a replica. It must be stopped, not dropped.
+/// An instance, treated as the app of a replica.
 pub(super) struct Subject<'a> {
     settings: &'a Settings,
     instance: Instance,

@@ -24,7 +24,7 @@ pub(super) struct AuditedVersion {
     variables: Variables,
 }
 
-/// An app with a directory of its own. It must be finished, not dropped.
+/// An app with a directory of its own.
 pub(super) struct AuditedApp {
     directory: ReplicaDirectory,
     copy: ProjectCopy,

@@ -21,6 +21,7 @@ mod faults;
 mod flips;
 mod history;
 mod ingress;
+mod interruptions;
 mod kept_app;
 mod keys;
 mod large_bodies;
