@@ -37,12 +37,26 @@ pub(super) fn print(statuses: &[Option<Status>], ledgers: &[Option<LedgerStatus>
 }
 
 fn text(ledger: &LedgerStatus) -> String {
-    let forecast = ledger.forecast();
+    let (forecast, horizon) = (ledger.forecast(), ledger.horizon);
     match &ledger.not_pruning {
-        None => format!("old entries are pruned; {forecast}"),
+        None if horizon == 0 => format!("old entries are pruned (none so far); {forecast}"),
+        None => format!("old entries are pruned (up to sequence {horizon} so far); {forecast}"),
         Some(obstacle) => format!(
             "no entries are pruned: {}\n    {forecast}\n    next: {}",
             obstacle.cause, obstacle.next_step
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ledger_that_prunes_says_how_far_it_has_come() {
+        let mut ledger = LedgerStatus::default();
+        assert!(text(&ledger).starts_with("old entries are pruned (none so far); "));
+        ledger.horizon = 640;
+        assert!(text(&ledger).starts_with("old entries are pruned (up to sequence 640 so far); "));
     }
 }
