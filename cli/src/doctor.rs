@@ -114,8 +114,7 @@ fn body_limit(text: &str) -> Result<usize, String> {
 pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliError> {
     let settings = Settings::new(&arguments)?;
     let examining = async {
-        let directory = tempfile::tempdir().map_err(|source| CliError::Runtime { source })?;
-        let (scratch, layout) = (Scratch::new(directory), settings.template.layout());
+        let (scratch, layout) = (Scratch::create()?, settings.template.layout());
         let base = Base::record(&arguments.project, scratch.path(), layout)?;
         examination::examine(&settings, &base, scratch.path()).await
     };

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::{files, output};
+use crate::files::{self, FileError, write_error};
+use crate::output;
 
 /// How often a removal is repeated, and the pause before each repetition.
 const RETRIES: usize = 20;
@@ -17,6 +18,12 @@ pub(crate) struct Scratch(TempDir);
 impl Scratch {
     pub(crate) const fn new(directory: TempDir) -> Self {
         Self(directory)
+    }
+
+    /// Creates one in the system's directory for temporary files.
+    pub(crate) fn create() -> Result<Self, FileError> {
+        let created = tempfile::tempdir().map_err(write_error(&std::env::temp_dir()))?;
+        Ok(Self(created))
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -9,7 +9,6 @@ use clap::Args;
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::files::write_error;
 use crate::output::{self, OutputFormat};
 use crate::scratch::Scratch;
 use crate::{input, unpacking};
@@ -52,8 +51,7 @@ pub(crate) async fn execute(arguments: VerifyBackupArguments) -> Result<ExitCode
     let (directory, _scratch) = if let Some(directory) = arguments.unpack {
         (directory, None)
     } else {
-        let scratch =
-            Scratch::new(tempfile::tempdir().map_err(write_error(&std::env::temp_dir()))?);
+        let scratch = Scratch::create()?;
         (scratch.path().join("backup"), Some(scratch))
     };
     let files = (&*arguments.file, &*arguments.identity);

@@ -42,7 +42,7 @@ impl BareApp {
         let directory = std::path::absolute(directory).map_err(failed)?;
         let serving = Serving::read(&directory, words)?;
         let (command, variables) = (serving.command, serving.variables);
-        let scratch = Scratch::new(tempfile::tempdir().map_err(failed)?);
+        let scratch = Scratch::create()?;
         let root = scratch.path();
         let base = Base::serving(&serving.project, &directory, command.layout())?;
         let copy = base.map(|base| ProjectCopy::new(&base, root));
