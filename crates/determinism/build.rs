@@ -3,14 +3,19 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 24] = [
+const SOURCES: [&str; 30] = [
+    "class_file.c",
     "clock.c",
     "directories.c",
+    "dotnet.c",
     "elf.c",
     "executable.c",
     "executing.c",
     "identity.c",
+    "java.c",
     "listing.c",
+    "lookup.c",
+    "machine.c",
     "numbered.c",
     "opening.c",
     "owner.c",
@@ -26,6 +31,7 @@ const SOURCES: [&str; 24] = [
     "start.c",
     "status.c",
     "symbols.c",
+    "timers.c",
     "write_log.c",
     "writing.c",
 ];

@@ -62,8 +62,8 @@ const STEPS: &[Step] = &[
     step("launcher-go", 60,
         "BYZANTINE_GO=go1.22.12,go1.23.12,go1.24.9,go1.25.5,go1.26.8,go1.27.0 cargo test --locked \
         --workspace --test launcher -- --ignored --skip fuzzing"),
-    step("launcher-fuzzing", 40, "cargo test --locked --workspace --test launcher -- --ignored \
-        fuzzing"),
+    step("launcher-fuzzing", 40, "cargo test --locked --workspace --test launcher \
+        --test preload -- --ignored fuzzing"),
     step("e2e-directory", 240, "BYZANTINE_REQUESTS=100000 cargo xtask e2e --ignored launcher::"),
     step("migration-kills", 90, "BYZANTINE_FULL=1 cargo test --locked --workspace --test \
         fixtures interrupted"),

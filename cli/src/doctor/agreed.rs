@@ -31,7 +31,7 @@ impl Agreed {
         std::fs::create_dir(&temporary)?;
         let behavior = byzantine_sidecar::Behavior::LATEST;
         Ok(Self {
-            page: Page::open_with(&page, &Start::Agreed { time, key }, timeout, Behavior::V2)?,
+            page: Page::open_with(&page, &Start::Agreed { time, key }, timeout, Behavior::V3)?,
             preload: Preload {
                 library,
                 page,

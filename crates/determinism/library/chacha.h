@@ -27,13 +27,10 @@ static inline void block(const uint8_t key[32], uint64_t counter, uint32_t out[1
 }
 
 /// The high bits of a block's counter keep the uses of one key apart.
-static const uint64_t SIDE_STREAM = 1ULL << 63, DERIVED = 1ULL << 62;
+static const uint64_t SIDE_STREAM = 1ULL << 63, DERIVED = 1ULL << 62, BY_LENGTH = 1ULL << 61;
 
-/// Each call takes whole blocks: no two processes or threads ever get the same bytes.
-static inline void take_bytes(struct moment *now, int is_side, void *buffer, size_t length) {
-    _Atomic uint64_t *taken = is_side ? &now->side_blocks : &now->blocks;
-    uint64_t counter = __atomic_fetch_add(taken, (length + 63) / 64, __ATOMIC_RELAXED);
-    if (is_side) counter |= SIDE_STREAM;
+/// Fills a buffer with the blocks from `counter` on.
+static inline void copy_blocks(const struct moment *now, uint64_t counter, void *buffer, size_t length) {
     for (uint8_t *out = buffer; length > 0; counter++) {
         uint32_t words[16];
         size_t part = length < 64 ? length : 64;
@@ -41,4 +38,11 @@ static inline void take_bytes(struct moment *now, int is_side, void *buffer, siz
         memcpy(out, words, part);
         out += part, length -= part;
     }
+}
+
+/// Each call takes whole blocks: no two processes or threads ever get the same bytes.
+static inline void take_bytes(struct moment *now, int is_side, void *buffer, size_t length) {
+    _Atomic uint64_t *taken = is_side ? &now->side_blocks : &now->blocks;
+    uint64_t counter = __atomic_fetch_add(taken, (length + 63) / 64, __ATOMIC_RELAXED);
+    copy_blocks(now, is_side ? counter | SIDE_STREAM : counter, buffer, length);
 }

@@ -33,6 +33,7 @@ static void begin(struct page *new) {
     new->start = new->initial;
     if (!new->start.time) kernel(SYS_getrandom, (long)new->start.key, 32, 0, 0, 0, 0);
     start_numbering(new);
+    for (int i = 0; i < LENGTH_STREAMS && new->behavior >= BEHAVIOR_V3; i++) new->start_lengths.blocks[i] = 0;
     new->starting = 1;
     new->running = new->sent;
 }

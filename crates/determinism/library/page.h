@@ -27,6 +27,13 @@ struct numbering {
     char origin[2048];                           // the working directory at the app's start
 };
 
+enum { LENGTH_STREAMS = 64 };
+
+/// Behavior V3: the blocks taken from the stream for each length of a draw. Longer draws use the first.
+struct lengths {
+    _Atomic uint64_t blocks[LENGTH_STREAMS];
+};
+
 struct page {
     uint64_t version;
     _Atomic uint64_t sent;     // the number of the last request that the sidecar sent
@@ -41,11 +48,15 @@ struct page {
     _Atomic uint64_t behavior;
 
     struct numbering files;
+
+    // A page of behavior V2 ends here. The sidecar resets those of a request with its moment.
+    struct lengths request_lengths[2], start_lengths;
 };
 
-enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2 };
-_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 3408, "src/page.rs differs");
+enum { PAGE_VERSION = 1, BEHAVIOR_V2 = 2, BEHAVIOR_V3 = 3 };
+_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 4944, "src/page.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
+_Static_assert(offsetof(struct page, request_lengths) == 3408, "src/page.rs differs");
 
 /// The values of BYZANTINE_START.
 enum { MEMBER = '0', FIRST = '1', OUTSIDER = '2' };
@@ -72,6 +83,25 @@ uint64_t derive(struct page *page, uint64_t subject, uint32_t count);
 static inline struct page *shared_v2(void) {
     struct page *page = shared();
     return page && page->behavior >= BEHAVIOR_V2 ? page : NULL;
+}
+
+/// The same for behavior V3.
+static inline struct page *shared_v3(void) {
+    struct page *page = shared();
+    return page && page->behavior >= BEHAVIOR_V3 ? page : NULL;
+}
+
+/// Identifies the moment in force. Never 0, which a new thread has.
+static inline uint64_t request_of(struct page *page) { return page->starting ? 1 : page->running + 2; }
+
+/// Counts the calls with one `tag`, from 0. The counter's bits above `bits` hold the tag, so that it
+/// starts again without a separate reset.
+static inline uint64_t count_from(_Atomic uint64_t *counter, uint64_t tag, int bits) {
+    uint64_t first = tag << bits, seen = *counter, count;
+    do count = (seen ^ first) >> bits ? 0 : seen - first;
+    while (!__atomic_compare_exchange_n((uint64_t *)counter, &seen, first + count + 1, 1,
+                                        __ATOMIC_RELAXED, __ATOMIC_RELAXED));
+    return count;
 }
 
 /// Whether this process, which has BYZANTINE_START=1, starts the app of the page at `path`. If not,

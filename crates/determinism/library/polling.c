@@ -8,6 +8,7 @@
 // - It never moves further than the time that really passed.
 #include "clock.h"
 #include "system.h"
+#include "timers.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.
 static const int64_t STEP = NS_PER_S;
@@ -57,6 +58,7 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
 
 void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     struct round *round = &thread.round;
+    if (ns != 0) note_wakeup(expired);
     if (ns == 0) {
         round->has_yielded |= expired;
     } else if (!expired) {
@@ -117,9 +119,6 @@ static void count_spins(int count) {
     thread.spun++;
     keep_pace();
 }
-
-/// Never 0, which a new thread has.
-static uint64_t request_of(struct page *page) { return page->starting ? 1 : page->running + 2; }
 
 int64_t advance(struct page *page) {
     return thread.request == request_of(page) ? thread.stepped / NS_PER_MS + thread.spun : 0;

@@ -5,22 +5,34 @@
 
 #include "chacha.h"
 #include "page.h"
+#include "runtimes.h"
 #include "system.h"
+#include "timers.h"
 
-static int is_node, is_go;
+static int is_node, is_go, is_python;
+static __thread __attribute__((tls_model("initial-exec"))) int is_main;
 
 __attribute__((constructor)) static void detect_runtime(void) {
     is_node = find_anywhere("node_module_register") != NULL;
+    is_python = find_anywhere("Py_IsInitialized") != NULL;
     is_go = find_anywhere("_cgo_topofstack") != NULL;
+}
+
+void become_main_thread(void) { is_main = 1; }
+
+static int is_secondary(void) {
+    return !is_main && kernel(SYS_gettid, 0, 0, 0, 0, 0, 0) != kernel(SYS_getpid, 0, 0, 0, 0, 0, 0);
 }
 
 /// Behavior V2: secondary threads share a second stream, so that what the main thread draws does not
 /// depend on their timing. During a request this holds for Node.js only: in other runtimes the main
 /// thread may be one of several that take turns to handle requests.
 /// In Go it never holds, because a goroutine moves between threads.
-static int uses_side_stream(struct page *page) {
-    if (page->behavior < BEHAVIOR_V2 || is_go || !(page->starting || is_node)) return 0;
-    return kernel(SYS_gettid, 0, 0, 0, 0, 0, 0) != kernel(SYS_getpid, 0, 0, 0, 0, 0, 0);
+/// Behavior V3: during a request, threads that run on a timer use it too.
+int uses_side_stream(struct page *page) {
+    if (page->behavior < BEHAVIOR_V2 || is_go) return 0;
+    if (page->starting || is_node) return is_secondary();
+    return page->behavior >= BEHAVIOR_V3 && runs_on_timer(page);
 }
 
 uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
@@ -30,16 +42,36 @@ uint64_t derive(struct page *page, uint64_t subject, uint32_t count) {
     return (uint64_t)words[0] << 32 | words[1];
 }
 
+/// Behavior V3: a library may draw a seed or an ID once in each thread, and so only on the replicas
+/// whose pool has picked a new one. With a stream for each length, that leaves other draws alone.
+static void take_by_length(struct page *page, void *buffer, size_t length) {
+    int is_starting = page->starting, place = page->running & 1;
+    struct moment *now = is_starting ? &page->start : &page->requests[place];
+    struct lengths *taken = is_starting ? &page->start_lengths : &page->request_lengths[place];
+    uint64_t stream = length < LENGTH_STREAMS ? length : 0, blocks = (length + 63) / 64;
+    uint64_t counter = __atomic_fetch_add(&taken->blocks[stream], blocks, __ATOMIC_RELAXED);
+    copy_blocks(now, BY_LENGTH | stream << 48 | counter, buffer, length);
+}
+
+/// Node.js and CPython have no generator for each thread, and Go has the launcher's streams.
 void draw(struct page *page, void *buffer, size_t length) {
-    take_bytes(present(page), uses_side_stream(page), buffer, length);
+    int is_side = uses_side_stream(page);
+    if (is_side || page->behavior < BEHAVIOR_V3 || is_node || is_python || is_go)
+        take_bytes(present(page), is_side, buffer, length);
+    else
+        take_by_length(page, buffer, length);
 }
 
 // ---- The C library's functions ----
 
 PUBLIC ssize_t getrandom(void *buffer, size_t length, unsigned flags) {
+    enum { INSECURE = 4 };
     struct page *page = shared();
     if (page && buffer) {
-        draw(page, buffer, length);
+        // Behavior V3: Rust seeds hash maps so, once in each thread that a pool happens to start.
+        int is_hash_seed = flags & INSECURE && page->behavior >= BEHAVIOR_V3 && is_secondary();
+        if (is_hash_seed) take_bytes(present(page), 1, buffer, length);
+        else draw(page, buffer, length);
         return length;
     }
     return with_errno(kernel(SYS_getrandom, (long)buffer, length, flags, 0, 0, 0));
@@ -67,6 +99,13 @@ PUBLIC int RAND_bytes(unsigned char *buffer, int length) {
     return length >= 0 && getrandom(buffer, length, 0) == length;
 }
 PUBLIC int RAND_priv_bytes(unsigned char *buffer, int length) { return RAND_bytes(buffer, length); }
+
+// ---- Other runtimes' ----
+
+/// Behavior V3: `std::random_device` of libstdc++, which would ask the processor.
+WRAP(unsigned, _ZNSt13random_device9_M_getvalEv, void *device) {
+    return shared_v3() ? arc4random() : ORIGINAL(_ZNSt13random_device9_M_getvalEv)(device);
+}
 
 /// From this Java makes the order of `Map.of` and `Set.of`; from the clock if it is 0.
 PUBLIC int64_t JVM_GetRandomSeedForDumping(void) { return shared() ? 1 : 0; }

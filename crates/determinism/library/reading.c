@@ -6,6 +6,7 @@
 #include "marker.h"
 #include "page.h"
 #include "system.h"
+#include "timers.h"
 
 // ---- Requests ----
 
@@ -31,6 +32,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     }
     if (resumes && (matched == MARKER || !(flags & MSG_PEEK))) partial[file] = matched % MARKER;
     if (matched < MARKER) return length;
+    note_reader();
     settle_all();
     continue_numbering(page);
     page->running = page->sent;

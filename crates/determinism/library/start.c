@@ -4,6 +4,7 @@
 #include "files.h"
 #include "page.h"
 #include "python.h"
+#include "runtimes.h"
 #include "system.h"
 
 static struct page *page;
@@ -26,7 +27,6 @@ struct rand_method {
     int (*pseudo_bytes)(unsigned char *, int);
     int (*status)(void);
 };
-int RAND_bytes(unsigned char *buffer, int length);
 static int is_seeded(void) { return 1; }
 
 /// Before `main`. A program that has OpenSSL inside, such as node, does not see our RAND_bytes, and

@@ -134,6 +134,17 @@ void resolve_all(void) {
         if (!entry->address) resolve(entry);
 }
 
+static int is_own(struct dl_phdr_info *object, size_t size, void *path) {
+    (void)size;
+    *(const char **)path = object->dlpi_name;
+    return dynamic_section(object) == _DYNAMIC;
+}
+
+const char *own_path(void) {
+    const char *path;
+    return dl_iterate_phdr(is_own, &path) ? path : NULL;
+}
+
 /// PHP loads extensions so that they see the C library before this one. It must stay a tail call:
 /// the C library looks at who called.
 WRAP(void *, dlopen, const char *path, int flags) {

@@ -28,6 +28,9 @@ void resolve_all(void);
 /// The first definition of a function in the process, or NULL.
 void *find_anywhere(const char *name);
 
+/// The path by which this library was loaded.
+const char *own_path(void);
+
 /// The function that WRAP replaced.
 #define ORIGINAL(name) LOOK_UP(#name, wrap_##name)
 #define LOOK_UP(symbol, like)                                                                   \

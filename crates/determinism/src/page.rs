@@ -29,6 +29,10 @@ const LENGTH: usize = 320;
 const BEHAVIOR: u64 = LENGTH as u64;
 const LENGTH_V2: u64 = 3408;
 
+/// A page of behavior V3 continues with a set of counters for each of the two requests, and the start.
+const COUNTERS: usize = 512;
+const LENGTH_V3: u64 = LENGTH_V2 + 3 * COUNTERS as u64;
+
 /// The app may run as another user than the sidecar. The directory limits who has access.
 const SHARED_MODE: u32 = 0o666;
 
@@ -61,6 +65,9 @@ pub enum Behavior {
     /// In addition, a wait on the wall clock ends, written files get the agreed time, and inode
     /// numbers and free space are the same on every replica.
     V2,
+    /// In addition, random numbers follow the request in the JVM and .NET, a thread's timer does not
+    /// shift them, and the host name and the port are the same on every replica.
+    V3,
 }
 
 /// Tells one program what each request finds.
@@ -99,9 +106,14 @@ impl Page {
         };
         match behavior {
             Behavior::V1 => file.set_len(LENGTH as u64)?,
-            Behavior::V2 => {
-                file.set_len(LENGTH_V2)?;
-                file.write_all_at(&2_u64.to_ne_bytes(), BEHAVIOR)?;
+            Behavior::V2 | Behavior::V3 => {
+                let (number, length): (u64, _) = if behavior == Behavior::V2 {
+                    (2, LENGTH_V2)
+                } else {
+                    (3, LENGTH_V3)
+                };
+                file.set_len(length)?;
+                file.write_all_at(&number.to_ne_bytes(), BEHAVIOR)?;
             }
         }
         if !owner_record(path).try_exists()? {
@@ -125,7 +137,7 @@ impl Page {
     pub fn set_start(&self, start: &Start) -> io::Result<()> {
         let stands = match self.behavior {
             Behavior::V1 => self.stands,
-            Behavior::V2 => self.stands.max(START_STANDS),
+            Behavior::V2 | Behavior::V3 => self.stands.max(START_STANDS),
         };
         let said = match start {
             Start::Agreed { time, key } => moment(*time, key, stands),
@@ -158,6 +170,9 @@ impl Page {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
         let moment = moment(time, key, self.stands);
         self.file.write_all_at(&moment, place)?;
+        if self.behavior == Behavior::V3 {
+            self.file.write_all_at(&[0; COUNTERS], self.counters())?;
+        }
         self.file.write_all_at(&self.sent.to_ne_bytes(), SENT)
     }
 
@@ -178,9 +193,25 @@ impl Page {
         let place = REQUESTS[usize::from(self.sent % 2 == 1)];
         let side_stream = match self.behavior {
             Behavior::V1 => 0,
-            Behavior::V2 => number(&self.file, place + SAID as u64 + 8)?,
+            Behavior::V2 | Behavior::V3 => number(&self.file, place + SAID as u64 + 8)?,
         };
-        Ok(number(&self.file, place + SAID as u64)?.wrapping_add(side_stream))
+        let mut counters = [0; COUNTERS];
+        if self.behavior == Behavior::V3 {
+            self.file.read_exact_at(&mut counters, self.counters())?;
+        }
+        let by_length = counters
+            .as_chunks()
+            .0
+            .iter()
+            .copied()
+            .map(u64::from_ne_bytes);
+        let main_stream = number(&self.file, place + SAID as u64)?;
+        Ok(by_length.fold(main_stream.wrapping_add(side_stream), u64::wrapping_add))
+    }
+
+    /// Where the counters of the last request are.
+    const fn counters(&self) -> u64 {
+        LENGTH_V2 + self.sent % 2 * COUNTERS as u64
     }
 }
 
@@ -225,7 +256,7 @@ fn existing(path: &Path) -> io::Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file?,
     };
-    let is_whole = [LENGTH as u64, LENGTH_V2].contains(&file.metadata()?.len());
+    let is_whole = [LENGTH as u64, LENGTH_V2, LENGTH_V3].contains(&file.metadata()?.len());
     let is_page = is_whole && number(&file, 0)? == VERSION;
     Ok(is_page.then_some(file))
 }

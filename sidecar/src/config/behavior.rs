@@ -18,7 +18,8 @@ pub enum Behavior {
     V1,
     /// The app sees its client's host, HTTP limits are wider, and replays are checked.
     V2,
-    /// Deadlines and more attempt counters are kept from the app, so a retry may change them.
+    /// Deadlines and more attempt counters are kept from the app, so a retry may change them. In a
+    /// new service, the app also sees one host name and port, and more generators are agreed.
     V3,
 }
 

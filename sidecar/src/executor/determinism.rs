@@ -183,7 +183,8 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
     byzantine_determinism::install(&provided.library)?;
     let behavior = match behavior {
         Behavior::V1 => byzantine_determinism::Behavior::V1,
-        Behavior::V2 | Behavior::V3 => byzantine_determinism::Behavior::V2,
+        Behavior::V2 => byzantine_determinism::Behavior::V2,
+        Behavior::V3 => byzantine_determinism::Behavior::V3,
     };
     Page::open_with(&provided.page, &start, app.timeout, behavior).map(Some)
 }

@@ -2,6 +2,7 @@
 #include "agent.h"
 
 #include <elf.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 
 #include "../../library/identity.h"
@@ -14,6 +15,13 @@ __asm__(".text\n.globl agent_entry\n.hidden agent_entry\nagent_entry:\n"
         "call prepare_app\n"
         "mov %rbp, %rsp\n mov %rbx, %rdx\n xor %ebp, %ebp\n jmp *%rax\n");
 
+static void find_machine(void) {
+    struct utsname machine;
+    if (agent.page->behavior < BEHAVIOR_V3) return;
+    agent.ports = parse_ports(variable("BYZANTINE_PORT"));
+    if (!SYSTEM(uname, &machine)) show_host(environment, machine.nodename);
+}
+
 /// Returns the program's entry point.
 __attribute__((used)) uintptr_t prepare_app(long *stack) {
     if (agent.tracer) SYSTEM(wait4, agent.tracer, NULL, __WALL);
@@ -22,6 +30,7 @@ __attribute__((used)) uintptr_t prepare_app(long *stack) {
         if (agent.hides_preload && **word == HIDDEN_INITIAL && after(*word + 1, "D_PRELOAD="))
             **word = 'L';
     agent.page = map_page(variable("BYZANTINE_PAGE"));
+    find_machine();
     // The loader leaves gaps where it removes variables.
     while (!*word) word++;
     for (Elf64_auxv_t *pair = (void *)word; pair->a_type != AT_NULL; pair++) {
@@ -35,15 +44,9 @@ __attribute__((used)) uintptr_t prepare_app(long *stack) {
     return agent.entry;
 }
 
-/// The counter's high bits name the moment, so that it starts again without a separate reset.
 uint64_t count_in_moment(_Atomic uint64_t *counter) {
     enum { COUNT_BITS = 38 };
-    uint64_t first = (agent.page->running * 2 + agent.page->starting) << COUNT_BITS;
-    uint64_t seen = *counter, count;
-    do count = (seen ^ first) >> COUNT_BITS ? 0 : seen - first;
-    while (!__atomic_compare_exchange_n((uint64_t *)counter, &seen, first + count + 1, 1,
-                                        __ATOMIC_RELAXED, __ATOMIC_RELAXED));
-    return count;
+    return count_from(counter, agent.page->running * 2 + agent.page->starting, COUNT_BITS);
 }
 
 void enter_request(struct page *page, uint64_t request) {

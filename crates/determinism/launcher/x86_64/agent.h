@@ -3,6 +3,7 @@
 // The tracer copies the launcher's whole image into the app, with the values that its variables have
 // then. The copy is at another address, so the agent must not use a pointer that was stored earlier.
 #pragma once
+#include "../../library/machine.h"
 #include "../../library/page.h"
 #include "../base.h"
 #include "../go.h"
@@ -18,6 +19,7 @@ struct agent {
 
     // Set in the app.
     struct page *page;
+    struct ports ports;
 };
 
 extern HIDDEN struct agent agent;

@@ -3,6 +3,7 @@
 // This code runs on a goroutine's stack, of which Go guarantees only about 600 bytes here. A test
 // checks the frame sizes. It must also leave the vector registers alone, and build.rs sees to that.
 #include <sys/stat.h>
+#include <sys/utsname.h>
 
 #include "../../library/chacha.h"
 #include "../../library/marker.h"
@@ -110,9 +111,35 @@ static void look_for_request(const struct goroutine *self, unsigned file, const 
     enter_request(agent.page, sent);
 }
 
+/// The calls that library/machine.c replaces.
+__attribute__((noinline)) static long call_on_machine(const long call[7]) {
+    long number = call[0], length = call[3];
+    void *address = (void *)call[2];
+    union address real;
+    int is_name = number == SYS_getsockname || number == SYS_getpeername;
+    int is_seen = (number == SYS_bind || number == SYS_connect) && has_port(address, length, agent.ports.seen);
+    if (is_seen && (number == SYS_bind || is_local(address)))
+        length = with_port(&real, address, agent.ports.real), address = &real;
+    uint32_t *stored = (uint32_t *)call[3], size = is_name && stored ? *stored : 0;
+    long result = kernel(number, call[1], (long)address, length, 0, 0, 0);
+    if (result) return result;
+    if (is_name) show_port(agent.ports, address, *stored < size ? *stored : size, number == SYS_getpeername);
+    char *host = number == SYS_uname ? ((struct utsname *)call[1])->nodename : NULL;
+    for (size_t i = 0; host && i < sizeof(((struct utsname *)0)->nodename); i++)
+        host[i] = i < sizeof AGREED_HOST ? AGREED_HOST[i] : 0;
+    return 0;
+}
+
+static int is_on_machine(long number) {
+    int is_replaced = number == SYS_bind || number == SYS_connect || number == SYS_getsockname ||
+                      number == SYS_getpeername || number == SYS_uname;
+    return is_replaced && agent.page->behavior >= BEHAVIOR_V3;
+}
+
 /// `call` has the number and the arguments. The kernel makes every call, and so validates it.
 __attribute__((used)) long go_syscall(const struct goroutine *self, const uintptr_t *frame,
                                       const long call[7]) {
+    if (is_on_machine(call[0])) return call_on_machine(call);
     long result = kernel(call[0], call[1], call[2], call[3], call[4], call[5], call[6]);
     unsigned file = call[1];
     if (call[0] == SYS_openat && result >= 0 && result < MAX_DESCRIPTORS)

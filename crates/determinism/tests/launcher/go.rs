@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -262,4 +263,21 @@ fn check_fips_warning(app: &Path, settings: &str, is_fips: bool) {
     assert_eq!(numbers(&greetings[0][0]), [START], "{case}");
     assert_eq!(greetings[0][2..5], greetings[1][2..5], "{case}");
     assert!(is_fips || greetings[0] == greetings[1], "{case}");
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn the_port_and_the_host_name_are_agreed() {
+    let listen = || TcpListener::bind("127.0.0.1:0").unwrap();
+    // It stays taken, so an app that really binds it fails.
+    let taken = listen();
+    let seen = taken.local_addr().unwrap();
+    for program in APPS.iter() {
+        let (replica, real) = (Replica::new(Behavior::V3), listen().local_addr().unwrap());
+        let mut command = launched(&replica, program);
+        command.env("PORT", seen.port().to_string());
+        command.env("BYZANTINE_PORT", format!("{}:{}", seen.port(), real.port()));
+        let mut app = Process::start(&mut command);
+        assert_eq!(app.ask("machine"), format!("localhost {seen} {seen}"));
+    }
 }

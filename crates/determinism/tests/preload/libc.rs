@@ -23,7 +23,9 @@ impl Libc {
                 "main.c",
                 "files.c",
                 "identity.c",
+                "machine.c",
                 "receiving.c",
+                "threads.c",
                 "waiting.c",
             ];
             compile(self.compiler(), &sources, &format!("app-{self:?}"))
@@ -65,7 +67,7 @@ pub(crate) fn launcher() -> &'static Path {
 pub(crate) fn sanitized(name: &str) -> PathBuf {
     let mut compiler = Command::new("cc");
     compiler.args(["-fsanitize=address,undefined", "-fno-sanitize-recover=all"]);
-    compile(compiler, &[name], "sanitized")
+    compile(compiler, &[name], &name.replace(".c", "-sanitized"))
 }
 
 pub(crate) fn source(name: &str) -> PathBuf {
@@ -73,7 +75,7 @@ pub(crate) fn source(name: &str) -> PathBuf {
     apps.join(name)
 }
 
-fn compile(mut compiler: Command, sources: &[&str], name: &str) -> PathBuf {
+pub(crate) fn compile(mut compiler: Command, sources: &[&str], name: &str) -> PathBuf {
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("preload-{name}"));
     // Another test process may be running the previous build.
     let fresh = output.with_extension(std::process::id().to_string());

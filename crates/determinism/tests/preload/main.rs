@@ -7,6 +7,7 @@ mod files;
 mod identity;
 mod libc;
 mod loading;
+mod machine;
 mod parsers;
 mod processes;
 mod receiving;

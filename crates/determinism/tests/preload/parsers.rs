@@ -2,12 +2,31 @@
 
 use std::process::Command;
 
-use crate::libc::sanitized;
+use crate::libc::{compile, sanitized};
 
 #[test]
 fn generated_input_is_parsed_within_bounds() {
-    let output = Command::new(sanitized("parsers.c"))
-        .args(["1", "20000"])
+    for name in ["parsers.c", "classes.c"] {
+        succeeds(Command::new(sanitized(name)).args(["1", "20000"]));
+    }
+}
+
+#[test]
+#[ignore = "needs Clang and five minutes; `cargo xtask nightly` runs it"]
+fn fuzzing_finds_no_memory_error() {
+    let mut clang = Command::new("clang");
+    clang.args([
+        "-DFUZZ",
+        "-fsanitize=fuzzer,address,undefined",
+        "-fno-sanitize-recover=all",
+    ]);
+    let mut fuzzer = Command::new(compile(clang, &["classes.c"], "fuzzer"));
+    fuzzer.current_dir(env!("CARGO_TARGET_TMPDIR"));
+    succeeds(fuzzer.args(["-max_total_time=300", "-timeout=10"]));
+}
+
+fn succeeds(command: &mut Command) {
+    let output = command
         .env("ASAN_OPTIONS", "detect_leaks=0")
         .output()
         .expect("it was just compiled");

@@ -1,11 +1,12 @@
 //! Waits and files in Node.js, Python and Java.
 
 use std::fs::{self, File};
+use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 use byzantine_determinism::Behavior;
 
-use crate::libc::source;
+use crate::libc::{compile, source};
 use crate::replica::{Process, Replica, in_parallel, numbers};
 
 fn start(replica: &Replica, program: &str, app: &str) -> Process {
@@ -102,6 +103,49 @@ fn java() {
         "App.java",
         &[("wait", 2000), ("sleep", 0), ("files", 0)],
     );
+}
+
+#[test]
+#[ignore = "needs a JDK; `cargo xtask ci` runs it"]
+fn the_generators_of_java_follow_the_request() {
+    for (behavior, agree) in [(Behavior::V2, false), (Behavior::V3, true)] {
+        // The replicas differ in the thread, and in what they have drawn before.
+        let [one, other] = [["main", "main"], ["temporary", "pool"]].map(|[earlier, thread]| {
+            let mut replica = Replica::new(behavior);
+            let mut app = start(&replica, "java", "Draws.java");
+            replica.request(&mut app, earlier);
+            let drawn = [thread, "seeded", thread].map(|it| replica.request(&mut app, it));
+            let words = drawn.iter().flat_map(|line| line.split(", "));
+            words.map(str::to_owned).collect::<Vec<_>>()
+        });
+        let mut distinct = one.clone();
+        distinct.sort();
+        distinct.dedup();
+        assert_eq!(distinct.len(), 14, "{one:?}");
+        for (one, other) in one.iter().zip(&other) {
+            assert_eq!(one == other, agree, "{behavior:?}: {one} {other}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs a JDK; `cargo xtask ci` runs it"]
+fn java_keeps_its_temporary_files_in_tmpdir() {
+    let replica = Replica::new(Behavior::V3);
+    let directory = replica.path("").display().to_string();
+    let mut java = replica.command("java");
+    java.arg("-XX:-UsePerfData").arg(source("Draws.java"));
+    let mut app = Process::start(java.env("TMPDIR", &directory));
+    assert_eq!(app.ask("temporary"), directory);
+}
+
+#[test]
+#[ignore = "needs a C++ compiler; `cargo xtask ci` runs it"]
+fn the_random_device_of_cpp_is_agreed() {
+    let program = compile(Command::new("g++"), &["device.cc"], "device");
+    let [one, other] =
+        [(); 2].map(|()| Replica::new(Behavior::V3).start(&program).greeting.clone());
+    assert_eq!(one, other);
 }
 
 /// Django's reloader and the validation of `.pyc` files both depend on a source file's time.

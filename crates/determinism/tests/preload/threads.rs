@@ -8,6 +8,8 @@ use crate::replica::Replica;
 crate::on_each_libc!(
     a_starting_app_has_a_stream_for_its_main_thread,
     any_thread_may_handle_a_request,
+    timers_and_seeds_do_not_shift_a_request,
+    a_worker_that_sleeps_is_no_timer,
 );
 
 fn a_starting_app_has_a_stream_for_its_main_thread(libc: Libc) {
@@ -31,4 +33,28 @@ fn any_thread_may_handle_a_request(libc: Libc) {
         replica.request(&mut app, command)
     });
     assert_eq!(main, side);
+}
+
+/// What the second and later requests draw, each after `what` has happened in it.
+fn drawn_beside(libc: Libc, behavior: Behavior, what: &str) -> [String; 3] {
+    let mut replica = Replica::new(behavior);
+    let mut app = replica.start(libc.app());
+    let mut draw = || replica.request(&mut app, &format!("beside {what}"));
+    draw();
+    [(); 3].map(|()| draw())
+}
+
+fn timers_and_seeds_do_not_shift_a_request(libc: Libc) {
+    for (behavior, agree) in [(Behavior::V2, false), (Behavior::V3, true)] {
+        let alone = drawn_beside(libc, behavior, "nothing");
+        for what in ["timer", "seeder", "identifier"] {
+            let drawn = drawn_beside(libc, behavior, what);
+            assert_eq!(drawn == alone, agree, "{behavior:?}: {what}");
+        }
+    }
+}
+
+fn a_worker_that_sleeps_is_no_timer(libc: Libc) {
+    let [main, worker] = ["nothing", "worker"].map(|it| drawn_beside(libc, Behavior::V3, it));
+    assert_eq!(main, worker);
 }

@@ -11,6 +11,7 @@ import (
 	"io"
 	older "math/rand"
 	"math/rand/v2"
+	"net"
 	"os"
 	"runtime"
 	"runtime/pprof"
@@ -73,6 +74,20 @@ func stress() {
 	group.Wait()
 }
 
+// Listens on the port in PORT, and connects to itself.
+func machine() {
+	server, err := net.Listen("tcp", "127.0.0.1:"+os.Getenv("PORT"))
+	if err != nil {
+		panic(err)
+	}
+	client, err := net.Dial("tcp", server.Addr().String())
+	if err != nil {
+		panic(err)
+	}
+	host, _ := os.Hostname()
+	fmt.Println(host, server.Addr(), client.RemoteAddr())
+}
+
 func main() {
 	fmt.Println(time.Now().UnixMilli(), draw())
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -98,6 +113,8 @@ func main() {
 		case "stress":
 			stress()
 			fmt.Println("done")
+		case "machine":
+			machine()
 		case "process":
 			path, _ := os.Executable()
 			fmt.Println(os.Getpid(), path, os.Getenv("LD_PRELOAD"))

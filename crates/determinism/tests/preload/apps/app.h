@@ -36,3 +36,6 @@ void show_times(const char *path);
 void show_identity(const char *path);
 void check_identity(const char *what, const char *path);
 void show_space(void);
+void draw_beside(const char *what);
+void listen_on(const char *host, const char *port);
+void show_host(void);

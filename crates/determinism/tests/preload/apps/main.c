@@ -64,6 +64,9 @@ static void run(const char *program, const char *line) {
     else if (is(name, "check")) check_identity(first, second);
     else if (is(name, "space")) show_space();
     else if (is(name, "thread")) show_moment_in_thread();
+    else if (is(name, "beside")) draw_beside(first);
+    else if (is(name, "listen")) listen_on(first, second);
+    else if (is(name, "host")) show_host();
     else CHECK(!"a known command");
     printf("\n");
     fflush(stdout);

@@ -1,0 +1,66 @@
+// Shows the app the port and the host name of machine.h.
+#include "machine.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/utsname.h>
+
+#include "page.h"
+#include "system.h"
+
+extern char **environ;
+
+/// Read at the start, since some servers overwrite their environment with a process title.
+static struct ports ports;
+
+__attribute__((constructor)) static void find_machine(void) {
+    struct utsname machine;
+    if (!shared_v3()) return;
+    ports = parse_ports(getenv("BYZANTINE_PORT"));
+    if (!kernel(SYS_uname, (long)&machine, 0, 0, 0, 0, 0)) show_host(environ, machine.nodename);
+}
+
+// ---- The port ----
+
+WRAP(int, bind, int file, const void *address, uint32_t length) {
+    if (!has_port(address, length, ports.seen)) return ORIGINAL(bind)(file, address, length);
+    union address real;
+    length = with_port(&real, address, ports.real);
+    return ORIGINAL(bind)(file, &real, length);
+}
+
+WRAP(int, connect, int file, const void *address, uint32_t length) {
+    if (!has_port(address, length, ports.seen) || !is_local(address))
+        return ORIGINAL(connect)(file, address, length);
+    union address real;
+    length = with_port(&real, address, ports.real);
+    return ORIGINAL(connect)(file, &real, length);
+}
+
+#define NAMES(name, is_peer)                                                             \
+    WRAP(int, name, int file, void *address, uint32_t *length) {                         \
+        uint32_t size = length ? *length : 0;                                            \
+        int result = ORIGINAL(name)(file, address, length);                              \
+        if (!result) show_port(ports, address, *length < size ? *length : size, is_peer); \
+        return result;                                                                   \
+    }
+NAMES(getsockname, 0)
+NAMES(getpeername, 1)
+
+// ---- The host name ----
+
+WRAP(int, uname, struct utsname *machine) {
+    int result = ORIGINAL(uname)(machine);
+    if (!result && shared_v3()) strncpy(machine->nodename, AGREED_HOST, sizeof machine->nodename);
+    return result;
+}
+
+WRAP(int, gethostname, char *name, size_t size) {
+    if (!shared_v3()) return ORIGINAL(gethostname)(name, size);
+    memcpy(name, AGREED_HOST, size < sizeof AGREED_HOST ? size : sizeof AGREED_HOST);
+    return size < sizeof AGREED_HOST ? with_errno(-ENAMETOOLONG) : 0;
+}
+
+WRAP(int, __gethostname_chk, char *name, size_t size, size_t room) {
+    return size > room ? (__builtin_trap(), -1) : wrap_gethostname(name, size);
+}

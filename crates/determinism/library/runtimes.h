@@ -1,0 +1,19 @@
+// Behavior V3: runtimes whose generators the C library's functions do not reach.
+#pragma once
+#include <stddef.h>
+
+/// Each takes the function that starts the runtime, and returns one to be called in its place.
+void *adapt_java(void *create);
+void *adapt_dotnet(void *initialize);
+
+// ---- random.c ----
+
+int RAND_bytes(unsigned char *buffer, int length);
+
+/// Gives this thread the main thread's stream until the first request.
+void become_main_thread(void);
+
+struct page;
+
+/// Whether this thread draws from the side stream now.
+int uses_side_stream(struct page *page);

@@ -1,0 +1,34 @@
+// What the app sees of its machine.
+#include <netdb.h>
+#include <sys/socket.h>
+#include <sys/utsname.h>
+
+#include "app.h"
+
+static void show_port(int (*name)(int, struct sockaddr *, socklen_t *), int file) {
+    struct sockaddr_storage address;
+    socklen_t length = sizeof address;
+    char port[8];
+    CHECK(!name(file, (void *)&address, &length));
+    CHECK(!getnameinfo((void *)&address, length, NULL, 0, port, sizeof port, NI_NUMERICSERV));
+    printf("%s ", port);
+}
+
+/// Keeps listening, and connects to itself.
+void listen_on(const char *host, const char *port) {
+    struct addrinfo *found, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    CHECK(!getaddrinfo(host, port, &hints, &found));
+    int server = socket(found->ai_family, SOCK_STREAM, 0), client = socket(found->ai_family, SOCK_STREAM, 0);
+    CHECK(!bind(server, found->ai_addr, found->ai_addrlen) && !listen(server, 8));
+    CHECK(!connect(client, found->ai_addr, found->ai_addrlen));
+    show_port((void *)getsockname, server);
+    show_port((void *)getsockname, accept(server, NULL, NULL));
+    show_port((void *)getpeername, client);
+}
+
+void show_host(void) {
+    char name[256];
+    struct utsname machine;
+    CHECK(!gethostname(name, sizeof name) && !uname(&machine));
+    printf("%s %s %s", name, machine.nodename, getenv("HOSTNAME"));
+}
