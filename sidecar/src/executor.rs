@@ -75,6 +75,8 @@ use history_notice::HistoryNotice;
 use idle_record::IdleRecord;
 use instance::{Instance, Instances};
 pub(crate) use listening::listening_in_pod;
+#[doc(hidden)]
+pub use listening::sock_diag::listening as listening_sockets;
 use outcome_log::OutcomeLog;
 use reads::ReadQueue;
 use recovery::Recovery;

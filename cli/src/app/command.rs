@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::AppError;
+use super::shared_port::Fallback;
 use crate::project::Layout;
 
 /// What stands for `{port}`, `{replica}` and `{data}`.
@@ -19,6 +20,7 @@ pub(super) struct Values<'a> {
 pub(crate) struct Template {
     program: PathBuf,
     words: Vec<String>,
+    port_fallback: Fallback,
 }
 
 impl Template {
@@ -55,12 +57,21 @@ impl Template {
             program: find(program, beside)
                 .map_err(|error| shell_syntax(&words[0], beside).unwrap_or(error))?,
             words: words.to_vec(),
+            port_fallback: Fallback::default(),
         })
     }
 
     /// A command that an earlier run has checked. Its program may now exist only in a view.
-    pub(crate) const fn recorded(program: PathBuf, words: Vec<String>) -> Self {
-        Self { program, words }
+    pub(crate) fn recorded(program: PathBuf, words: Vec<String>) -> Self {
+        Self {
+            program,
+            words,
+            port_fallback: Fallback::default(),
+        }
+    }
+
+    pub(super) fn port_fallback(&self) -> Fallback {
+        self.port_fallback.clone()
     }
 
     /// The program's path.

@@ -8,7 +8,10 @@ use tokio::time::{Instant, sleep};
 
 use super::AppError;
 use super::process::{Echo, Ending, Launch, Process, describe_exit, is_orderly};
+use super::shared_port::FALLBACK;
+use super::transcript::Transcript;
 use crate::console::Console;
+use crate::output;
 
 /// How long an app may take to listen.
 const START: Duration = Duration::from_secs(20);
@@ -27,9 +30,43 @@ pub(crate) struct Instance {
 impl Instance {
     /// Starts an app that will listen on `port`, and waits until it does.
     pub(crate) async fn start(launch: &Launch, port: u16) -> Result<Self, AppError> {
+        if let Some(shared) = launch.with_shared_port() {
+            let mut instance = Self::spawn(shared.launch(), port)?;
+            let listening = tokio::select! {
+                listening = instance.listening() => Some(listening),
+                true = shared.is_unsuitable() => None,
+            };
+            match listening {
+                Some(Ok(())) if !shared.has_another_port() => return Ok(instance),
+                Some(Err(failure)) => {
+                    let output = instance.process.reap().await;
+                    if !shared.has_collided(&output) {
+                        return Err(failure.explain(port, &output));
+                    }
+                }
+                Some(Ok(())) | None => instance.stop().await,
+            }
+            let instance = Self::start_exactly(launch, port).await?;
+            if shared.abandon() {
+                output::warn(FALLBACK);
+            }
+            return Ok(instance);
+        }
+        Self::start_exactly(launch, port).await
+    }
+
+    async fn start_exactly(launch: &Launch, port: u16) -> Result<Self, AppError> {
+        let mut instance = Self::spawn(launch, port)?;
+        match instance.listening().await {
+            Ok(()) => Ok(instance),
+            Err(failure) => Err(failure.explain(port, &instance.process.reap().await)),
+        }
+    }
+
+    fn spawn(launch: &Launch, port: u16) -> Result<Self, AppError> {
         let process = Process::start(launch, &Console::start(true), Echo::Immediately)?;
         let process = process.ending_group_on_drop(STOP);
-        Self { port, process }.listening().await
+        Ok(Self { port, process })
     }
 
     /// Sends all of its processes SIGTERM, as at a restart point, and waits until they have `exited`.
@@ -64,37 +101,47 @@ impl Instance {
             .await;
     }
 
-    async fn listening(mut self) -> Result<Self, AppError> {
+    async fn listening(&mut self) -> Result<(), Failure> {
         let until = Instant::now() + START;
-        loop {
-            if TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))
-                .await
-                .is_ok()
-            {
-                return Ok(self);
-            }
+        while TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))
+            .await
+            .is_err()
+        {
             tokio::select! {
-                status = self.process.ended() => {
-                    let (how, output) = (describe_exit(&status), self.process.reap().await);
-                    return Err(AppError::Ended {
-                        what: "the app".to_owned(),
-                        how,
-                        stderr: output.to_string(),
-                        next: "run the command by hand to see why it does not keep running",
-                    });
-                }
+                status = self.process.ended() => return Err(Failure::Ended(describe_exit(&status))),
                 () = sleep(PAUSE) => {}
             }
             if Instant::now() > until {
-                let port = self.port;
-                return Err(AppError::Unhealthy {
-                    what: "the app".to_owned(),
-                    port,
-                    waited: START,
-                    stderr: self.process.reap().await.to_string(),
-                    next: "make it listen on 127.0.0.1, on the port in the PORT variable or in {port}",
-                });
+                return Err(Failure::Silent);
             }
+        }
+        Ok(())
+    }
+}
+
+/// Why an app has not come to listen.
+enum Failure {
+    Ended(String),
+    Silent,
+}
+
+impl Failure {
+    fn explain(self, port: u16, output: &Transcript) -> AppError {
+        let (what, stderr) = ("the app".to_owned(), output.to_string());
+        match self {
+            Self::Ended(how) => AppError::Ended {
+                what,
+                how,
+                stderr,
+                next: "run the command by hand to see why it does not keep running",
+            },
+            Self::Silent => AppError::Unhealthy {
+                what,
+                port,
+                waited: START,
+                stderr,
+                next: "make it listen on 127.0.0.1, on the port in the PORT variable or in {port}",
+            },
         }
     }
 }

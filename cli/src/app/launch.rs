@@ -3,7 +3,8 @@
 //! [`AppLaunch`] builds the command line of a [guard](super::guard), which mounts the project copy
 //! and then starts the app. The app gets:
 //!
-//! - its command, with `{port}`, `{replica}` and `{data}` filled in;
+//! - its command, with `{port}`, `{replica}` and `{data}` filled in, where the port is the
+//!   [shared one](super::shared_port) if possible;
 //! - the project copy as its working directory;
 //! - these variables, of which later ones win: those that `byz` inherited, the manifest's, `PORT` and
 //!   `BYZANTINE_REPLICA`, and those of the preloaded library.
@@ -13,6 +14,7 @@
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use byzantine_sidecar::Behavior;
@@ -20,6 +22,7 @@ use byzantine_sidecar::Behavior;
 use super::command::{Template, Values};
 use super::control::Control;
 use super::process::Launch;
+use super::shared_port::{SHARED_PORT, SharedPort};
 use super::{AppError, launcher, write_log};
 use crate::console::Label;
 use crate::executable;
@@ -107,23 +110,41 @@ impl<'a> AppLaunch<'a> {
 
     /// Also empties the app's write log.
     pub(crate) fn build(self) -> Result<Launch, AppError> {
+        let mut launch = self.build_with(self.port)?;
+        if self
+            .preload
+            .as_ref()
+            .is_some_and(|it| it.behavior >= Behavior::V3)
+        {
+            let mut shared = self.build_with(SHARED_PORT)?;
+            shared.environment.push(SharedPort::variable(self.port));
+            let (directory, fallback) = (self.workspace.directory(), self.command.port_fallback());
+            let shared = SharedPort::new(shared, self.port, &directory.0, fallback);
+            launch.shared_port = Some(Arc::new(shared));
+        }
+        Ok(launch)
+    }
+
+    /// `port` is the one that the app sees.
+    fn build_with(&self, port: u16) -> Result<Launch, AppError> {
         let directory = self.workspace.directory();
         let mut arguments = vec!["guard".into()];
         arguments.extend(self.guard_options(&directory)?);
         arguments.push("--".into());
-        arguments.extend(self.command_line(&directory)?);
+        arguments.extend(self.command_line(&directory, port)?);
         Ok(Launch {
             label: Label::new(self.replica, "app"),
             program: executable::path(),
             arguments,
-            environment: self.environment(),
+            environment: self.environment(port),
             directory: match self.workspace {
                 Workspace::Project(copy) => copy.working_directory(),
                 Workspace::Legacy(directory) => directory.app(),
             },
             log: directory.0.join("app.log"),
             log_only: &[],
-            what: self.name,
+            what: self.name.clone(),
+            shared_port: None,
         })
     }
 
@@ -153,9 +174,13 @@ impl<'a> AppLaunch<'a> {
         Ok(options)
     }
 
-    fn command_line(&self, directory: &ReplicaDirectory) -> Result<Vec<OsString>, AppError> {
+    fn command_line(
+        &self,
+        directory: &ReplicaDirectory,
+        port: u16,
+    ) -> Result<Vec<OsString>, AppError> {
         let values = Values {
-            port: self.port,
+            port,
             replica: self.replica,
             data: &directory.app(),
         };
@@ -167,7 +192,7 @@ impl<'a> AppLaunch<'a> {
     }
 
     /// What the guard and the app get in addition to, or in place of, the inherited variables.
-    fn environment(&self) -> Variables {
+    fn environment(&self, port: u16) -> Variables {
         let mut all = match self.workspace {
             Workspace::Project(copy) => copy.environment(),
             Workspace::Legacy(_) => Vec::new(),
@@ -175,7 +200,7 @@ impl<'a> AppLaunch<'a> {
         for (name, value) in self.variables {
             all.push((name.clone(), self.workspace.text(value)));
         }
-        all.push(("PORT".to_owned(), self.port.to_string()));
+        all.push(("PORT".to_owned(), port.to_string()));
         all.push(("BYZANTINE_REPLICA".to_owned(), self.replica.to_string()));
         all
     }

@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 
 use super::AppError;
 use super::log_file::LogFile;
+use super::shared_port::SharedPort;
 use super::transcript::Transcript;
 use crate::console::{Console, Label};
 
@@ -40,6 +41,15 @@ pub(crate) struct Launch {
     pub(crate) log: PathBuf,
     /// Lines that contain one of these go only to the log file.
     pub(crate) log_only: &'static [&'static str],
+    /// For an app: how to start it instead, so that it sees the same port as the other replicas'.
+    pub(crate) shared_port: Option<Arc<SharedPort>>,
+}
+
+impl Launch {
+    /// The start with the shared port, unless that has failed.
+    pub(crate) fn with_shared_port(&self) -> Option<Arc<SharedPort>> {
+        self.shared_port.clone().filter(|it| !it.is_abandoned())
+    }
 }
 
 /// A running process. It ends when its standard input ends, if it is one of ours.

@@ -26,15 +26,19 @@ impl ProcessGroup {
 
     /// The regular files that are open for writing now, by the paths that the app sees.
     pub(super) fn written_files(&self) -> Vec<PathBuf> {
+        let links = self.descriptors();
+        links.filter_map(|link| written_file(&link)).collect()
+    }
+
+    /// The links in `/proc` to all that is open now.
+    pub(super) fn descriptors(&self) -> impl Iterator<Item = PathBuf> {
         let group_of = |name: &str| getpgid(Some(Pid::from_raw(name.parse().ok()?))).ok();
         let all = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let members =
-            all.filter(|entry| entry.file_name().to_str().and_then(group_of) == Some(self.group));
+        let members = all
+            .filter(move |entry| entry.file_name().to_str().and_then(group_of) == Some(self.group));
         let tables = members.filter_map(|entry| fs::read_dir(entry.path().join("fd")).ok());
         let links = tables.flat_map(|table| table.flatten().take(MAX_DESCRIPTORS));
-        links
-            .filter_map(|link| written_file(&link.path()))
-            .collect()
+        links.map(|link| link.path())
     }
 
     /// Whether the app's `path` lies in the directory that this process finds there too. It does

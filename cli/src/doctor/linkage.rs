@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use byzantine_determinism::is_static;
 
-use crate::app::launcher;
+use crate::app::{launcher, listeners};
 
 /// Why a program has its own clock and random numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,27 +51,16 @@ impl Unreached {
 
 /// The directory in `/proc` of a process that holds a socket listening on `port`.
 fn listener(port: u16) -> Option<PathBuf> {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(fs::read_to_string);
-    let rows = tables.iter().flatten().flat_map(|table| table.lines());
-    let sockets: Vec<PathBuf> = rows.filter_map(|row| listening_socket(row, port)).collect();
+    let sockets = listeners::on(&[port]);
     let holds_one = |process: &PathBuf| {
         let descriptors = fs::read_dir(process.join("fd")).into_iter().flatten();
         let mut targets = descriptors
             .flatten()
             .flat_map(|fd| fs::read_link(fd.path()));
-        targets.any(|target| sockets.contains(&target))
+        targets.any(|target| sockets.iter().any(|it| it.link == target))
     };
     let processes = fs::read_dir("/proc").ok()?.flatten();
     processes.map(|entry| entry.path()).find(holds_one)
-}
-
-/// What a descriptor links to, if this row of `/proc/net/tcp` is a socket listening on `port`.
-fn listening_socket(row: &str, port: u16) -> Option<PathBuf> {
-    const LISTEN: &str = "0A";
-    let columns: Vec<&str> = row.split_whitespace().collect();
-    let (address, state, inode) = (columns.get(1)?, columns.get(3)?, columns.get(9)?);
-    let is_it = *state == LISTEN && address.ends_with(&format!(":{port:04X}"));
-    is_it.then(|| format!("socket:[{inode}]").into())
 }
 
 #[cfg(test)]

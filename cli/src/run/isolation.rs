@@ -7,15 +7,13 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 
 use super::shared::Phase;
+use crate::app::listeners::{self, Listener};
 use crate::app::shared_files::SharedFiles;
 use crate::console::Console;
 use crate::output::summary;
 
 /// The time between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
-
-/// The state of a listening socket in `/proc/net/tcp`.
-const LISTEN: &str = "0A";
 
 /// Starts both checks for the apps that are kept in `directories` and listen on `ports`.
 pub(super) fn watch(
@@ -33,11 +31,8 @@ pub(super) fn watch(
 async fn report_open_ports(ports: Vec<u16>, console: Console) {
     loop {
         tokio::time::sleep(PERIOD).await;
-        let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(std::fs::read_to_string);
-        let tables: String = tables.into_iter().flatten().collect();
-        let sockets = tables.lines().filter_map(listener);
-        let ours: Vec<_> = sockets.filter(|(port, _)| ports.contains(port)).collect();
-        if let Some((port, _)) = ours.iter().find(|(_, wildcard)| *wildcard) {
+        let ours = listeners::on(&ports);
+        if let Some(Listener { port, .. }) = ours.iter().find(|it| it.is_wildcard) {
             let text = format!(
                 "the app listens on all interfaces (port {port}), so other machines can change \
                  one replica directly; bind it to 127.0.0.1"
@@ -70,12 +65,4 @@ async fn report_shared_files(
             console.warn(text).await;
         }
     }
-}
-
-/// The port of a listening socket, and whether its address is the wildcard.
-fn listener(line: &str) -> Option<(u16, bool)> {
-    let mut fields = line.split_whitespace();
-    let (address, port) = fields.nth(1)?.split_once(':')?;
-    let port = u16::from_str_radix(port, 16).ok()?;
-    (fields.nth(1)? == LISTEN).then(|| (port, address.bytes().all(|digit| digit == b'0')))
 }

@@ -58,6 +58,7 @@ pub(super) fn sidecar(plan: &Plan, run: &RunDirectory, replica: usize) -> Launch
         )],
         log: directory.0.join("sidecar.log"),
         log_only: &replay::LOG_MESSAGES,
+        shared_port: None,
         directory: directory.0,
     }
 }

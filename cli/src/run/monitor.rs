@@ -24,6 +24,7 @@ use super::version::Version;
 use crate::app::control::{Control, Session, Stop};
 use crate::app::launch::renew_instance;
 use crate::app::process::{Echo, Ending, Launch, Process, describe_exit, is_orderly, was_killed};
+use crate::app::shared_port::{FALLBACK, SharedPort};
 use crate::app::transcript::Transcript;
 use crate::error::CliError;
 use crate::http_client::parse_url;
@@ -78,6 +79,8 @@ enum End {
     Phase,
     Restart(RestartRequest),
     Stop(Stop),
+    /// The app cannot use the shared port.
+    OwnPort,
     Crash(std::io::Result<std::process::ExitStatus>),
 }
 
@@ -151,20 +154,17 @@ impl ProcessMonitor {
                 session = self.wait_for_start() => session,
                 _ = phase.wait_for(|phase| *phase >= self.until) => return Ok(()),
             };
-            let mut echo = match self.app {
-                Some(_) if !*self.shared.ready.borrow() => Echo::OnRequest,
-                _ => Echo::Immediately,
-            };
-            let start = |()| Ok(Process::start(&self.launch, &self.shared.console, echo)?);
+            let mut echo = self.first_echo();
+            let shared_port = self.launch.with_shared_port();
+            let port = shared_port.as_deref();
+            let launch = port.map_or(&self.launch, SharedPort::launch);
+            let start = |()| Ok(Process::start(launch, &self.shared.console, echo)?);
             let mut process = match self.prepare().await.and_then(start) {
                 Ok(process) => process,
                 // The cause may pass, as a full disk does.
                 Err(error) if self.backoff.has_worked() => {
                     drop(session);
-                    let text = format!("cannot restart {} yet: {error}", self.launch.what);
-                    self.shared.console.warn(text).await;
-                    let pause = self.backoff.crashed(Instant::now()).unwrap_or_default();
-                    if self.is_stopped_within(pause).await {
+                    if self.is_stopped_after_failed_start(&error).await {
                         return Ok(());
                     }
                     continue;
@@ -173,6 +173,7 @@ impl ProcessMonitor {
             };
             let mut has_worked = self.backoff.has_worked();
             let end = tokio::select! {
+                () = port_fails(port, has_worked) => End::OwnPort,
                 end = self.watch(&mut process, &mut echo, session.as_mut(), &mut rebuilds) => end,
                 never = self.notice_working(&mut has_worked) => match never {},
             };
@@ -184,23 +185,62 @@ impl ProcessMonitor {
                     if !self.shared.has_given_up() {
                         process.show_output();
                     }
-                    let now = wait_for_killing(phase.clone());
-                    process.stop(self.ending, self.stop_timeout, now).await;
+                    self.stop(process).await;
                     return Ok(());
                 }
                 End::Restart(wanted) => self.stop_diverged(wanted, process).await,
                 End::Stop(how) => self.stop_for_sidecar(how, process, session).await,
+                End::OwnPort => {
+                    self.abandon(port).await;
+                    self.stop(process).await;
+                }
                 End::Crash(status) => {
                     drop(session);
                     let (how, output) = (describe_exit(&status), process.reap().await);
-                    let Some(pause) = self.crashed(&how, &output, echo).await? else {
-                        return Ok(());
-                    };
-                    if self.is_stopped_within(pause).await {
+                    if !has_worked && port.is_some_and(|it| it.has_collided(&output)) {
+                        self.abandon(port).await;
+                    } else if self.is_stopped_after_crash(&how, &output, echo).await? {
                         return Ok(());
                     }
                 }
             }
+        }
+    }
+
+    fn first_echo(&self) -> Echo {
+        match self.app {
+            Some(_) if !*self.shared.ready.borrow() => Echo::OnRequest,
+            _ => Echo::Immediately,
+        }
+    }
+
+    async fn is_stopped_after_failed_start(&mut self, error: &CliError) -> bool {
+        let text = format!("cannot restart {} yet: {error}", self.launch.what);
+        self.shared.console.warn(text).await;
+        let pause = self.backoff.crashed(Instant::now()).unwrap_or_default();
+        self.is_stopped_within(pause).await
+    }
+
+    async fn is_stopped_after_crash(
+        &mut self,
+        how: &str,
+        output: &Transcript,
+        echo: Echo,
+    ) -> Result<bool, CliError> {
+        Ok(match self.crashed(how, output, echo).await? {
+            Some(pause) => self.is_stopped_within(pause).await,
+            None => true,
+        })
+    }
+
+    async fn stop(&self, process: Process) {
+        let now = wait_for_killing(self.phase.clone());
+        process.stop(self.ending, self.stop_timeout, now).await;
+    }
+
+    async fn abandon(&self, port: Option<&SharedPort>) {
+        if port.is_some_and(SharedPort::abandon) {
+            self.shared.console.warn(FALLBACK.to_owned()).await;
         }
     }
 
@@ -437,6 +477,17 @@ impl ProcessMonitor {
         let text = format!("{report}\n  the other replicas continue without it");
         self.shared.console.announce(text).await;
         Ok(())
+    }
+}
+
+/// Returns when an app with the shared port must start again with its own, as all replicas then do.
+async fn port_fails(port: Option<&SharedPort>, has_worked: bool) {
+    let Some(port) = port else {
+        return std::future::pending().await;
+    };
+    tokio::select! {
+        () = port.abandoned() => {}
+        true = port.is_unsuitable(), if !has_worked => {}
     }
 }
 

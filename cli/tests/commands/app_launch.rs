@@ -1,7 +1,7 @@
 //! The directory, arguments and variables that an app gets from each command that starts one.
 //!
-//! Its responses may depend on them, so `app_launch.txt` must not change: stored requests would
-//! replay differently.
+//! Its responses may depend on them, so `app_launch.txt` must not change for a released behavior
+//! version: stored requests would replay differently.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ const RECORDER: &str = r#"{
     tr '\0' '\n' < /proc/$$/cmdline | sed '1d; s/^/argument /'
     tr '\0' '\n' < /proc/$$/environ | sed '/^PATH=/d; s/^/variable /' | sort
     echo
-} | sed "s/\([= ]\)$PORT\$/\1PORT/" >> "$1"
+} | sed "s/\([= ]\)$PORT\$/\1PORT/; s/\(BYZANTINE_PORT=9475\):.*/\1:REAL/" >> "$1"
 exec python3 app.py"#;
 
 const MANIFEST: &str = "apiVersion: byzantine.dev/v1alpha1

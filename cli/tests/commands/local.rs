@@ -90,14 +90,14 @@ impl Drop for Run {
     }
 }
 
-/// The first of ten free ports, below the range of outgoing connections and apart from other tests'.
+/// The first of forty free ports, below the range of outgoing connections and apart from other tests'.
 pub(crate) fn free_ports() -> u16 {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
-    let start = u16::try_from(std::process::id() % 100).unwrap() * 4;
-    let blocks = (0..400).map(|_| (start + TAKEN.fetch_add(1, Ordering::Relaxed)) % 400);
+    let start = u16::try_from(std::process::id() % 100).unwrap();
+    let blocks = (0..100).map(|_| (start + TAKEN.fetch_add(1, Ordering::Relaxed)) % 100);
     let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut firsts = blocks.map(|block| 5000 + block * 10);
+    let mut firsts = blocks.map(|block| 5000 + block * 40);
     firsts
-        .find(|first| (*first..first + 10).all(is_free))
+        .find(|first| (*first..first + 40).all(is_free))
         .unwrap()
 }

@@ -32,6 +32,8 @@ mod restart;
 mod running_proxy;
 mod saved_responses;
 #[cfg(target_os = "linux")]
+mod shared_port;
+#[cfg(target_os = "linux")]
 mod stand_in;
 #[cfg(target_os = "linux")]
 mod status;

@@ -4,7 +4,7 @@
 //! the kernel gives each socket an inode of its own: another inode is another instance of the app. The
 //! tables are `/proc/net/tcp` and `/proc/net/tcp6` (proc(5)).
 
-mod sock_diag;
+pub(super) mod sock_diag;
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};

@@ -35,8 +35,11 @@ const ANSWER_BYTES: usize = 72;
 const PAGE_BYTES: usize = 32 * 1024;
 const MAX_PAGES: usize = 16;
 
-/// Address and inode of each socket that listens on a port.
-pub(super) fn listening(port: u16) -> io::Result<Vec<(SocketAddr, u64)>> {
+/// Address and inode of each socket that listens on a port; on any, if that is 0.
+///
+/// # Errors
+/// If the kernel does not answer such questions.
+pub fn listening(port: u16) -> io::Result<Vec<(SocketAddr, u64)>> {
     let mut found = ask(AF_INET, port)?;
     // Without IPv6 there is no second answer.
     found.extend(ask(AF_INET6, port).unwrap_or_default());

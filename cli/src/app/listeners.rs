@@ -1,0 +1,76 @@
+//! The TCP sockets that listen on this machine.
+
+use std::path::PathBuf;
+
+use byzantine_sidecar::executor::listening_sockets;
+
+/// The state of a listening socket in `/proc/net/tcp`.
+const LISTEN: &str = "0A";
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Listener {
+    pub(crate) port: u16,
+    /// Whether it listens on all interfaces.
+    pub(crate) is_wildcard: bool,
+    /// What its descriptors in `/proc` link to.
+    pub(crate) link: PathBuf,
+}
+
+/// Those on any of `ports`.
+pub(crate) fn on(ports: &[u16]) -> Vec<Listener> {
+    let mut found = all();
+    found.retain(|it| ports.contains(&it.port));
+    found
+}
+
+pub(super) fn all() -> Vec<Listener> {
+    let Ok(sockets) = listening_sockets(0) else {
+        return from_tables();
+    };
+    let listeners = sockets.into_iter().map(|(address, inode)| Listener {
+        port: address.port(),
+        is_wildcard: address.ip().is_unspecified(),
+        link: format!("socket:[{inode}]").into(),
+    });
+    listeners.collect()
+}
+
+/// This takes a hundred times as long.
+fn from_tables() -> Vec<Listener> {
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(std::fs::read_to_string);
+    let rows = tables.iter().flatten().flat_map(|table| table.lines());
+    rows.filter_map(parse).collect()
+}
+
+fn parse(row: &str) -> Option<Listener> {
+    let mut columns = row.split_whitespace();
+    let (address, port) = columns.nth(1)?.split_once(':')?;
+    columns.nth(1).filter(|state| *state == LISTEN)?;
+    Some(Listener {
+        port: u16::from_str_radix(port, 16).ok()?,
+        is_wildcard: address.bytes().all(|digit| digit == b'0'),
+        link: format!("socket:[{}]", columns.nth(5)?).into(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tables_say_what_the_kernel_answers() {
+        let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let found = on(&[socket.local_addr().unwrap().port()]);
+        assert!(
+            matches!(
+                found[..],
+                [Listener {
+                    is_wildcard: false,
+                    ..
+                }]
+            ),
+            "{found:?}"
+        );
+        assert!(from_tables().contains(&found[0]));
+    }
+}
