@@ -14,6 +14,7 @@ mod first_bytes;
 mod host;
 mod instances;
 mod linkage;
+mod logs;
 mod outside;
 mod rejection;
 mod report;

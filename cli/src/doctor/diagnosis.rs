@@ -35,6 +35,8 @@ pub(super) struct Diagnosis {
     pub(super) files: Vec<PathBuf>,
     /// Files that differ between replicas, and keep a directory's snapshots from being certified.
     pub(super) differing_files: Vec<PathBuf>,
+    /// The values of `--state-logs` for the logs among them.
+    pub(super) logs: BTreeSet<String>,
 }
 
 impl Diagnosis {
@@ -86,6 +88,7 @@ impl Diagnosis {
             warnings: warnings(settings, examination),
             files: pair.written.clone(),
             differing_files: pair.differing.clone(),
+            logs: pair.logs.clone(),
         }
     }
 }

@@ -15,7 +15,7 @@ use byzantine_resource::Determinism;
 use super::call::Outcome;
 use super::finding::Kind;
 use super::host;
-use super::instances::{Pace, ROUNDS, Series, Subject, differing};
+use super::instances::{Pace, ROUNDS, Series, Subject, differing, log_patterns};
 use super::linkage::Unreached;
 use super::outside::Outside;
 use super::rejection::Rejection;
@@ -54,6 +54,8 @@ pub(super) struct Pair {
     pub(super) written: Vec<PathBuf>,
     /// Written files whose content differs between the two.
     pub(super) differing: Vec<PathBuf>,
+    /// The patterns that cover the logs among them.
+    pub(super) logs: BTreeSet<String>,
     /// By index of the request.
     pub(super) rejections: BTreeMap<usize, Rejection>,
     pub(super) unreached: Option<Unreached>,
@@ -163,9 +165,11 @@ async fn pair(
         written.extend(second.written());
         second.stop().await;
     }
+    let differing = differing(copies, written);
     Ok(Pair {
         shared,
-        differing: differing(copies, written),
+        logs: log_patterns(&copies[0], &differing),
+        differing,
         left_outside: after.changed_since(&before),
         ..pair?
     })

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::agreed::Agreed;
 use super::call::{Outcome, call};
 use super::linkage::Unreached;
+use super::logs;
 use super::settings::Settings;
 use super::written::Listing;
 use crate::app::control::Control;
@@ -309,12 +310,32 @@ fn listing(copy: &ProjectCopy) -> Listing {
 
 /// Those of the `written` files whose content differs between two stopped instances.
 pub(super) fn differing(copies: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -> Vec<PathBuf> {
-    let digest = |copy: &ProjectCopy, name: &Path| match name.strip_prefix(DATA_PREFIX) {
-        Ok(inside) => digest_of(&copy.data_directory().join(inside)).ok(),
-        Err(_) => digest_of(&copy.working_directory().join(name)).ok(),
+    let digest = |copy: &ProjectCopy, name: &Path| {
+        let (root, inside) = locate(copy, name);
+        digest_of(&root.join(inside)).ok()
     };
     let differs = |name: &PathBuf| digest(&copies[0], name) != digest(&copies[1], name);
     written.into_iter().filter(differs).collect()
+}
+
+/// The patterns for `--state-logs` that cover the logs among the `differing` files.
+pub(super) fn log_patterns(copy: &ProjectCopy, differing: &[PathBuf]) -> BTreeSet<String> {
+    // A pattern applies in both directories, and the other file of that name may be data.
+    let roots = BTreeSet::from([copy.working_directory(), copy.data_directory()]);
+    let is_unique = |path: &Path| roots.iter().filter(|it| it.join(path).exists()).count() == 1;
+    let places = differing.iter().map(|name| locate(copy, name));
+    let places = places.filter(|(_, inside)| is_unique(inside));
+    places
+        .filter_map(|(root, inside)| logs::pattern(&root, inside))
+        .collect()
+}
+
+/// The directory that holds a file of [`listing`], and its path there.
+fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
+    match name.strip_prefix(DATA_PREFIX) {
+        Ok(inside) => (copy.data_directory(), inside),
+        Err(_) => (copy.working_directory(), name),
+    }
 }
 
 fn runtime(source: std::io::Error) -> CliError {

@@ -30,6 +30,7 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
         "warnings": diagnosis.warnings,
         "files": names(&diagnosis.files),
         "differingFiles": names(&diagnosis.differing_files),
+        "stateLogs": diagnosis.logs,
     })
 }
 
@@ -70,14 +71,7 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
             "wrote      {files} (private to each replica, {files_are} at a restart)"
         ));
     }
-    if !diagnosis.differing_files.is_empty() {
-        let files = in_a_line(&names(&diagnosis.differing_files));
-        lines.push(format!(
-            "differing  {files} (with --state directory, the history is then never pruned; name \
-             logs with --state-logs and disposable files with --state-exclude, but never those of \
-             a database)"
-        ));
-    }
+    lines.extend(differing_files(diagnosis));
     let findings = diagnosis.findings.iter();
     let findings = findings.map(|finding| (finding.to_string(), finding.advice.as_str()));
     lines.extend(list("problems", &findings.collect::<Vec<_>>()));
@@ -86,6 +80,26 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
     lines.push(format!("next       {}", next(settings, diagnosis)));
     lines.join("\n")
+}
+
+fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
+    let mut lines = Vec::new();
+    if !diagnosis.differing_files.is_empty() {
+        let files = in_a_line(&names(&diagnosis.differing_files));
+        lines.push(format!(
+            "differing  {files} (with --state directory, the history is then never pruned; name \
+             logs with --state-logs and disposable files with --state-exclude, but never the app's \
+             data)"
+        ));
+    }
+    if !diagnosis.logs.is_empty() {
+        let options = diagnosis.logs.iter().map(|it| format!("--state-logs {it}"));
+        let options = options.collect::<Vec<_>>().join(" ");
+        lines.push(format!(
+            "logs       {options} (if the app never reads them: a new replica starts without them)"
+        ));
+    }
+    lines
 }
 
 fn requests(diagnosis: &Diagnosis) -> Vec<&str> {

@@ -38,7 +38,7 @@ pub(super) struct ServiceOptions {
     #[arg(long = "state-exclude", value_name = "PATTERN")]
     pub(super) state_exclude: Vec<String>,
     /// With --state directory: a pattern of log files, such as '*.log', which are kept but not
-    /// compared between replicas; may be repeated
+    /// compared between replicas, or `database:/PATH` for a database of logs; may be repeated
     #[arg(long, value_name = "PATTERN")]
     pub(super) state_logs: Vec<String>,
     /// With --state directory: how long the app may take to exit after SIGTERM before it is killed

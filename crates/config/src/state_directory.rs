@@ -114,6 +114,12 @@ impl StateDirectory {
     /// The number that a new service gets there.
     pub const DEFAULT_RESTART_AT_MOST: u64 = 10 * DEFAULT_RESTART_EVERY;
 
+    /// Precedes the exact path of a database in `logs`, which otherwise never counts as a log.
+    pub const LOG_DATABASE: &str = "database:";
+
+    /// The endings of the files that `SQLite` keeps beside such a database.
+    pub const DATABASE_FILES: [&str; 3] = ["-wal", "-shm", "-journal"];
+
     const DEFAULT_QUIET_TIME: Duration = Duration::from_secs(30);
     const DEFAULT_STOP_GRACE: Duration = Duration::from_secs(10);
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_config::StateDirectory;
+
 use crate::application::StateType;
 use crate::format::Format;
 use crate::problem::Problem;
@@ -19,12 +21,25 @@ pub(crate) fn problem(annotations: &BTreeMap<String, String>, state: StateType) 
         let relative = pattern.trim_start_matches("./").trim_start_matches('/');
         matches!(relative.trim_end_matches('/'), "*" | "**" | "**/*")
     };
+    let is_vague_database = |pattern: &&&str| {
+        let path = pattern.strip_prefix(StateDirectory::LOG_DATABASE);
+        path.is_some_and(|it| {
+            !it.starts_with('/') || it.ends_with('/') || it.contains(['*', '?', '['])
+        })
+    };
     let (pattern, why, next) = if state != StateType::Directory {
         let why = "only an app whose state is a directory has this setting";
         (patterns.first()?, why, "remove it, or choose Directory")
     } else if let Some(pattern) = patterns.iter().find(|it| !format.fits(it)) {
         let next = "write a pattern such as `*.log` or `logs/`";
         (pattern, format.why, next)
+    } else if let Some(pattern) = patterns.iter().find(is_vague_database) {
+        let why = "a database of logs is in no snapshot, so it must be named exactly";
+        (
+            pattern,
+            why,
+            "write its whole path, such as `database:/data/logs.db`",
+        )
     } else if let Some(pattern) = patterns.iter().find(is_everything) {
         let why = "log files are in no snapshot, and this pattern matches the app's data too";
         (pattern, why, "name only logs, such as `*.log` or `logs/`")
@@ -59,7 +74,15 @@ mod tests {
         let valid = with("*.log, logs/\r\n!logs/state\n");
         assert_eq!(problem(&valid, StateType::Directory), None);
         assert!(problem(&valid, StateType::Memory).is_some());
-        for text in ["a, ../b", "a[", "*", "/**/", &"a,".repeat(MAX_PATTERNS + 1)] {
+        for text in [
+            "a, ../b",
+            "a[",
+            "*",
+            "/**/",
+            "database:/*.db",
+            "database:a.db",
+            &"a,".repeat(MAX_PATTERNS + 1),
+        ] {
             assert!(
                 problem(&with(text), StateType::Directory).is_some(),
                 "{text}"

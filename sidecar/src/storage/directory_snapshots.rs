@@ -60,6 +60,7 @@ use stops::Origin;
 use warnings::Warnings;
 
 pub(crate) use chunks::intact_chunk;
+pub use databases::is_database_name;
 pub(crate) use download::Download;
 pub use listing::{Content, FileTime, Listing, ListingError, Node, Tree};
 pub(crate) use shutdown::Shutdown;

@@ -49,7 +49,8 @@ pub(super) fn has_database_name(path: &[u8]) -> bool {
     is_database_name(path.rsplit('/').next().unwrap_or(""))
 }
 
-fn is_database_name(name: &str) -> bool {
+/// Whether a known database gives this name to one of its files.
+pub fn is_database_name(name: &str) -> bool {
     // LevelDB and RocksDB count from 000001, and Kafka pads further. A date begins with its century.
     let is_numbered_log = name.strip_suffix(".log").is_some_and(|number| {
         let is_counter = match number.len() {

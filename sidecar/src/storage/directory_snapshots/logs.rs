@@ -1,29 +1,47 @@
 //! The app's log files, which stay where they are and enter no snapshot.
 //!
 //! A restore leaves them as the later calls have written them, so none may hold state. Files of
-//! databases therefore never count, whatever the patterns say.
+//! databases therefore count only if one is named exactly, as a database of logs.
 
+use std::collections::BTreeSet;
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
+
+use byzantine_config::StateDirectory;
 
 use super::databases::has_database_name;
 use super::exclude::Patterns;
 use super::listing::{Tree, parent};
 use crate::error::SnapshotError;
 
-pub(super) struct Logs(Patterns);
+pub(super) struct Logs {
+    patterns: Patterns,
+    /// The paths of the databases of logs, and of the files beside them.
+    databases: BTreeSet<Vec<u8>>,
+}
 
 impl Logs {
-    pub(super) fn new(patterns: &[String]) -> Result<Self, SnapshotError> {
-        Patterns::new(patterns.iter().map(String::as_str)).map(Self)
+    pub(super) fn new(texts: &[String]) -> Result<Self, SnapshotError> {
+        let (mut patterns, mut databases) = (Vec::new(), BTreeSet::new());
+        for text in texts {
+            let path = text.strip_prefix(StateDirectory::LOG_DATABASE);
+            let Some(path) = path.map(|it| it.trim_start_matches('/')) else {
+                patterns.push(text.as_str());
+                continue;
+            };
+            let endings = StateDirectory::DATABASE_FILES.into_iter().chain([""]);
+            databases.extend(endings.map(|ending| format!("{path}{ending}").into_bytes()));
+        }
+        Ok(Self {
+            patterns: Patterns::new(patterns.into_iter())?,
+            databases,
+        })
     }
 
     /// Whether an entry is a log file. One with a second name may be state under that name.
     pub(super) fn has_file(&self, path: &[u8], about: &Metadata) -> bool {
-        about.is_file()
-            && self.covers(path, false)
-            && about.nlink() == 1
-            && !has_database_name(path)
+        let is_named = || self.covers(path, false) && !has_database_name(path);
+        about.is_file() && about.nlink() == 1 && (self.databases.contains(path) || is_named())
     }
 
     /// Whether a directory is one for logs, or lies in one.
@@ -50,12 +68,12 @@ impl Logs {
 
     /// The nearest of the path and its directories that a pattern matches decides.
     fn covers(&self, path: &[u8], is_directory: bool) -> bool {
-        if self.0.is_empty() {
+        if self.patterns.is_empty() {
             return false;
         }
         let above = std::iter::successors(parent(path), |it| parent(it));
-        let mut above = above.filter_map(|it| self.0.verdict(it, true));
-        let verdict = self.0.verdict(path, is_directory);
+        let mut above = above.filter_map(|it| self.patterns.verdict(it, true));
+        let verdict = self.patterns.verdict(path, is_directory);
         verdict.or_else(|| above.next()) == Some(true)
     }
 }

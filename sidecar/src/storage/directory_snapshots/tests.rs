@@ -33,7 +33,7 @@ fn settings(home: &Path) -> StateDirectory {
         "control": home.join("control"),
         "displaced": home.join("displaced"),
         "exclude": ["*.log"],
-        "logs": ["*.out", "*-wal", "logs/", "!logs/state"],
+        "logs": ["*.out", "*-wal", "logs/", "!logs/state", "database:/a/events.db"],
     });
     serde_json::from_value(settings).unwrap()
 }
@@ -275,7 +275,13 @@ fn logs_stay_in_place_and_change_no_snapshot_and_hide_no_state() {
     let seed = |base: &Path| write(&base.join("app.out"), "seeded");
     let (replica, other) = (Replica::with_base(seed), Replica::with_base(seed));
     for (replica, name) in [(&replica, "one"), (&other, "other")] {
-        for log in ["app.out", "a/b.out", &format!("logs/{name}/today")] {
+        for log in [
+            "app.out",
+            "a/b.out",
+            "a/events.db",
+            "a/events.db-wal",
+            &format!("logs/{name}/today"),
+        ] {
             replica.write(log, name);
         }
         for state in ["app.db-wal", "logs/state", "logs/db/000003.ldb"] {
@@ -293,6 +299,7 @@ fn logs_stay_in_place_and_change_no_snapshot_and_hide_no_state() {
     }
     replica.store.restore().unwrap();
     assert_eq!(logs(), ["later", "one", "one"]);
+    assert_eq!(["a/events.db", "a/events.db-wal"].map(read), ["one"; 2]);
     assert_eq!(state(), ["first"; 3]);
     assert!(!replica.path("logs/one/new.db").exists());
 

@@ -203,6 +203,7 @@ fn the_doctor_names_the_files_that_differ() {
             .contains(&json!("rows.db"))
     );
     assert_eq!(report["differingFiles"], json!(["app.log"]));
+    assert_eq!(report["stateLogs"], json!(["/app.log"]));
 }
 
 /// `BYZANTINE_KILLS` sets the number of kills, and `BYZANTINE_SEED` their order.
