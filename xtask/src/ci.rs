@@ -72,7 +72,7 @@ const STEPS: &[Step] = &[
     step("launcher-go", 10, "cargo test --locked --workspace --test launcher -- \
         --ignored go:: --skip dynamic").needs(BUILT),
     step("go-servers", 10, "cargo xtask programs --go-requests 60 go go-headers").needs(BUILT),
-    step("third-party-servers", 10, "cargo xtask programs fastapi-sql").needs(BUILT),
+    step("third-party-servers", 10, "cargo xtask programs fastapi-sql nginx-dav").needs(BUILT),
     step("bench-smoke", 10, "cargo xtask bench --programs {target}/debug --smoke \
         --output target/tmp/bench").needs(BUILT),
     step("endurance-smoke", 10, "cargo xtask bench endurance --programs {target}/debug --smoke")

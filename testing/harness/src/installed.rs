@@ -6,6 +6,8 @@ use std::process::Command;
 use crate::programs::repository;
 use crate::{locks, size};
 
+const BUILD_SCRIPT: &str = "install.sh";
+
 /// Where a package is, installed once and kept with the build until something else is `wanted`; none
 /// if it may be skipped.
 ///
@@ -41,15 +43,38 @@ pub fn installed(
     Some(directory)
 }
 
-/// Installs the packages that a directory of `testing/acceptance/apps` lists, as [`installed`] does.
+/// Installs the packages that a directory of `testing/acceptance/apps` lists, as [`installed`] does,
+/// and then runs its `install.sh`, if it has one.
 pub fn installed_app(name: &str) -> Option<PathBuf> {
     let source = repository().join("testing/acceptance/apps").join(name);
+    let is_built = source.join(BUILD_SCRIPT).exists();
     let lists = ["package.json", "requirements.txt"].map(|list| source.join(list));
-    let wanted = lists.map(|list| std::fs::read_to_string(list).unwrap_or_default());
-    installed(name, &wanted.concat(), |directory| {
+    let inputs = if is_built {
+        sources(&source)
+    } else {
+        lists.into()
+    };
+    let wanted = inputs.iter().flat_map(std::fs::read_to_string);
+    installed(name, &wanted.collect::<String>(), |directory| {
         copy(&source, directory)?;
-        packages(directory)
+        packages(directory)?;
+        if is_built {
+            run(Command::new("sh").arg(BUILD_SCRIPT).current_dir(directory))?;
+        }
+        Ok(())
     })
+}
+
+/// The files at or below `path`, in a fixed order, without the client and the project's setup.
+fn sources(path: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = std::fs::read_dir(path) else {
+        return vec![path.to_owned()];
+    };
+    let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
+    let others = ["client.py", "project", "setup.sh"];
+    paths.retain(|path| !others.iter().any(|name| path.ends_with(name)));
+    paths.sort();
+    paths.iter().flat_map(|path| sources(path)).collect()
 }
 
 pub fn copy(source: &Path, directory: &Path) -> Result<(), String> {

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use byzantine_harness::go_servers;
 use byzantine_harness::installed::run;
-use byzantine_harness::servers::{Outcome, ROUNDS, SERVERS, STAGES, Server};
+use byzantine_harness::servers::{FILE_STAGES, Outcome, ROUNDS, SERVERS, STAGES, Server};
 use byzantine_harness::unmodified::{ALL, Unmodified};
 use clap::Parser;
 use clap::builder::PossibleValuesParser;
@@ -20,6 +20,18 @@ const COLUMNS: [&str; 6] = ["program", "answered", "killed", "differ", "own", "r
 
 const SERVER_COLUMNS: [&str; 8] = [
     "program", STAGES[0], STAGES[1], STAGES[2], "replayed", "changed", "seconds", "result",
+];
+
+const FILE_COLUMNS: [&str; 9] = [
+    "program",
+    FILE_STAGES[0],
+    FILE_STAGES[1],
+    FILE_STAGES[2],
+    FILE_STAGES[3],
+    FILE_STAGES[4],
+    "seconds",
+    "result",
+    "snapshots",
 ];
 
 const GO_COLUMNS: [&str; 6] = [
@@ -40,7 +52,10 @@ const GO_COLUMNS: [&str; 6] = [
 /// gateway, through `byz proxy`) pass after the start, after an app is killed and after a restart,
 /// how many calls were replayed, and how many replayed reads changed.
 ///
-/// The third shows how many responses of Go servers are certified, with one app killed in the middle.
+/// The third shows the same for servers with `Directory` state, also after a restart point and after a
+/// member is replaced, and whether their snapshots are certified.
+///
+/// The fourth shows how many responses of Go servers are certified, with one app killed in the middle.
 #[derive(Parser)]
 struct Arguments {
     /// Which of them; all if none is named
@@ -76,9 +91,12 @@ fn main() -> ExitCode {
     let programs = ALL.into_iter().filter(|(name, ..)| !bare && chosen(name));
     let programs = programs.map(|(name, runtime, packages)| row(name, runtime, packages));
     let servers = SERVERS.iter().filter(|server| chosen(server.name));
-    let servers = servers.map(|server| server_row(*server, bare));
+    let (with_files, servers): (Vec<Server>, _) = servers.partition(|it| it.has_files());
+    let [servers, with_files] =
+        [servers, with_files].map(|all| all.into_iter().map(|server| server_row(server, bare)));
     let mut rows = table(&COLUMNS, programs, text);
     rows.extend(table(&SERVER_COLUMNS, servers, text));
+    rows.extend(table(&FILE_COLUMNS, with_files, text));
     let go = go_servers::NAMES
         .into_iter()
         .filter(|name| !bare && chosen(name));
@@ -127,6 +145,17 @@ fn server_row(server: Server, bare: bool) -> Vec<Value> {
         Err(_) => "FAILED: the reason is above",
     };
     let passed = |stage: usize| outcome.rounds.saturating_sub(stage * ROUNDS).min(ROUNDS);
+    if server.has_files() {
+        let snapshots = match &outcome.differing {
+            None => "-".to_owned(),
+            Some(files) if files.is_empty() => "certified".to_owned(),
+            Some(files) => format!("differ in {}", files.join(", ")),
+        };
+        let mut row = vec![json!(server.name)];
+        row.extend((0..FILE_STAGES.len()).map(|stage| json!(passed(stage))));
+        row.extend(cells(json!([start.elapsed().as_secs(), result, snapshots])));
+        return row;
+    }
     cells(json!([
         server.name,
         passed(0),

@@ -7,6 +7,18 @@ pub struct Server {
     pub name: &'static str,
     /// The command after `byz run --`.
     pub(super) command: &'static str,
+    /// Present for a server that runs with `Directory` state.
+    pub(super) files: Option<Files>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Files {
+    /// A path whose GET succeeds.
+    pub(super) read: &'static str,
+    /// The values of `--state-logs`.
+    pub(super) logs: &'static [&'static str],
+    /// The files that are known to keep snapshots from being certified.
+    pub(super) differing: &'static [&'static str],
 }
 
 pub const SERVERS: &[Server] = &[
@@ -34,10 +46,54 @@ pub const SERVERS: &[Server] = &[
         "jupyter",
         "jupyter server --port {port} --allow-root --IdentityProvider.token test-token",
     ),
+    Server::new("spring-boot", "java -jar shop.jar --server.port={port}").with_files(
+        "/items",
+        &[],
+        &["shop.mv.db"],
+    ),
+    Server::new("aspnet", "dotnet api.dll --urls http://127.0.0.1:{port}").with_files(
+        "/items",
+        &[],
+        &[],
+    ),
+    Server::new("nginx-dav", "sh start.sh").with_files("/", &["/logs/access.log"], &[]),
+    Server::new("rails", "bin/rails server --port {port}").with_files(
+        "/items",
+        &["/log/development.log"],
+        &[],
+    ),
+    Server::new(
+        "pocketbase",
+        "pocketbase serve --dir pb_data --http 127.0.0.1:{port}",
+    )
+    .with_files("/api/health", &["database:/pb_data/auxiliary.db"], &[]),
 ];
 
 impl Server {
     const fn new(name: &'static str, command: &'static str) -> Self {
-        Self { name, command }
+        Self {
+            name,
+            command,
+            files: None,
+        }
+    }
+
+    const fn with_files(
+        self,
+        read: &'static str,
+        logs: &'static [&'static str],
+        differing: &'static [&'static str],
+    ) -> Self {
+        let files = Some(Files {
+            read,
+            logs,
+            differing,
+        });
+        Self { files, ..self }
+    }
+
+    /// Whether it runs with `Directory` state.
+    pub const fn has_files(self) -> bool {
+        self.files.is_some()
     }
 }

@@ -4,9 +4,9 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
 use std::time::Duration;
 
-use super::Server;
 use super::proxy::Proxy;
 use super::workspace::Workspace;
+use super::{Server, files};
 use crate::comeback::caught_up;
 use crate::eventually::{eventually, until, within};
 use crate::group::Group;
@@ -34,6 +34,8 @@ pub struct Outcome {
     pub replayed: u64,
     /// The most replayed reads whose responses differed, in any replay.
     pub changed_reads: u64,
+    /// The files that differ at the last restart point, if that was reached.
+    pub differing: Option<Vec<String>>,
 }
 
 impl Server {
@@ -44,26 +46,10 @@ impl Server {
     pub async fn check(self, outcome: &mut Outcome) -> Option<()> {
         let workspace = Workspace::create(self)?;
         let project_files = workspace.project_files();
-        let mut service = self.launch(&workspace).prepare().await;
-        service.spawn();
-        for replica in service.replicas() {
-            await_app(&service, replica, 0).await;
+        match self.files {
+            Some(files) => files::check(self.launch(&workspace), files, &workspace, outcome).await,
+            None => check_memory(self.launch(&workspace), &workspace, outcome).await,
         }
-        let proxy = Proxy::start(&service).await;
-        play_stage(&workspace, &mut service, &proxy, 0, outcome).await;
-
-        service.kill(VICTIM, Part::App);
-        await_app(&service, VICTIM, 1).await;
-        play_stage(&workspace, &mut service, &proxy, VICTIM, outcome).await;
-
-        service.stop().await;
-        service.spawn();
-        for replica in service.replicas() {
-            outcome.replayed = await_app(&service, replica, 1).await;
-        }
-        play_stage(&workspace, &mut service, &proxy, 2, outcome).await;
-
-        service.stop().await;
         let files = workspace.project_files();
         assert_eq!(files, project_files, "the project directory was modified");
         Some(())
@@ -97,6 +83,28 @@ impl Server {
         let launch = Launch::command(&words).in_project(&workspace.project());
         launch.with_options(&["--name", self.name])
     }
+}
+
+async fn check_memory(launch: Launch, workspace: &Workspace, outcome: &mut Outcome) {
+    let mut service = launch.prepare().await;
+    service.spawn();
+    for replica in service.replicas() {
+        await_app(&service, replica, 0).await;
+    }
+    let proxy = Proxy::start(&service).await;
+    play_stage(workspace, &mut service, &proxy, 0, outcome).await;
+
+    service.kill(VICTIM, Part::App);
+    await_app(&service, VICTIM, 1).await;
+    play_stage(workspace, &mut service, &proxy, VICTIM, outcome).await;
+
+    service.stop().await;
+    service.spawn();
+    for replica in service.replicas() {
+        outcome.replayed = await_app(&service, replica, 1).await;
+    }
+    play_stage(workspace, &mut service, &proxy, 2, outcome).await;
+    service.stop().await;
 }
 
 pub(super) async fn play_stage(

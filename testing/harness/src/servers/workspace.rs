@@ -51,6 +51,7 @@ impl Workspace {
     pub(super) fn play(&self, url: &str) -> Result<(), String> {
         let mut client = self.command("client");
         client.env("PYTHONPATH", apps());
+        client.env("NODE_PATH", self.installation.join("node_modules"));
         client.args(["timeout", ROUND_TIMEOUT, "python3", "-B"]);
         run(client.arg(self.source().join("client.py")).arg(url))
     }
@@ -74,7 +75,11 @@ impl Workspace {
             copy(&files, &self.project())?;
         }
         if script.exists() {
-            run(self.command("project").arg("sh").arg(script))?;
+            let mut shell = self.command("project");
+            run(shell
+                .env("INSTALLATION", &self.installation)
+                .arg("sh")
+                .arg(script))?;
         }
         Ok(())
     }

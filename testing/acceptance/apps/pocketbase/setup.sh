@@ -1,0 +1,2 @@
+#!/bin/sh
+pocketbase superuser create owner@example.com long-test-password --dir pb_data

@@ -1,0 +1,5 @@
+"""Adds and lists items with curl."""
+
+from items import play_items
+
+play_items()

@@ -1,0 +1,2 @@
+#!/bin/sh
+mvn --batch-mode --quiet package >&2

@@ -1,0 +1,6 @@
+create table if not exists items (
+    id uuid primary key,
+    name varchar(100),
+    created varchar(40),
+    lot bigint
+);
