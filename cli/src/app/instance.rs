@@ -30,8 +30,8 @@ pub(crate) struct Instance {
 impl Instance {
     /// Starts an app that will listen on `port`, and waits until it does.
     pub(crate) async fn start(launch: &Launch, port: u16) -> Result<Self, AppError> {
-        if let Some(shared) = launch.with_shared_port() {
-            let mut instance = Self::spawn(shared.launch(), port)?;
+        if let Some((attempt, shared)) = launch.with_shared_port() {
+            let mut instance = Self::spawn(&attempt, port)?;
             let listening = tokio::select! {
                 listening = instance.listening() => Some(listening),
                 true = shared.is_unsuitable() => None,

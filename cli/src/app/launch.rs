@@ -119,8 +119,8 @@ impl<'a> AppLaunch<'a> {
             let mut shared = self.build_with(SHARED_PORT)?;
             shared.environment.push(SharedPort::variable(self.port));
             let (directory, fallback) = (self.workspace.directory(), self.command.port_fallback());
-            let shared = SharedPort::new(shared, self.port, &directory.0, fallback);
-            launch.shared_port = Some(Arc::new(shared));
+            let port = SharedPort::new(self.port, &directory.0, fallback);
+            launch.shared_port = Some((Arc::new(shared), port));
         }
         Ok(launch)
     }

@@ -42,13 +42,15 @@ pub(crate) struct Launch {
     /// Lines that contain one of these go only to the log file.
     pub(crate) log_only: &'static [&'static str],
     /// For an app: how to start it instead, so that it sees the same port as the other replicas'.
-    pub(crate) shared_port: Option<Arc<SharedPort>>,
+    pub(crate) shared_port: Option<(Arc<Self>, SharedPort)>,
 }
 
 impl Launch {
     /// The start with the shared port, unless that has failed.
-    pub(crate) fn with_shared_port(&self) -> Option<Arc<SharedPort>> {
-        self.shared_port.clone().filter(|it| !it.is_abandoned())
+    pub(crate) fn with_shared_port(&self) -> Option<(Arc<Self>, SharedPort)> {
+        self.shared_port
+            .clone()
+            .filter(|(_, port)| !port.is_abandoned())
     }
 }
 

@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use super::listeners::{self, Listener};
-use super::process::Launch;
 use super::process_group::ProcessGroup;
 use super::transcript::Transcript;
 
@@ -48,9 +47,9 @@ impl Default for Fallback {
     }
 }
 
-/// How to start an app with the shared port.
+/// One app's use of the shared port.
+#[derive(Clone)]
 pub(crate) struct SharedPort {
-    launch: Launch,
     real: u16,
     /// Holds `app.pid`.
     directory: PathBuf,
@@ -58,9 +57,8 @@ pub(crate) struct SharedPort {
 }
 
 impl SharedPort {
-    pub(super) fn new(launch: Launch, real: u16, directory: &Path, fallback: Fallback) -> Self {
+    pub(super) fn new(real: u16, directory: &Path, fallback: Fallback) -> Self {
         Self {
-            launch,
             real,
             directory: directory.to_owned(),
             fallback,
@@ -70,10 +68,6 @@ impl SharedPort {
     /// The variable that names both ports to the library.
     pub(super) fn variable(real: u16) -> (String, String) {
         ("BYZANTINE_PORT".to_owned(), format!("{SHARED_PORT}:{real}"))
-    }
-
-    pub(crate) fn launch(&self) -> &Launch {
-        &self.launch
     }
 
     pub(crate) fn is_abandoned(&self) -> bool {

@@ -155,9 +155,9 @@ impl ProcessMonitor {
                 _ = phase.wait_for(|phase| *phase >= self.until) => return Ok(()),
             };
             let mut echo = self.first_echo();
-            let shared_port = self.launch.with_shared_port();
-            let port = shared_port.as_deref();
-            let launch = port.map_or(&self.launch, SharedPort::launch);
+            let (attempt, port) = self.launch.with_shared_port().unzip();
+            let port = port.as_ref();
+            let launch = attempt.as_deref().unwrap_or(&self.launch);
             let start = |()| Ok(Process::start(launch, &self.shared.console, echo)?);
             let mut process = match self.prepare().await.and_then(start) {
                 Ok(process) => process,
