@@ -159,19 +159,17 @@ async fn pair(
         (Ok(ours), Ok(theirs)) => inspect(settings, determinism, &mut first, [ours, theirs]).await,
         (Err(error), _) | (_, Err(error)) => Err(error),
     };
-    let mut written = BTreeSet::from_iter(first.written());
-    first.stop().await;
+    let mut written = BTreeSet::from_iter(first.finish().await);
     if let Some(second) = second {
-        written.extend(second.written());
-        second.stop().await;
+        written.extend(second.finish().await);
     }
-    let differing = differing(copies, written);
+    let (differing, pair) = (differing(copies, written), pair?);
     Ok(Pair {
         shared,
-        logs: log_patterns(&copies[0], &differing),
+        logs: log_patterns(&copies[0], &pair.written, &differing),
         differing,
         left_outside: after.changed_since(&before),
-        ..pair?
+        ..pair
     })
 }
 

@@ -247,6 +247,14 @@ impl<'a> Subject<'a> {
         self.instance.stop().await;
     }
 
+    /// Stops it, and returns what it has written before or meanwhile.
+    pub(super) async fn finish(self) -> Vec<PathBuf> {
+        let mut written = self.written();
+        self.instance.stop().await;
+        written.extend(listing(self.copy).changed_since(&self.at_start));
+        written
+    }
+
     /// Stops a `Directory` app as at a restart point. Returns whether it exited cleanly.
     pub(super) async fn terminate(self) -> bool {
         let control = Control::of(&ReplicaDirectory(self.copy.directory().to_owned()));
@@ -318,12 +326,21 @@ pub(super) fn differing(copies: &[ProjectCopy; 2], written: BTreeSet<PathBuf>) -
     written.into_iter().filter(differs).collect()
 }
 
-/// The patterns for `--state-logs` that cover the logs among the `differing` files.
-pub(super) fn log_patterns(copy: &ProjectCopy, differing: &[PathBuf]) -> BTreeSet<String> {
+/// The patterns for `--state-logs` that cover the logs among the `differing` files. A file that is
+/// equal may be state, whatever it is called, unless it is the log of a web server.
+pub(super) fn log_patterns(
+    copy: &ProjectCopy,
+    written: &[PathBuf],
+    differing: &[PathBuf],
+) -> BTreeSet<String> {
     // A pattern applies in both directories, and the other file of that name may be data.
     let roots = BTreeSet::from([copy.working_directory(), copy.data_directory()]);
     let is_unique = |path: &Path| roots.iter().filter(|it| it.join(path).exists()).count() == 1;
-    let places = differing.iter().map(|name| locate(copy, name));
+    let of_server = written.iter().filter(|it| it.ends_with("access.log"));
+    let places = differing
+        .iter()
+        .chain(of_server)
+        .map(|name| locate(copy, name));
     let places = places.filter(|(_, inside)| is_unique(inside));
     places
         .filter_map(|(root, inside)| logs::pattern(&root, inside))
