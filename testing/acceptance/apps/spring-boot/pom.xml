@@ -8,6 +8,10 @@
   <groupId>dev.byzantine</groupId>
   <artifactId>shop</artifactId>
   <version>1</version>
+  <properties>
+    <!-- H2 2.3.232, the default, can lose committed rows when it compacts its file at a clean shutdown. -->
+    <h2.version>2.4.240</h2.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
