@@ -457,7 +457,8 @@ impl Gateway {
         }
         let content = front
             .driver
-            .content(&certified.answer)
+            .read_content(&certified.answer)
+            .await
             .map_err(|it| unreadable(&it))?;
         let digest = |known| asked.digests.repr_digest(known, &content);
         let reply = reply::certified(certified, content.clone(), digest, asked, self.transport);

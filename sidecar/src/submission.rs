@@ -37,6 +37,12 @@ const SUBMISSION_QUEUE: usize = 256;
 /// Answers that are read from the ledger at a time.
 const LOOKUPS: usize = 2;
 
+/// Stored contents that are read and checked at a time.
+const READS: usize = 2;
+
+/// Up to this length, checking a stored content costs no more than passing it to another thread.
+const SHORT_CONTENT_BYTES: u64 = 64 << 10;
+
 /// Long bodies that are written at a time. Each takes a thread and a file descriptor.
 const WRITES: usize = 4;
 
@@ -111,6 +117,7 @@ pub struct Driver {
     disk: Arc<DiskMonitor>,
     app_volume: Arc<AppVolume>,
     lookups: Arc<Semaphore>,
+    reads: Arc<Semaphore>,
     writes: Arc<Semaphore>,
     submissions: mpsc::Sender<Submission>,
     timeout: Duration,
@@ -136,6 +143,7 @@ impl Driver {
             disk,
             app_volume: Arc::default(),
             lookups: Arc::new(Semaphore::new(LOOKUPS)),
+            reads: Arc::new(Semaphore::new(READS)),
             writes: Arc::new(Semaphore::new(WRITES)),
             submissions,
             timeout,
@@ -346,6 +354,17 @@ impl Driver {
             Some(blob) => self.blobs.read(&blob),
             None => Ok(answer.content.clone()),
         }
+    }
+
+    /// The same for a task. Hashing long contents there would hold up every other connection.
+    pub(crate) async fn read_content(&self, answer: &Answer) -> io::Result<Bytes> {
+        let Some(blob) = answer.blob().filter(|it| it.length > SHORT_CONTENT_BYTES) else {
+            return self.content(answer);
+        };
+        // Nobody closes the semaphore.
+        let _permit = self.reads.acquire().await;
+        let blobs = Arc::clone(&self.blobs);
+        beside(move || blobs.read(&blob)).await
     }
 
     /// Who the replicas are.
