@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCES: [&str; 30] = [
+const SOURCES: [&str; 32] = [
     "class_file.c",
     "clock.c",
     "directories.c",
@@ -16,8 +16,10 @@ const SOURCES: [&str; 30] = [
     "listing.c",
     "lookup.c",
     "machine.c",
+    "names.c",
     "numbered.c",
     "opening.c",
+    "outbound.c",
     "owner.c",
     "page.c",
     "paths.c",
@@ -52,6 +54,7 @@ const LAUNCHER_SOURCES: &[&str] = &[
 
 /// The launcher's support for Go and static programs.
 const X86_64_SOURCES: &[&str] = &[
+    "../library/outbound.c",
     "go.c",
     "x86_64/agent.c",
     "x86_64/agent_clock.c",

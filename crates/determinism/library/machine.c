@@ -1,10 +1,12 @@
-// Shows the app the port and the host name of machine.h.
+// Shows the app the port and the host name of machine.h, and passes its connections to outbound.h.
 #include "machine.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "names.h"
+#include "outbound.h"
 #include "page.h"
 #include "system.h"
 
@@ -29,12 +31,18 @@ WRAP(int, bind, int file, const void *address, uint32_t length) {
     return ORIGINAL(bind)(file, &real, length);
 }
 
+WRAP(int, listen, int file, int backlog) {
+    int result = ORIGINAL(listen)(file, backlog);
+    if (!result) note_listener(file);
+    return result;
+}
+
 WRAP(int, connect, int file, const void *address, uint32_t length) {
-    if (!has_port(address, length, ports.seen) || !is_local(address))
-        return ORIGINAL(connect)(file, address, length);
     union address real;
-    length = with_port(&real, address, ports.real);
-    return ORIGINAL(connect)(file, &real, length);
+    if (has_port(address, length, ports.seen) && is_local(address))
+        length = with_port(&real, address, ports.real), address = &real;
+    long refusal = admit_connection(file, address, length, name_of(address, length));
+    return refusal ? with_errno(refusal) : ORIGINAL(connect)(file, address, length);
 }
 
 #define NAMES(name, is_peer)                                                             \

@@ -4,6 +4,7 @@
 
 #include "files.h"
 #include "marker.h"
+#include "outbound.h"
 #include "page.h"
 #include "system.h"
 #include "timers.h"
@@ -37,6 +38,7 @@ static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_
     continue_numbering(page);
     page->running = page->sent;
     page->starting = 0;
+    cut_connections();
     return length;
 }
 

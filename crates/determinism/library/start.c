@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "files.h"
+#include "outbound.h"
 #include "page.h"
 #include "python.h"
 #include "runtimes.h"
@@ -17,7 +18,9 @@ struct page *shared(void) {
     char *role = getenv("BYZANTINE_START");
     if (!path || (role && *role == OUTSIDER)) return NULL;
     struct page *found = map_page(path);
-    return page = joins_app(found, path, role) ? found : NULL;
+    if (!joins_app(found, path, role)) return NULL;
+    watch_outbound(found, path);
+    return page = found;
 }
 
 struct rand_method {

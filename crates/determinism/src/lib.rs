@@ -8,10 +8,12 @@
 
 mod launcher;
 mod library;
+mod outbound;
 mod page;
 mod secret;
 
 pub use launcher::{LauncherSupport, install_launcher, launcher_support};
 pub use library::{environment, install, is_static};
+pub use outbound::{Connections, Destination, Outbound, OutboundPolicy};
 pub use page::{Behavior, Page, Start, expect_start, warning_record};
 pub use secret::{Key, Secret, SecretError};

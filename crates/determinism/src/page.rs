@@ -34,7 +34,7 @@ const COUNTERS: usize = 512;
 const LENGTH_V3: u64 = LENGTH_V2 + 3 * COUNTERS as u64;
 
 /// The app may run as another user than the sidecar. The directory limits who has access.
-const SHARED_MODE: u32 = 0o666;
+pub(crate) const SHARED_MODE: u32 = 0o666;
 
 /// The length of a moment, and of what the sidecar says in it; the rest is 0.
 const MOMENT: usize = 72;
@@ -207,6 +207,11 @@ impl Page {
             .map(u64::from_ne_bytes);
         let main_stream = number(&self.file, place + SAID as u64)?;
         Ok(by_length.fold(main_stream.wrapping_add(side_stream), u64::wrapping_add))
+    }
+
+    /// The number of the last request.
+    pub(crate) const fn sent(&self) -> u64 {
+        self.sent
     }
 
     /// Where the counters of the last request are.

@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 
 #include "../../library/identity.h"
+#include "../../library/outbound.h"
 
 struct agent agent;
 
@@ -30,6 +31,7 @@ __attribute__((used)) uintptr_t prepare_app(long *stack) {
         if (agent.hides_preload && **word == HIDDEN_INITIAL && after(*word + 1, "D_PRELOAD="))
             **word = 'L';
     agent.page = map_page(variable("BYZANTINE_PAGE"));
+    watch_outbound(agent.page, variable("BYZANTINE_PAGE"));
     find_machine();
     // The loader leaves gaps where it removes variables.
     while (!*word) word++;

@@ -7,6 +7,7 @@
 
 #include "../../library/chacha.h"
 #include "../../library/marker.h"
+#include "../../library/outbound.h"
 #include "agent.h"
 
 /// The start of a goroutine's descriptor in the runtime.
@@ -109,6 +110,7 @@ static void look_for_request(const struct goroutine *self, unsigned file, const 
     handler = (uintptr_t)self;
     handled = sent;
     enter_request(agent.page, sent);
+    cut_connections();
 }
 
 /// The calls that library/machine.c replaces.
@@ -136,12 +138,21 @@ static int is_on_machine(long number) {
     return is_replaced && agent.page->behavior >= BEHAVIOR_V3;
 }
 
+/// Go resolves names by itself, so they are unknown here.
+static long admit(int file, const void *address, uint32_t length) {
+    int is_app = has_port(address, length, agent.ports.seen) && is_local(address);
+    return is_app ? 0 : admit_connection(file, address, length, "");
+}
+
 /// `call` has the number and the arguments. The kernel makes every call, and so validates it.
 __attribute__((used)) long go_syscall(const struct goroutine *self, const uintptr_t *frame,
                                       const long call[7]) {
+    long refusal = call[0] == SYS_connect ? admit(call[1], (const void *)call[2], call[3]) : 0;
+    if (refusal) return refusal;
     if (is_on_machine(call[0])) return call_on_machine(call);
     long result = kernel(call[0], call[1], call[2], call[3], call[4], call[5], call[6]);
     unsigned file = call[1];
+    if (call[0] == SYS_listen && !result) note_listener(file);
     if (call[0] == SYS_openat && result >= 0 && result < MAX_DESCRIPTORS)
         maybe_device[result] = after((const char *)call[2], "/dev/") != NULL;
     if (result <= 0) return result;

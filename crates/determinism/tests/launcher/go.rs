@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
-use byzantine_determinism::{Behavior, LauncherSupport, launcher_support};
+use byzantine_determinism::{
+    Behavior, Connections, LauncherSupport, Outbound, OutboundPolicy, launcher_support,
+};
 
 use crate::replica::{Process, Replica, START, numbers};
 use crate::support::{self, build, confined, launched, launcher, outcome, recorded};
@@ -279,5 +281,41 @@ fn the_port_and_the_host_name_are_agreed() {
         command.env("BYZANTINE_PORT", format!("{}:{}", seen.port(), real.port()));
         let mut app = Process::start(&mut command);
         assert_eq!(app.ask("machine"), format!("localhost {seen} {seen}"));
+    }
+}
+
+#[test]
+#[ignore = "needs Go; `cargo xtask ci` runs it"]
+fn only_new_calls_connect_to_other_services() {
+    let provider = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = provider.local_addr().unwrap().to_string();
+    let mut policy = OutboundPolicy::default();
+    policy.blocks_replays = true;
+    for program in APPS.iter() {
+        let mut replica = Replica::new(Behavior::V3);
+        let mut table = Outbound::open(&replica.path("page"), &policy).unwrap();
+        let mut command = launched(&replica, program);
+        let mut app = Process::start(command.env("PROVIDER", &address).env("PORT", "0"));
+        assert!(
+            app.ask("machine").starts_with("localhost "),
+            "it reaches itself"
+        );
+        for (is_replay, command, expected) in [
+            (true, "dial", "blocked: true"),
+            (false, "dial", "connected"),
+            (false, "again", "sent 1"),
+            (true, "again", "sent 0"),
+        ] {
+            assert_eq!(
+                replica.call(&mut table, is_replay, &mut app, command),
+                expected
+            );
+        }
+        let seen = Connections::read(&replica.path("page")).destinations;
+        let seen: Vec<_> = seen
+            .iter()
+            .map(|it| (&it.address, it.allowed, it.blocked))
+            .collect();
+        assert_eq!(seen, [(&address, 1, 1)]);
     }
 }

@@ -34,10 +34,11 @@ fn fuzzing_finds_no_memory_error() {
 /// The agent's deepest chain of calls has three frames.
 #[test]
 fn the_agent_fits_on_a_goroutine_stack() {
-    let mut compiler = Command::new("cc");
-    compiler.args(["-c", "-O2", "-fPIC", "-D_GNU_SOURCE", "-ffreestanding"]);
-    compiler.args(["-mgeneral-regs-only", "-mno-red-zone", "-Werror"]);
-    compiler.args(["-fno-stack-protector", "-Wframe-larger-than=176"]);
-    let source = "../../../launcher/x86_64/agent_go.c";
-    build(compiler, "agent.o", &[source]);
+    for source in ["launcher/x86_64/agent_go.c", "library/outbound.c"] {
+        let mut compiler = Command::new("cc");
+        compiler.args(["-c", "-O2", "-fPIC", "-D_GNU_SOURCE", "-ffreestanding"]);
+        compiler.args(["-mgeneral-regs-only", "-mno-red-zone", "-Werror"]);
+        compiler.args(["-fno-stack-protector", "-Wframe-larger-than=176"]);
+        build(compiler, "agent.o", &[&format!("../../../{source}")]);
+    }
 }

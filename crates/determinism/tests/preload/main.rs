@@ -8,6 +8,7 @@ mod identity;
 mod libc;
 mod loading;
 mod machine;
+mod outbound;
 mod parsers;
 mod processes;
 mod receiving;

@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
-use byzantine_determinism::{Behavior, Page, Secret, Start};
+use byzantine_determinism::{Behavior, Outbound, Page, Secret, Start};
 use tempfile::TempDir;
 
 /// The agreed time at the app's start, in 2020.
@@ -82,6 +82,21 @@ impl Replica {
     /// Sends a command as an ordered request.
     pub(crate) fn request(&mut self, app: &mut Process, command: &str) -> String {
         self.announce();
+        app.ask(&format!("GET / HTTP/1.1\r\nbyzantine-time: 1\r\n{command}"))
+    }
+
+    /// The same for a call that is new, or a replay.
+    pub(crate) fn call(
+        &mut self,
+        table: &mut Outbound,
+        is_replay: bool,
+        app: &mut Process,
+        command: &str,
+    ) -> String {
+        self.announce();
+        table
+            .begin(&self.page, is_replay)
+            .expect("a writable table");
         app.ask(&format!("GET / HTTP/1.1\r\nbyzantine-time: 1\r\n{command}"))
     }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	secure "crypto/rand"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"io"
@@ -88,6 +89,18 @@ func machine() {
 	fmt.Println(host, server.Addr(), client.RemoteAddr())
 }
 
+var dialed net.Conn
+
+// Keeps the connection open, as a pool does.
+func dial() string {
+	client, err := net.Dial("tcp", os.Getenv("PROVIDER"))
+	if err != nil {
+		return fmt.Sprint("blocked: ", errors.Is(err, os.ErrPermission))
+	}
+	dialed = client
+	return "connected"
+}
+
 func main() {
 	fmt.Println(time.Now().UnixMilli(), draw())
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -115,6 +128,11 @@ func main() {
 			fmt.Println("done")
 		case "machine":
 			machine()
+		case "dial":
+			fmt.Println(dial())
+		case "again":
+			written, _ := dialed.Write([]byte("x"))
+			fmt.Println("sent", written)
 		case "process":
 			path, _ := os.Executable()
 			fmt.Println(os.Getpid(), path, os.Getenv("LD_PRELOAD"))

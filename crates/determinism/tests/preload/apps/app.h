@@ -39,3 +39,5 @@ void show_space(void);
 void draw_beside(const char *what);
 void listen_on(const char *host, const char *port);
 void show_host(void);
+void dial(const char *host, const char *port, int type);
+void send_again(void);

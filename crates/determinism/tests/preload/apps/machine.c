@@ -1,4 +1,5 @@
 // What the app sees of its machine.
+#include <errno.h>
 #include <netdb.h>
 #include <sys/socket.h>
 #include <sys/utsname.h>
@@ -25,6 +26,20 @@ void listen_on(const char *host, const char *port) {
     show_port((void *)getsockname, accept(server, NULL, NULL));
     show_port((void *)getpeername, client);
 }
+
+static int dialed;
+
+/// Keeps the connection open, as a pool does.
+void dial(const char *host, const char *port, int type) {
+    struct addrinfo *found, hints = {.ai_family = strchr(host, ':') ? AF_INET6 : AF_INET, .ai_socktype = type};
+    CHECK(!getaddrinfo(host, port, &hints, &found));
+    int client = socket(found->ai_family, type, 0), failed = connect(client, found->ai_addr, found->ai_addrlen);
+    printf("%s", !failed ? "connected" : errno == EPERM ? "blocked" : strerror(errno));
+    if (failed) close(client);
+    else dialed = client;
+}
+
+void send_again(void) { printf("%s", send(dialed, "x", 1, MSG_NOSIGNAL) == 1 ? "sent" : "cut"); }
 
 void show_host(void) {
     char name[256];

@@ -1,5 +1,6 @@
 #include <pthread.h>
 #include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #ifdef __GLIBC__
 #include <gnu/libc-version.h>
@@ -66,6 +67,8 @@ static void run(const char *program, const char *line) {
     else if (is(name, "thread")) show_moment_in_thread();
     else if (is(name, "beside")) draw_beside(first);
     else if (is(name, "listen")) listen_on(first, second);
+    else if (is(name, "dial")) dial(first, second, is(third, "udp") ? SOCK_DGRAM : SOCK_STREAM);
+    else if (is(name, "again")) send_again();
     else if (is(name, "host")) show_host();
     else CHECK(!"a known command");
     printf("\n");

@@ -1,0 +1,150 @@
+// Counts and blocks connections, for the library and the launcher.
+//
+// This also runs on a goroutine's stack; see `launcher/x86_64/agent_go.c`.
+#include "outbound.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include "machine.h"
+#include "system.h"
+
+#define APART __attribute__((noinline))
+
+enum { FREE, WRITING, COMPLETE };
+enum { DNS_PORT = 53, TRACKED = 1024 };
+
+static struct page *page;
+static struct outbound *table;
+
+/// This process's connections to other services: a descriptor, and the low half of its inode.
+static _Atomic uint64_t tracked[TRACKED];
+static _Atomic int has_tracked;
+
+void watch_outbound(struct page *of, const char *path) {
+    static const char suffix[] = ".outbound";
+    static char name[4096];
+    size_t length = strlen(path);
+    if (length + sizeof suffix > sizeof name) return;
+    memcpy(name, path, length);
+    memcpy(name + length, suffix, sizeof suffix);
+    long file = kernel(SYS_openat, AT_FDCWD, (long)name, O_RDWR | O_CLOEXEC, 0, 0, 0);
+    if (file < 0) return;
+    long at = kernel(SYS_mmap, 0, sizeof *table, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    kernel(SYS_close, file, 0, 0, 0, 0, 0);
+    if (at < 0 && at > -4096) return;
+    page = of;
+    table = (struct outbound *)at;
+}
+
+uint16_t host_of(const void *bytes, uint32_t length, struct host *host) {
+    const union address *address = bytes;
+    if (!bytes || length < sizeof address->v4 || !has_port(bytes, length, address->v4.sin_port)) return 0;
+    if (address->v4.sin_family == AF_INET6) memcpy(host, &address->v6.sin6_addr, sizeof *host);
+    else *host = (struct host){{0, 0, __builtin_bswap32(0xffff), address->v4.sin_addr.s_addr}};
+    return __builtin_bswap16(address->v4.sin_port);
+}
+
+// ---- What is the replica's own ----
+
+static int is_own_port(uint16_t port) {
+    for (int i = 0; i < OWN_PORTS; i++)
+        if (table->own_ports[i] == port) return 1;
+    return 0;
+}
+
+static void add_own_port(uint16_t port) {
+    if (port && !is_own_port(port)) table->own_ports[table->own_count++ % OWN_PORTS] = port;
+}
+
+APART static int is_stream(int file) {
+    int type = 0;
+    uint32_t size = sizeof type;
+    return !kernel(SYS_getsockopt, file, SOL_SOCKET, SO_TYPE, (long)&type, (long)&size, 0) &&
+           type == SOCK_STREAM;
+}
+
+APART void note_listener(int file) {
+    union address address;
+    struct host host;
+    uint32_t length = sizeof address;
+    if (table && !kernel(SYS_getsockname, file, (long)&address, (long)&length, 0, 0, 0))
+        add_own_port(host_of(&address, length, &host));
+}
+
+static int is_own(const void *address, uint16_t port) {
+    for (int i = 0; i < DATABASE_PORTS; i++)
+        if (table->database_ports[i] == port) return 1;
+    if (!is_local(address)) return 0;
+    // A Durable app reads its last ordinal before it gets a request, and so shows its database.
+    if (table->policy & HAS_DATABASE && page->starting) add_own_port(port);
+    return table->policy & OWNS_LOOPBACK || is_own_port(port);
+}
+
+// ---- Counting ----
+
+/// A host with a name is known by that name, since its addresses change.
+static int is_destination(const struct destination *slot, const struct host *host, uint16_t port,
+                          const char *name) {
+    if (slot->state != COMPLETE || slot->port != port) return 0;
+    for (int i = 0; i < NAME_BYTES - 1; i++) {
+        if (slot->name[i] != name[i]) return 0;
+        if (!name[i]) break;
+    }
+    return *name || is_same_host(&slot->host, host);
+}
+
+APART static void count(const struct host *host, uint16_t port, const char *name, int is_blocked) {
+    for (struct destination *slot = table->destinations; slot < table->destinations + DESTINATIONS; slot++) {
+        uint32_t free = FREE;
+        if (__atomic_compare_exchange_n((uint32_t *)&slot->state, &free, WRITING, 0, __ATOMIC_ACQUIRE,
+                                        __ATOMIC_ACQUIRE)) {
+            slot->port = port;
+            slot->host = *host;
+            for (int i = 0; i < NAME_BYTES - 1 && name[i]; i++) slot->name[i] = name[i];
+            slot->state = COMPLETE;
+        }
+        if (!is_destination(slot, host, port, name)) continue;
+        ++*(is_blocked ? &slot->blocked : &slot->allowed);
+        return;
+    }
+    table->unlisted++;
+}
+
+// ---- Blocking ----
+
+/// A start counts as a replay: it is repeated at every restart, in every trial and in every audit.
+static int is_blocking(void) {
+    uint64_t first = table->new_from;
+    return table->policy & BLOCKS_REPLAYS && (page->starting || !first || page->running < first);
+}
+
+/// Tells a socket from a later one with the same descriptor. 0 if it is closed.
+APART static uint64_t identify(uint32_t file) {
+    struct stat about;
+    if (kernel(SYS_fstat, file, (long)&about, 0, 0, 0, 0) || !S_ISSOCK(about.st_mode)) return 0;
+    return (uint64_t)file << 32 | (uint32_t)about.st_ino;
+}
+
+APART long admit_connection(int file, const void *address, uint32_t length, const char *name) {
+    struct host host;
+    uint16_t port = table ? host_of(address, length, &host) : 0;
+    if (!port || port == DNS_PORT || !is_stream(file) || is_own(address, port)) return 0;
+    int is_blocked = is_blocking();
+    count(&host, port, name, is_blocked);
+    if (is_blocked) return -EPERM;
+    tracked[file % TRACKED] = identify(file);
+    has_tracked = 1;
+    return 0;
+}
+
+APART void cut_connections(void) {
+    if (!has_tracked || !is_blocking()) return;
+    has_tracked = 0;
+    for (int i = 0; i < TRACKED; i++) {
+        uint64_t socket = __atomic_exchange_n((uint64_t *)&tracked[i], 0, __ATOMIC_RELAXED);
+        if (socket && identify(socket >> 32) == socket) kernel(SYS_shutdown, socket >> 32, SHUT_RDWR, 0, 0, 0, 0);
+    }
+}

@@ -1,0 +1,229 @@
+//! The table in which the library counts an app's connections to other services, and learns when to
+//! block them. `library/outbound.h` has its layout.
+
+use std::collections::BTreeMap;
+use std::fs::{File, Permissions};
+use std::io;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::OFlag;
+
+use crate::library::replace;
+use crate::page::{Page, SHARED_MODE};
+
+/// Where the parts are.
+const NEW_FROM: u64 = 8;
+const DATABASE_PORTS: usize = 16;
+const SETTINGS_BYTES: usize = 80;
+const UNLISTED: usize = 600;
+const SLOTS: usize = UNLISTED + 8;
+const SLOT_BYTES: usize = 256;
+const LENGTH: usize = SLOTS + 64 * SLOT_BYTES;
+
+/// The state of a slot that has been written.
+const COMPLETE: u32 = 2;
+
+/// The default ports of SQL Server, Oracle, MySQL, PostgreSQL, Redis, `PgBouncer`, `CockroachDB` and
+/// `MongoDB`.
+const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 26257, 27017];
+
+/// Which destinations are a replica's own, and what happens to connections to the others.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OutboundPolicy {
+    /// Whether they fail from the app's start, and from each replayed call, until the next new call.
+    pub blocks_replays: bool,
+    /// Whether nothing else shares the loopback interface, as in a pod.
+    pub owns_loopback: bool,
+    /// Whether the app keeps its state in a database. Its own are then the usual database ports, and
+    /// the loopback ports to which it connects before its first call.
+    pub has_database: bool,
+    /// Ports that are its own on every host. The first 24 count.
+    pub database_ports: Vec<u16>,
+}
+
+/// A service to which the app has connected.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Destination {
+    /// `HOST:PORT` in printable ASCII, with the host's name if the library saw it resolved.
+    pub address: String,
+    /// The attempts to connect that were let through.
+    pub allowed: u64,
+    /// Those that were made to fail.
+    pub blocked: u64,
+}
+
+/// What an app's table holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Connections {
+    /// Sorted by address.
+    pub destinations: Vec<Destination>,
+    /// The attempts to reach further destinations, once the table was full.
+    pub unlisted: u64,
+}
+
+/// Tells the library whether the app's calls are new or replayed.
+#[derive(Debug)]
+pub struct Outbound {
+    file: File,
+    is_replaying: bool,
+}
+
+impl Outbound {
+    /// Opens the table of the page at `page`, or creates it. Only apps that start later use a new one.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn open(page: &Path, policy: &OutboundPolicy) -> io::Result<Self> {
+        let (path, settings) = (table_of(page), policy.to_bytes());
+        let is_whole = |it: std::fs::Metadata| it.is_file() && it.len() == LENGTH as u64;
+        if !std::fs::symlink_metadata(&path).is_ok_and(is_whole) {
+            let mut table = settings.to_vec();
+            table.resize(LENGTH, 0);
+            replace(&path, &table, Permissions::from_mode(SHARED_MODE))?;
+        }
+        let file = open(&path, true)?;
+        file.write_all_at(&settings, 0)?;
+        Ok(Self {
+            file,
+            is_replaying: true,
+        })
+    }
+
+    /// Says whether the request that `page` has just begun is a replay.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn begin(&mut self, page: &Page, is_replay: bool) -> io::Result<()> {
+        if is_replay != self.is_replaying {
+            let first = if is_replay { 0 } else { page.sent() };
+            self.file.write_all_at(&first.to_ne_bytes(), NEW_FROM)?;
+            self.is_replaying = is_replay;
+        }
+        Ok(())
+    }
+
+    /// Removes the destinations that earlier processes of the app have recorded.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn forget(&self) -> io::Result<()> {
+        let zeros = vec![0; LENGTH - UNLISTED];
+        self.file.write_all_at(&zeros, UNLISTED as u64)
+    }
+}
+
+impl OutboundPolicy {
+    fn to_bytes(&self) -> [u8; SETTINGS_BYTES] {
+        let bits = u64::from(self.blocks_replays)
+            | u64::from(self.owns_loopback) << 1
+            | u64::from(self.has_database) << 2;
+        let mut bytes = [0; SETTINGS_BYTES];
+        bytes[..8].copy_from_slice(&bits.to_ne_bytes());
+        let usual = USUAL_DATABASE_PORTS.iter().filter(|_| self.has_database);
+        let places = bytes[DATABASE_PORTS..].as_chunks_mut().0;
+        for (place, port) in places.iter_mut().zip(usual.chain(&self.database_ports)) {
+            *place = port.to_ne_bytes();
+        }
+        bytes
+    }
+}
+
+impl Connections {
+    /// Those of the app with the page at `page`; none if it has no table.
+    pub fn read(page: &Path) -> Self {
+        let mut table = vec![0; LENGTH];
+        let read = open(&table_of(page), false).and_then(|it| it.read_exact_at(&mut table, 0));
+        read.map_or_else(|_| Self::default(), |()| Self::parse(&table))
+    }
+
+    /// The app can write anything to its table.
+    fn parse(table: &[u8]) -> Self {
+        let mut found = BTreeMap::<String, (u64, u64)>::new();
+        for slot in table[SLOTS..].as_chunks::<SLOT_BYTES>().0 {
+            if u32::from_ne_bytes(field(slot, 0)) == COMPLETE {
+                let (allowed, blocked) = found.entry(address(slot)).or_default();
+                *allowed = allowed.saturating_add(u64::from_ne_bytes(field(slot, 24)));
+                *blocked = blocked.saturating_add(u64::from_ne_bytes(field(slot, 32)));
+            }
+        }
+        let destination = |(address, (allowed, blocked))| Destination {
+            address,
+            allowed,
+            blocked,
+        };
+        Self {
+            destinations: found.into_iter().map(destination).collect(),
+            unlisted: u64::from_ne_bytes(field(table, UNLISTED)),
+        }
+    }
+}
+
+fn address(slot: &[u8; SLOT_BYTES]) -> String {
+    let port = u16::try_from(u32::from_ne_bytes(field(slot, 4))).unwrap_or(0);
+    let name = slot[40..].split(|it| *it == 0).next().unwrap_or_default();
+    let is_plain = |it: &u8| it.is_ascii_alphanumeric() || b"-._".contains(it);
+    if !name.is_empty() && name.iter().all(is_plain) {
+        return format!("{}:{port}", String::from_utf8_lossy(name));
+    }
+    let host = IpAddr::from(Ipv6Addr::from(field::<16>(slot, 8)));
+    SocketAddr::new(host.to_canonical(), port).to_string()
+}
+
+fn field<const BYTES: usize>(bytes: &[u8], at: usize) -> [u8; BYTES] {
+    std::array::from_fn(|index| bytes[at + index])
+}
+
+fn table_of(page: &Path) -> PathBuf {
+    page.with_added_extension("outbound")
+}
+
+/// The app could put a link to the keys there, or a pipe that nobody writes to.
+fn open(path: &Path, writes: bool) -> io::Result<File> {
+    let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
+    let mut options = File::options();
+    options.read(true).write(writes).custom_flags(flags.bits());
+    options.open(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_table_gives_printable_addresses() {
+        let mut state = 0x9e37_79b9_7f4a_7c15_u64;
+        let mut next = || {
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1);
+            state.to_be_bytes()[0]
+        };
+        for mask in [0xff, 0x7f, 0x61, 0x1b].repeat(25) {
+            let mut table: Vec<u8> = (0..LENGTH).map(|_| next() & mask).collect();
+            for slot in table[SLOTS..].chunks_mut(SLOT_BYTES) {
+                slot[..4].copy_from_slice(&COMPLETE.to_ne_bytes());
+            }
+            let found = Connections::parse(&table).destinations;
+            assert!((1..=64).contains(&found.len()));
+            let mut bytes = found.iter().flat_map(|it| it.address.bytes());
+            assert!(bytes.all(|it| it.is_ascii_graphic()), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_link_in_place_of_the_table_is_replaced_and_not_followed() {
+        let directory = tempfile::tempdir().unwrap();
+        let (page, keys) = (directory.path().join("page"), directory.path().join("keys"));
+        let content = COMPLETE.to_ne_bytes().repeat(LENGTH / 4);
+        std::fs::write(&keys, &content).unwrap();
+        std::os::unix::fs::symlink(&keys, table_of(&page)).unwrap();
+        assert_eq!(Connections::read(&page), Connections::default());
+        Outbound::open(&page, &OutboundPolicy::default()).unwrap();
+        assert_eq!(std::fs::read(&keys).unwrap(), content);
+    }
+}

@@ -1,0 +1,127 @@
+//! An app's connections to other services.
+
+use std::net::TcpListener;
+
+use byzantine_determinism::{Behavior, Connections, Outbound, OutboundPolicy};
+
+use crate::libc::Libc;
+use crate::replica::{Process, Replica};
+
+crate::on_each_libc!(
+    every_behavior_counts_connections_by_name,
+    only_new_calls_connect,
+    what_is_the_replicas_own_is_neither_counted_nor_blocked,
+    a_full_table_still_blocks
+);
+
+const NEW: bool = false;
+const REPLAY: bool = true;
+
+fn server() -> (TcpListener, u16) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let port = listener.local_addr().expect("it is bound").port();
+    (listener, port)
+}
+
+fn blocking(libc: Libc, change: impl FnOnce(&mut OutboundPolicy)) -> (Replica, Outbound, Process) {
+    let (replica, mut policy) = (Replica::new(Behavior::V3), OutboundPolicy::default());
+    policy.blocks_replays = true;
+    change(&mut policy);
+    let table = Outbound::open(&replica.path("page"), &policy).expect("a table");
+    let app = Process::start(&mut replica.command(libc.app()));
+    (replica, table, app)
+}
+
+fn seen(replica: &Replica) -> Vec<(String, u64, u64)> {
+    let all = Connections::read(&replica.path("page"))
+        .destinations
+        .into_iter();
+    all.map(|it| (it.address, it.allowed, it.blocked)).collect()
+}
+
+fn every_behavior_counts_connections_by_name(libc: Libc) {
+    let (_server, port) = server();
+    for behavior in [Behavior::V1, Behavior::V2, Behavior::V3] {
+        let mut replica = Replica::new(behavior);
+        let table = Outbound::open(&replica.path("page"), &OutboundPolicy::default());
+        let mut table = table.expect("a table");
+        let mut app = Process::start(&mut replica.command(libc.app()));
+        for host in ["localhost", "localhost", "127.0.0.1", "::ffff:127.0.0.1"] {
+            let dial = format!("dial {host} {port}");
+            assert_eq!(
+                replica.call(&mut table, REPLAY, &mut app, &dial),
+                "connected"
+            );
+        }
+        let expected = ["127.0.0.1", "localhost"].map(|it| (format!("{it}:{port}"), 2, 0));
+        assert_eq!(seen(&replica), expected, "{behavior:?}");
+        table.forget().expect("a writable table");
+        assert_eq!(seen(&replica), []);
+    }
+}
+
+fn only_new_calls_connect(libc: Libc) {
+    let (_server, port) = server();
+    let (mut replica, mut table, mut app) = blocking(libc, |_| {});
+    let dial = &*format!("dial 127.0.0.1 {port}");
+    assert_eq!(app.ask(dial), "blocked", "at the start");
+    for (is_replay, command, expected) in [
+        (REPLAY, dial, "blocked"),
+        (NEW, dial, "connected"),
+        (NEW, "again", "sent"),
+        (REPLAY, "again", "cut"),
+        (REPLAY, dial, "blocked"),
+        (NEW, dial, "connected"),
+    ] {
+        assert_eq!(
+            replica.call(&mut table, is_replay, &mut app, command),
+            expected
+        );
+    }
+    assert_eq!(app.ask(dial), "connected", "after a new call");
+    drop(app);
+    let mut app = Process::start(&mut replica.command(libc.app()));
+    assert_eq!(app.ask(dial), "blocked", "at a restart");
+    assert_eq!(seen(&replica), [(format!("127.0.0.1:{port}"), 3, 4)]);
+}
+
+fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {
+    let ((_database, port), (_other, other)) = (server(), server());
+    let (dial, dial_other) = (
+        format!("dial 127.0.0.1 {port}"),
+        format!("dial 127.0.0.1 {other}"),
+    );
+    let changes: [&dyn Fn(&mut OutboundPolicy); 3] = [
+        &|it| it.database_ports = vec![port],
+        &|it| it.has_database = true,
+        &|it| it.owns_loopback = true,
+    ];
+    for (change, to_other) in changes.into_iter().zip(["blocked", "blocked", "connected"]) {
+        let (mut replica, mut table, mut app) = blocking(libc, change);
+        assert_eq!(app.ask(&dial), "connected");
+        let mut replay = |command: &str| replica.call(&mut table, REPLAY, &mut app, command);
+        assert_eq!(replay("again"), "sent");
+        assert_eq!(replay(&dial), "connected");
+        assert_eq!(replay(&format!("{dial_other} udp")), "connected");
+        let own = server().1;
+        assert_eq!(
+            replay(&format!("listen 127.0.0.1 {own}")),
+            format!("{own} ").repeat(3)
+        );
+        assert_eq!(replay(&dial_other), to_other);
+        assert_eq!(seen(&replica).len(), usize::from(to_other == "blocked"));
+    }
+}
+
+fn a_full_table_still_blocks(libc: Libc) {
+    let servers: Vec<_> = (0..70).map(|_| server()).collect();
+    let (replica, _table, mut app) = blocking(libc, |_| {});
+    for (_, port) in &servers {
+        assert_eq!(app.ask(&format!("dial 127.0.0.1 {port}")), "blocked");
+    }
+    let connections = Connections::read(&replica.path("page"));
+    assert_eq!(
+        (connections.destinations.len(), connections.unlisted),
+        (64, 6)
+    );
+}
