@@ -743,6 +743,31 @@ spec:
                       replicas, and the admin port to the operator and to monitoring namespaces.
                     type: boolean
                 type: object
+              outbound:
+                description: The app's connections to other services.
+                properties:
+                  databasePorts:
+                    description: |-
+                      The ports of each replica's own database, on any host. Connections to them are neither
+                      reported nor blocked. Not needed for a database in the replica's pod.
+                    items:
+                      format: uint16
+                      maximum: 65535.0
+                      minimum: 1.0
+                      type: integer
+                    maxItems: 16
+                    type: array
+                  replays:
+                    default: Allow
+                    description: |-
+                      What happens to these connections while the app starts, and in replays, trials and audits.
+                      With `Allow`, the default, the app repeats its calls. `Block` makes the connections fail, and
+                      requires `Provided` determinism.
+                    enum:
+                    - Allow
+                    - Block
+                    type: string
+                type: object
               overrides:
                 description: Settings for individual replicas, such as an independent implementation of the app.
                 items:
@@ -1843,6 +1868,8 @@ spec:
               rule: '!has(self.members) || size(self.members) < 3 * self.faultTolerance + 1 || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)'
             - message: 'storage.ledger.history: a public ledger serves every entry from the first; remove it, or create a service without http.publicLedger'
               rule: '!has(self.storage.ledger.history) || self.storage.ledger.history == ''Keep'' || !has(self.http.publicLedger) || !self.http.publicLedger'
+            - message: 'outbound.replays: only the preloaded library can block connections; set `app.determinism: Provided`, or remove it'
+              rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
           status:
             default:
               observedGeneration: -1
@@ -1953,8 +1980,9 @@ spec:
               conditions:
                 description: |-
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
-                  `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, and `DirectoriesAgree` with
-                  `Directory` state. `Reconciling` and `Stalled` are present only while they are true.
+                  `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
+                  `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
+                  `Stalled` are present only while they are true.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -13,6 +13,7 @@ pub(crate) mod launcher;
 pub(crate) mod listeners;
 mod log_file;
 pub(crate) mod options;
+pub(crate) mod outbound;
 pub(crate) mod process;
 mod process_group;
 pub(crate) mod shared_files;

@@ -54,6 +54,7 @@ mod membership;
 #[cfg(target_os = "linux")]
 mod migrate;
 mod online_backup;
+mod outbound_advice;
 mod output;
 mod pace;
 mod pasted;

@@ -17,6 +17,7 @@ mod launch;
 mod legacy;
 mod monitor;
 mod options;
+mod outbound;
 mod plan;
 mod ports;
 mod quarantine;

@@ -3,7 +3,9 @@
 mod configuration;
 mod convictions;
 mod kubernetes;
+mod later;
 mod ledgers;
+mod outbound;
 mod table;
 mod verdict;
 
@@ -12,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use byzantine_status::{EXCERPTS_FILE, LedgerStatus, Status};
+use byzantine_status::{EXCERPTS_FILE, Status};
 use clap::Args;
 use http::Uri;
 use serde_json::{Value, json};
@@ -27,6 +29,7 @@ use crate::output::{self, OutputFormat};
 use crate::paths::ReplicaDirectory;
 use crate::signals;
 use convictions::Conviction;
+use later::Later;
 use verdict::Verdict;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -76,13 +79,13 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     let client = HttpClient::of(addresses.iter())?;
     loop {
         let answers = ask(&client, &addresses, ANSWER_TIMEOUT).await;
-        let (mut statuses, ledgers) = ledgers::split(answers);
+        let (mut statuses, later) = later::split(answers);
         if let Some(directory) = &directory {
             drop_foreign(directory, &mut statuses);
             add_excerpts(directory, &mut statuses);
         }
         let convictions = convictions::of(&statuses, directory.as_deref());
-        show(&arguments, &addresses, &statuses, &ledgers, &convictions)?;
+        show(&arguments, &addresses, &statuses, &later, &convictions)?;
         if !arguments.watch {
             return Ok(Verdict::of(&statuses).exit_code());
         }
@@ -98,7 +101,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
         let convictions = convictions::of(statuses, None);
         let stale = resource::stale_for(survey.checked_at.as_deref());
         if arguments.output == OutputFormat::Json {
-            let mut document = as_json(pods, statuses, &survey.ledgers, &convictions);
+            let mut document = as_json(pods, statuses, &survey.later, &convictions);
             document["conditions"] = json!(survey.conditions);
             document["checkedAt"] = json!(survey.checked_at);
             document["stale"] = json!(stale.is_some());
@@ -110,7 +113,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
                     .iter()
                     .any(resource::Condition::is_quorum_lost);
             print_table(arguments, pods, statuses, &convictions, is_lost);
-            ledgers::print(statuses, &survey.ledgers);
+            later::print(statuses, &survey.later);
             let conditions = survey.conditions.iter();
             let lines: Vec<_> = conditions.filter_map(resource::Condition::line).collect();
             if !lines.is_empty() {
@@ -170,7 +173,7 @@ fn show(
     arguments: &StatusArguments,
     addresses: &[Uri],
     statuses: &[Option<Status>],
-    ledgers: &[Option<LedgerStatus>],
+    later: &[Later],
     convictions: &[Conviction],
 ) -> Result<(), CliError> {
     if statuses.iter().all(Option::is_none) && !arguments.watch {
@@ -180,11 +183,11 @@ fn show(
         });
     }
     if arguments.output == OutputFormat::Json {
-        output::print_json(&as_json(addresses, statuses, ledgers, convictions));
+        output::print_json(&as_json(addresses, statuses, later, convictions));
         return Ok(());
     }
     print_table(arguments, addresses, statuses, convictions, false);
-    ledgers::print(statuses, ledgers);
+    later::print(statuses, later);
     Ok(())
 }
 
@@ -231,7 +234,7 @@ fn shell_word(word: &str) -> String {
 fn as_json(
     addresses: &[impl Display],
     statuses: &[Option<Status>],
-    ledgers: &[Option<LedgerStatus>],
+    later: &[Later],
     convictions: &[Conviction],
 ) -> Value {
     let tolerated = statuses
@@ -241,11 +244,11 @@ fn as_json(
         .map_or(0, |status| status.fault_tolerance);
     let replicas: Vec<Value> = addresses
         .iter()
-        .zip(statuses.iter().zip(ledgers))
-        .map(|(address, (status, ledger))| {
+        .zip(statuses.iter().zip(later))
+        .map(|(address, (status, later))| {
             let mut replica = json!({"admin": address.to_string(), "status": status});
-            if let (Some(_), Some(ledger)) = (status, ledger) {
-                replica["status"]["ledger"] = json!(ledger);
+            if status.is_some() {
+                later.add_to(&mut replica["status"]);
             }
             replica
         })

@@ -18,6 +18,7 @@ mod keys;
 mod losses;
 mod members;
 mod notes;
+mod outbound;
 mod progress;
 mod pruning;
 mod readiness;
@@ -45,11 +46,12 @@ use conditions::{Conditions, STALLED};
 use convergence::Convergence;
 use verdict::Verdict;
 
-pub use crate::crd::reason::{PruningReason, Reason};
+pub use crate::crd::reason::{OutboundReason, PruningReason, Reason};
 pub(crate) use adoption::{Activity, in_transit};
 pub use convergence::is_first_start;
 pub(crate) use interruption::{cannot_resume, resuming, stopped};
 pub use notes::{notes, shortened};
+pub(crate) use outbound::add_outbound;
 pub(crate) use pruning::add_pruning;
 pub use stalled::after;
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use byzantine_determinism::Secret;
-use byzantine_status::LedgerStatus;
+use byzantine_status::{LedgerStatus, OutboundStatus};
 use futures_util::TryFutureExt as _;
 use futures_util::future::{join_all, try_join_all};
 use jiff::Timestamp;
@@ -58,6 +58,8 @@ pub(crate) struct Examined {
     pub(crate) is_due: bool,
     /// What each sidecar says of its ledger.
     pub(crate) ledgers: BTreeMap<u32, LedgerStatus>,
+    /// What each replica that answered says of its app's connections.
+    pub(crate) outbound: BTreeMap<u32, Option<OutboundStatus>>,
 }
 
 impl Cluster {
@@ -117,16 +119,18 @@ impl Cluster {
         };
         self.add_references(&mut observed).await?;
         let pods = observed.pods();
-        let mut ledgers = BTreeMap::new();
+        let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
         for (ordinal, answer) in self.answers(&pods).await {
             observed.reports.insert(ordinal, answer.report);
             ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
+            outbound.insert(ordinal, answer.outbound);
         }
         observed.zones = self.zones(&pods).await;
         Ok(Some(Examined {
             observed,
             is_due,
             ledgers,
+            outbound,
         }))
     }
 

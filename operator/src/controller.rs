@@ -265,6 +265,7 @@ async fn observe_and_plan(
         let mut plan = plan(&found.observed);
         if let Some(statement) = &mut plan.statement {
             assess::add_pruning(statement, &found.ledgers);
+            assess::add_outbound(statement, &found.outbound);
         }
         (plan, found.is_due.then_some(found.observed.now))
     }))

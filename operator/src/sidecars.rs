@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::LedgerStatus;
+use byzantine_status::{LedgerStatus, OutboundStatus};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -39,12 +39,14 @@ pub struct Sidecars {
 pub(crate) struct Answer {
     pub(crate) report: Report,
     pub(crate) ledger: Option<LedgerStatus>,
+    pub(crate) outbound: Option<OutboundStatus>,
 }
 
 /// The members of `/status` that the released [`Report`] lacks.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct Later {
     ledger: Option<LedgerStatus>,
+    outbound: Option<OutboundStatus>,
 }
 
 impl Default for Sidecars {
@@ -70,7 +72,7 @@ impl Sidecars {
         Some(self.answer(address).await?.report)
     }
 
-    /// The same, with what it says of its ledger.
+    /// The same, with the members that [`Report`] lacks.
     pub(crate) async fn answer(&self, address: &str) -> Option<Answer> {
         if !self.silent().contains(address) {
             return self.read_and_remember(address).await;
@@ -110,9 +112,12 @@ impl Sidecars {
             let text = text.and_then(|it| String::from_utf8(it.into()).ok());
             configuration.text = text.unwrap_or_default();
         }
-        let later = serde_json::from_slice::<Later>(&status).ok();
-        let ledger = later.and_then(|it| it.ledger);
-        Some(Answer { report, ledger })
+        let Later { ledger, outbound } = serde_json::from_slice(&status).unwrap_or_default();
+        Some(Answer {
+            report,
+            ledger,
+            outbound,
+        })
     }
 
     async fn page(&self, address: &str, page: &str) -> Option<Bytes> {

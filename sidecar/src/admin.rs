@@ -6,6 +6,7 @@ mod full_disk;
 mod launcher;
 mod ledger;
 mod opening;
+mod outbound;
 mod report;
 mod server;
 mod voids;

@@ -68,7 +68,7 @@ use crate::switch::Roles;
 use caller::{CallResult, Caller, CallerParts, OrderedCall};
 use client::AppClient;
 use data_marks::{DataMarks, EarlyMark};
-use determinism::Inputs;
+use determinism::{Inputs, Occasion};
 use failure::CallFailure;
 use health::Health;
 use history_notice::HistoryNotice;
@@ -515,7 +515,8 @@ impl Executor {
             let result = if let Some(result) = held {
                 result
             } else {
-                match self.app.begin_when_readable(call, health).await {
+                let begun = self.app.begin_when_readable(call, Occasion::New, health);
+                match begun.await {
                     Ok(Some(request)) => self.app.call(request, &instance, ordinal).await,
                     Ok(None) => break,
                     // The call is not skipped: the app lacks it until a replay or a snapshot has it.

@@ -101,6 +101,7 @@ pub async fn serve_until(
     let lock = directory::claim(&config.data, behavior)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let inputs = Inputs::open_version(&config.app, behavior, executor::has_own_keys(&config))?;
+    let inputs = inputs.watching_outbound(&config)?;
     crate::executor::determinism::install_launcher(&config)?;
     state_roots::create(&config)?;
     let (credentials, admin) = match &config.enrolment {

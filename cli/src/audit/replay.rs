@@ -5,6 +5,7 @@
 
 mod app;
 mod apps;
+mod contacts;
 mod outcome;
 mod progress;
 mod report;
@@ -23,6 +24,7 @@ use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
 use clap::Args;
 
 use crate::app::interruption::interruptible;
+use crate::app::outbound::OutboundOptions;
 use crate::error::CliError;
 use crate::output::OutputFormat;
 use crate::project::ProjectArguments;
@@ -77,6 +79,8 @@ pub(super) struct ReplayArguments {
     timeout: Option<humantime::Duration>,
     #[command(flatten)]
     project: ProjectArguments,
+    #[command(flatten)]
+    outbound: OutboundOptions,
     /// The command of the app's first version, with {port} and {data}
     #[arg(last = true, value_name = "COMMAND", requires = "replay")]
     command: Vec<String>,
@@ -87,6 +91,10 @@ impl ReplayArguments {
     pub(super) fn is_wanted(&self) -> Result<bool, CliError> {
         if self.replay.is_none() && self.project.is_given() {
             let (given, missing) = ("an option for the app's files", "--replay");
+            return Err(CliError::Lacks { given, missing });
+        }
+        if self.replay.is_none() && self.outbound.is_given() {
+            let (given, missing) = ("an option for the app's connections", "--replay");
             return Err(CliError::Lacks { given, missing });
         }
         Ok(self.replay.is_some())

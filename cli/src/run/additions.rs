@@ -1,14 +1,17 @@
 //! The options for the additions to the spec, and the file in which they outlast a run.
 //!
-//! A restart that forgot `--history` would fill the disk, and one that forgot `--archive` would
-//! delete entries without a copy.
+//! A restart that forgot `--history` would fill the disk, one that forgot `--archive` would delete
+//! entries without a copy, and one that forgot `--outbound-replays` would repeat the app's calls.
 
 use std::path::{Path, PathBuf};
 
-use byzantine_resource::{Additions, ByzantineService, History};
+use byzantine_resource::{
+    Additions, ByzantineService, Determinism, History, Outbound, OutboundReplays,
+};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 
+use crate::app::outbound::{OutboundOptions, ReplaysOption};
 use crate::error::CliError;
 use crate::paths::LAST_RUN_FILE;
 use crate::{files, output};
@@ -37,6 +40,8 @@ pub(super) struct AdditionOptions {
     /// restart of the app; may be repeated, and replaces the manifest's comparePaths
     #[arg(long = "compare-path", value_name = "PATH")]
     pub(super) compare_paths: Vec<String>,
+    #[command(flatten)]
+    outbound: OutboundOptions,
 }
 
 /// `--history`.
@@ -62,6 +67,7 @@ impl AdditionOptions {
         service: &mut ByzantineService,
         last: LastRun,
     ) -> Result<Option<PathBuf>, CliError> {
+        self.apply_outbound(service, &last.additions.outbound);
         let additions = service.additions_mut();
         additions.history = match self.history {
             Some(HistoryOption::Keep) => History::Keep,
@@ -110,6 +116,33 @@ impl AdditionOptions {
                 Ok(Some(earlier))
             }
             (None, earlier) => Ok(earlier),
+        }
+    }
+
+    /// Only `--outbound-replays allow` ends the last run's settings. A start replays at once, so a
+    /// warning about a forgotten option would come too late.
+    fn apply_outbound(&self, service: &mut ByzantineService, last: &Outbound) {
+        let is_provided = service.spec.app.determinism() == Determinism::Provided;
+        let outbound = &mut service.additions_mut().outbound;
+        self.outbound.apply(outbound);
+        if !is_provided || self.outbound.outbound_replays == Some(ReplaysOption::Allow) {
+            return;
+        }
+        let mut kept = Vec::new();
+        if last.replays == OutboundReplays::Block && outbound.replays != last.replays {
+            outbound.replays = last.replays;
+            kept.push("--outbound-replays block".to_owned());
+        }
+        if outbound.database_ports.is_empty() {
+            outbound.database_ports.clone_from(&last.database_ports);
+            let ports = last.database_ports.iter();
+            kept.extend(ports.map(|port| format!("--database-port {port}")));
+        }
+        if !kept.is_empty() {
+            let words = kept.join(" ");
+            output::note(format_args!(
+                "using the service's recorded {words} (--outbound-replays allow ends that)"
+            ));
         }
     }
 }

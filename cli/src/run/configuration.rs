@@ -34,7 +34,9 @@ pub(super) fn write(version: &Version, replica: usize, app_port: u16) -> Result<
     let checked = config.check();
     checked.map_err(byzantine_sidecar::SidecarError::from)?;
     let behavior = super::creation::behavior(&plan.directory)?;
-    Inputs::open_with(&config.app, behavior.unwrap_or_default())?;
+    // The app may start before its sidecar.
+    let inputs = Inputs::open_with(&config.app, behavior.unwrap_or_default())?;
+    inputs.watching_outbound(config)?.forget_outbound()?;
     let path = home.configuration();
     let text = serde_json::to_vec_pretty(&file);
     let text = text.map_err(|error| files::write_error(&path)(error.into()))?;

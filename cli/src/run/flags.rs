@@ -97,6 +97,12 @@ fn explain_addition(problem: &Problem) -> Option<CliError> {
     let (option, given, next) = match problem.path.as_str() {
         "spec.app.secretGeneration" => ("--secret-generation", given, next),
         path if path.starts_with("spec.rollout.comparePaths") => ("--compare-path", given, next),
+        "spec.outbound.replays" => (
+            "--outbound-replays",
+            "block",
+            "add --determinism provided, or remove the option",
+        ),
+        path if path.starts_with("spec.outbound.databasePorts") => ("--database-port", given, next),
         "spec.storage.ledger.history" => ("--history", "bounded", "use --history keep"),
         "spec.storage.ledger.archive" => ("--history", "keep", "add --no-archive"),
         _ => return None,

@@ -7,12 +7,15 @@ use std::time::Duration;
 use byzantine_proof::Membership;
 use byzantine_sidecar::executor::{OUTVOTED_IN_MEMORY, RebuildBackoff};
 use byzantine_sidecar::telemetry::status::{AppStatus, Status};
+use byzantine_status::WholeStatus;
 use http::Uri;
+use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::creation;
 use super::directory::RunDirectory;
+use super::outbound::OutboundWarnings;
 use super::plan::Plan;
 use super::replay::{self, Replays};
 use super::shared::Phase;
@@ -144,11 +147,18 @@ impl Watcher {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut said, mut slow_after, mut executed) = (false, Instant::now() + SLOW_START, 0);
-        let mut replays = Replays::new();
+        let (mut replays, mut outbound) = (Replays::new(), OutboundWarnings::default());
         loop {
             ticks.tick().await;
             let members = self.members.borrow().clone();
-            let statuses = statuses(&client, self.port, members.n()).await;
+            let answers: Vec<Option<WholeStatus>> = statuses(&client, self.port, members.n()).await;
+            for report in answers.iter().flatten().flat_map(|it| &it.outbound) {
+                for warning in outbound.about(report) {
+                    self.console.warn(warning).await;
+                }
+            }
+            let statuses = answers.into_iter().map(|it| Some(it?.status));
+            let statuses: Vec<_> = statuses.collect();
             replays.report(&statuses, &self.console).await;
             let ready = statuses.iter().flatten().filter(|status| serves(status));
             if ready.count() >= members.order_quorum() && !said {
@@ -253,7 +263,11 @@ impl Watcher {
 }
 
 /// The status of the first `count` replicas of a run whose ports start at `port`.
-pub(super) async fn statuses(client: &HttpClient, port: u16, count: usize) -> Vec<Option<Status>> {
+pub(super) async fn statuses<T: DeserializeOwned + Send + 'static>(
+    client: &HttpClient,
+    port: u16,
+    count: usize,
+) -> Vec<Option<T>> {
     let page = |replica| {
         format!(
             "http://127.0.0.1:{}/status",

@@ -1,8 +1,9 @@
 //! The status of a service on Kubernetes, fetched through `kubectl`.
 
-use byzantine_status::{LedgerStatus, Status, WholeStatus};
+use byzantine_status::{Status, WholeStatus};
 use clap::Args;
 
+use super::later::{self, Later};
 use crate::error::CliError;
 use crate::kubectl::Kubectl;
 use crate::kubectl::resource::{self, Condition, Member, resource_name_or};
@@ -26,7 +27,7 @@ pub(super) struct Survey {
     /// Each replica's pod, and why it could not be asked.
     pub(super) pods: Vec<String>,
     pub(super) statuses: Vec<Option<Status>>,
-    pub(super) ledgers: Vec<Option<LedgerStatus>>,
+    pub(super) later: Vec<Later>,
 }
 
 impl Target {
@@ -50,13 +51,13 @@ impl Target {
             pods.push(pod);
             statuses.push(status);
         }
-        let (statuses, ledgers) = super::ledgers::split(statuses);
+        let (statuses, later) = later::split(statuses);
         Ok(Survey {
             conditions: resource.conditions,
             checked_at: resource.checked_at,
             pods,
             statuses,
-            ledgers,
+            later,
         })
     }
 }

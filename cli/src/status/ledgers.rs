@@ -2,22 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::{LedgerStatus, Status, WholeStatus};
+use byzantine_status::{LedgerStatus, Status};
 
 use super::table::named;
 use super::verdict::Verdict;
 use crate::output;
 
-/// Each replica's status, and what it says of its ledger.
-pub(super) fn split(
-    answers: Vec<Option<WholeStatus>>,
-) -> (Vec<Option<Status>>, Vec<Option<LedgerStatus>>) {
-    let parts = |it: WholeStatus| (Some(it.status), it.ledger);
-    let answers = answers.into_iter();
-    answers.map(|it| it.map_or((None, None), parts)).unzip()
-}
-
-pub(super) fn print(statuses: &[Option<Status>], ledgers: &[Option<LedgerStatus>]) {
+pub(super) fn print<'a>(
+    statuses: &[Option<Status>],
+    ledgers: impl Iterator<Item = Option<&'a LedgerStatus>>,
+) {
     // No request will arrive again, so the advice on pruning would mislead.
     if Verdict::of(statuses) == Verdict::VotesLost {
         return;

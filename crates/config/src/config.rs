@@ -10,6 +10,7 @@ use crate::app::{App, ReplayCheck};
 use crate::enrolment::Enrolment;
 use crate::error::{ConfigError, MAX_CONFIG_BYTES};
 use crate::ledger::Ledger;
+use crate::outbound::Outbound;
 use crate::sections::{Consensus, Http, Log, Proofs, Storage};
 use crate::state_directory::StateDirectory;
 
@@ -51,6 +52,9 @@ pub struct Config {
     /// How much of its history the ledger keeps.
     #[serde(default, skip_serializing_if = "Ledger::is_default")]
     pub ledger: Ledger,
+    /// The app's connections to other services.
+    #[serde(default, skip_serializing_if = "Outbound::is_default")]
+    pub outbound: Outbound,
     /// What happens when a replayed write gives another response than the certified one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<ReplayCheck>,
@@ -101,6 +105,7 @@ impl Config {
             proofs: Proofs::default(),
             storage: Storage::default(),
             ledger: Ledger::default(),
+            outbound: Outbound::default(),
             replay: None,
             directory: None,
             launcher: None,

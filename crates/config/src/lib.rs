@@ -12,6 +12,7 @@ mod enrolment;
 mod error;
 mod file;
 mod ledger;
+mod outbound;
 mod read_only;
 mod seal;
 mod sections;
@@ -24,6 +25,7 @@ pub use enrolment::Enrolment;
 pub use error::ConfigError;
 pub use file::{ConfigFile, Spelling};
 pub use ledger::{History, Ledger};
+pub use outbound::Outbound;
 pub use seal::{Seal, SecretName};
 pub use sections::{
     Consensus, Http, Log, LogFormat, MAX_BODY_LIMIT, ProofTransport, Proofs, Storage,

@@ -6,6 +6,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::outbound::Outbound;
+
 /// The fields of a spec that [`Spec`](crate::Spec) lacks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -34,6 +36,9 @@ pub struct Additions {
     /// Where entries are written before they are deleted. Requires `Bounded` history.
     #[serde(rename = "storage.ledger.archive", skip_serializing_if = "is_default")]
     pub archive: Option<Archive>,
+    /// The app's connections to other services.
+    #[serde(skip_serializing_if = "is_default")]
+    pub outbound: Outbound,
 }
 
 /// Whether a ledger deletes old entries.

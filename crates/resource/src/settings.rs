@@ -37,6 +37,7 @@ impl Spec {
         config.proofs.transport = self.proofs.transport.into();
         config.storage.keep_bodies = duration(&self.storage.ledger.keep_bodies);
         config.ledger.history = additions.history.into();
+        config.outbound = (&additions.outbound).into();
         config.replay = state.replay.map(Into::into);
         let has_directory = state.kind == StateType::Directory;
         config.directory = has_directory.then(|| directory(state, additions, annotations));

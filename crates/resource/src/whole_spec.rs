@@ -102,6 +102,7 @@ mod tests {
 
     use super::*;
     use crate::additions::{Archive, History};
+    use crate::outbound::{Outbound, OutboundReplays};
 
     #[test]
     fn additions_are_read_from_their_sections_and_written_back_there() {
@@ -109,6 +110,7 @@ mod tests {
         let given = json!({
             "app": {"image": "a", "secretGeneration": 2, "state": {"restartAtMost": 70}},
             "rollout": {"comparePaths": ["/rows"]},
+            "outbound": {"replays": "Block", "databasePorts": [5433]},
             "storage": {"ledger": ledger},
         });
         let whole: WholeSpec = serde_json::from_value(given).unwrap();
@@ -118,6 +120,10 @@ mod tests {
             compare_paths: vec!["/rows".to_owned()],
             history: History::Bounded,
             archive: Some(Archive::new("old")),
+            outbound: Outbound {
+                replays: OutboundReplays::Block,
+                database_ports: vec![5433],
+            },
         };
         assert_eq!(whole.additions, expected);
         assert_eq!(whole.spec.storage.ledger.size.as_str(), "1Gi");

@@ -8,6 +8,7 @@ mod configuration;
 mod directory;
 mod evidence;
 mod ledger;
+mod outbound;
 mod recovery;
 mod version;
 mod void;
@@ -21,6 +22,7 @@ pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
+pub use outbound::{OutboundDestination, OutboundStatus};
 pub use recovery::{RecoveryPlan, RecoveryRequest};
 pub use version::{AppVersionStatus, VersionPhase};
 pub use void::{BlockingRequest, VoidStatus};
@@ -41,6 +43,9 @@ pub struct WholeStatus {
     /// Its ledger; absent while the replica is not a member, and on earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger: Option<LedgerStatus>,
+    /// Its app's connections to other services; absent if the app has its own determinism.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outbound: Option<OutboundStatus>,
 }
 
 /// The answer of `/status`, without the later members of [`WholeStatus`].

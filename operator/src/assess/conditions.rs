@@ -6,6 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 
 use super::Verdict;
+use crate::action::Statement;
 use crate::crd::Status;
 use crate::observed::Observed;
 
@@ -70,6 +71,23 @@ impl<'a> Conditions<'a> {
             }
         }
         self.new
+    }
+}
+
+/// Sets one condition in a finished plan.
+pub(super) fn amend(statement: &mut Statement, kind: &str, verdict: &Verdict<impl Debug>) {
+    let status = &mut statement.status;
+    let mut conditions = Conditions::at(
+        statement.now,
+        status.observed_generation,
+        &status.conditions,
+    );
+    conditions.set(kind, verdict);
+    let new = conditions.done().swap_remove(0);
+    // It keeps its place, so that an unchanged status is not written again.
+    match status.conditions.iter_mut().find(|it| it.type_ == kind) {
+        Some(old) => *old = new,
+        None => status.conditions.push(new),
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use byzantine_status::{LedgerStatus, NotPruning, PruningObstacle};
 
-use super::conditions::Conditions;
+use super::conditions::amend;
 use super::wording::named;
 use super::{PruningReason, Verdict};
 use crate::action::Statement;
@@ -16,21 +16,8 @@ const KIND: &str = "LedgerBounded";
 
 /// Sets the condition from what each replica says of its own ledger. Without reports it stays.
 pub(crate) fn add_pruning(statement: &mut Statement, ledgers: &BTreeMap<u32, LedgerStatus>) {
-    let Some(verdict) = verdict(ledgers) else {
-        return;
-    };
-    let status = &mut statement.status;
-    let mut conditions = Conditions::at(
-        statement.now,
-        status.observed_generation,
-        &status.conditions,
-    );
-    conditions.set(KIND, &verdict);
-    let new = conditions.done().swap_remove(0);
-    // It keeps its place, so that an unchanged status is not written again.
-    match status.conditions.iter_mut().find(|it| it.type_ == KIND) {
-        Some(old) => *old = new,
-        None => status.conditions.push(new),
+    if let Some(verdict) = verdict(ledgers) {
+        amend(statement, KIND, &verdict);
     }
 }
 

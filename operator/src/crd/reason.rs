@@ -169,3 +169,15 @@ reasons! {
     /// A replica cannot write its archive.
     ArchiveFailing,
 }
+
+reasons! {
+    /// The same for the Condition `SelfContained`.
+    #[non_exhaustive]
+    OutboundReason:
+    /// No app has connected to another service.
+    NoOutboundCalls,
+    /// The app connects to other services, also in replays.
+    OutboundCallsRepeat,
+    /// The app connects to other services, but not in replays.
+    OutboundReplaysBlocked,
+}

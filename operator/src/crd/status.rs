@@ -77,8 +77,9 @@ pub struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replacing: Option<Replacement>,
     /// The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
-    /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, and `DirectoriesAgree` with
-    /// `Directory` state. `Reconciling` and `Stalled` are present only while they are true.
+    /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
+    /// `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
+    /// `Stalled` are present only while they are true.
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,

@@ -21,6 +21,7 @@ const CONDITIONS: &[&str] = &[
     "DirectoriesAgree",
     "FaultsIndependent",
     "LedgerBounded",
+    "SelfContained",
 ];
 
 fn runbook() -> String {
@@ -45,6 +46,8 @@ fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let reasons = Reason::ALL.iter().map(|reason| format!("{reason:?}"));
     let pruning = byzantine_operator::assess::PruningReason::ALL.iter();
     let reasons = reasons.chain(pruning.map(|reason| format!("{reason:?}")));
+    let outbound = byzantine_operator::assess::OutboundReason::ALL.iter();
+    let reasons = reasons.chain(outbound.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);
     assert_eq!(entries.collect::<BTreeSet<_>>(), reasons.collect());
 }

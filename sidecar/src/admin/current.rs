@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, plain, serve};
-use super::{Admin, LedgerReporter, launcher, voids};
+use super::{Admin, LedgerReporter, launcher, outbound, voids};
 use crate::peers::Releases;
 use crate::storage::version_settings::{VersionSettings, how_to_confirm};
 use crate::submission::voids::VoidView;
@@ -32,6 +32,7 @@ pub(crate) struct ConfiguredAdmin {
     pub(crate) in_pod: bool,
     /// The app's page, if it gets the agreed time and randomness.
     pub(crate) app_page: Option<PathBuf>,
+    pub(crate) blocks_replays: bool,
     pub(crate) version: watch::Receiver<AppVersionStatus>,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) settings: Arc<VersionSettings>,
@@ -113,6 +114,8 @@ impl ConfiguredAdmin {
             .extend(self.app_page.as_deref().and_then(launcher::warning));
         let mut whole = WholeStatus::default();
         (whole.status, whole.ledger) = (status, Some(self.ledger()));
+        let page = self.app_page.as_deref();
+        whole.outbound = page.map(|it| outbound::status(it, self.blocks_replays));
         json(&whole)
     }
 }

@@ -13,7 +13,7 @@ use http_body_util::{Either, Full};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::client::{AppClient, CallBody};
-use super::determinism::Inputs;
+use super::determinism::{Inputs, Occasion};
 use super::failure::CallFailure;
 use super::health::Health;
 use super::instance::{Callee, Instance, Instances};
@@ -197,9 +197,10 @@ impl Caller {
         execution: &Execution,
         item: &ExecutionItem,
         ordinal: u64,
+        occasion: Occasion,
     ) -> io::Result<Option<http::Request<CallBody>>> {
         let request = self.request(execution, item, ordinal)?;
-        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs);
+        Stamp::new(execution.batch, item.place, ordinal).begin(&mut self.inputs, occasion);
         Ok(request)
     }
 
@@ -212,11 +213,12 @@ impl Caller {
             item,
             ordinal,
         }: OrderedCall<'_>,
+        occasion: Occasion,
         health: &Health,
     ) -> io::Result<Option<http::Request<CallBody>>> {
         let deadline = Instant::now() + BODY_WAIT;
         loop {
-            let error = match self.begin(batch, item, ordinal) {
+            let error = match self.begin(batch, item, ordinal, occasion) {
                 Ok(request) => return Ok(request),
                 Err(error) => error,
             };

@@ -7,7 +7,7 @@
 use std::io;
 
 use byzantine_config::Config;
-use byzantine_determinism::{Page, Secret, Start};
+use byzantine_determinism::{Outbound, OutboundPolicy, Page, Secret, Start};
 use byzantine_proof::Digest;
 
 use crate::config::Behavior;
@@ -17,6 +17,15 @@ use crate::storage::directory_snapshots::RestartPoint;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::inputs";
+
+/// Why the app gets a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// Its response is needed.
+    New,
+    /// The app is rebuilt, on trial or audited.
+    Replay,
+}
 
 /// The time and randomness of one app.
 #[derive(Debug)]
@@ -28,6 +37,8 @@ pub struct Inputs {
     starts_agreed: bool,
     /// Absent where the app reads the headers.
     page: Option<Page>,
+    /// Absent where nothing watches the app's connections.
+    outbound: Option<Outbound>,
     /// The agreed time of the app's first start.
     first_start: u64,
 }
@@ -65,8 +76,38 @@ impl Inputs {
             version_secret,
             starts_agreed: page.is_some() && app.state.kind == StateKind::Memory,
             page,
+            outbound: None,
             first_start,
         })
+    }
+
+    /// Has the app's connections to other services counted, and blocked as `config` says.
+    ///
+    /// # Errors
+    /// [`SidecarError::Page`].
+    pub fn watching_outbound(mut self, config: &Config) -> Result<Self, SidecarError> {
+        let mut policy = OutboundPolicy::default();
+        policy.blocks_replays = config.outbound.block_replays;
+        policy.owns_loopback = config.enrolment.is_some();
+        policy.has_database = config.app.state.kind == StateKind::Durable;
+        policy
+            .database_ports
+            .clone_from(&config.outbound.database_ports);
+        let provided = config.app.determinism.as_ref();
+        let opened = provided.map(|it| Outbound::open(&it.page, &policy));
+        self.outbound = opened
+            .transpose()
+            .map_err(|source| SidecarError::Page { source })?;
+        Ok(self)
+    }
+
+    /// Removes the destinations that an earlier run has recorded.
+    ///
+    /// # Errors
+    /// [`SidecarError::Page`].
+    pub fn forget_outbound(&self) -> Result<(), SidecarError> {
+        let forgotten = self.outbound.as_ref().map_or(Ok(()), Outbound::forget);
+        forgotten.map_err(|source| SidecarError::Page { source })
     }
 
     /// Those of an app that reads the headers, with a secret that everybody knows.
@@ -78,6 +119,7 @@ impl Inputs {
             version_secret: None,
             starts_agreed: false,
             page: None,
+            outbound: None,
             first_start: 0,
         }
     }
@@ -94,9 +136,15 @@ impl Inputs {
     }
 
     /// Tells an unmodified app what the next request finds.
-    pub(crate) fn begin(&mut self, time: u64, public: &Digest) {
+    pub(super) fn begin(&mut self, time: u64, public: &Digest, occasion: Occasion) {
         let key = self.secret.key(public.as_bytes());
         self.write(|page| page.begin(time, &key));
+        if let (Some(outbound), Some(page)) = (&mut self.outbound, &self.page)
+            && let Err(error) = outbound.begin(page, occasion == Occasion::Replay)
+        {
+            tracing::error!(target: LOG_TARGET, %error, "cannot tell the app whether a call is a replay; check the free space \
+                        at `app.determinism.page`");
+        }
     }
 
     /// Sets what the app finds while it shuts down at a restart point. The clock of the last request

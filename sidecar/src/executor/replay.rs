@@ -11,6 +11,7 @@ use byzantine_consensus::{Answer, Execution, ExecutionItem, Sequence};
 
 use super::app_state::AppState;
 use super::caller::{CallResult, Caller, LateResult, OrderedCall};
+use super::determinism::Occasion;
 use super::failed_writes::{Certified, FailedWrites};
 use super::failure::{CallFailure, ReplayError};
 use super::health::Health;
@@ -347,7 +348,10 @@ impl Replayer {
                 return self.differed(replay.health, item, ordinal, how);
             }
         };
-        let request = replay.app.begin_when_readable(call, replay.health).await;
+        let (app, health) = (&mut replay.app, &replay.health);
+        let request = app
+            .begin_when_readable(call, Occasion::Replay, health)
+            .await;
         let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
             return Ok(());
         };

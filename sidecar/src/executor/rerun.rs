@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_config::Outbound;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
@@ -19,7 +20,7 @@ use tokio::sync::watch;
 
 use super::caller::{Caller, CallerParts};
 use super::client::AppClient;
-use super::determinism::Inputs;
+use super::determinism::{Inputs, Occasion};
 use super::health::Health;
 use super::instance::{Instance, Instances};
 use super::stamp::ordinal;
@@ -54,7 +55,19 @@ impl Rerun {
 
     /// Lays out what the app starts with: its time and randomness, and the files of a `Directory` app.
     pub fn open(config: &Config, behavior: Behavior, chain: &Chain) -> Result<Self, SidecarError> {
-        let config = &config.successor();
+        Self::open_with(config, &Outbound::default(), behavior, chain)
+    }
+
+    /// The same, with settings for the app's connections to other services.
+    pub fn open_with(
+        config: &Config,
+        outbound: &Outbound,
+        behavior: Behavior,
+        chain: &Chain,
+    ) -> Result<Self, SidecarError> {
+        let mut config = config.successor();
+        config.outbound.clone_from(outbound);
+        let config = &config;
         config.check()?;
         let rules = Arc::new(RulesHistory::new(HttpRules::of(config, chain.at(0))?));
         rules.follow(config, chain)?;
@@ -65,7 +78,8 @@ impl Rerun {
         let (address, host) = (app.address.clone(), first.host.clone());
         let client = AppClient::new(address, host, responder.clone(), app.timeout);
         client.follow(rules);
-        let (mut inputs, mut directory) = (Inputs::open_with(&app, behavior)?, None);
+        let mut inputs = Inputs::open_with(&app, behavior)?.watching_outbound(config)?;
+        let mut directory = None;
         if let Some(settings) = &restart_record::settings(config)? {
             let store = DirectorySnapshots::open(&config.data, settings)?;
             store.restore()?;
@@ -175,7 +189,7 @@ impl Rerun {
             Ok(base) => base,
             Err(refusal) => return Ok(*refusal),
         };
-        let request = self.app.begin(batch, item, ordinal);
+        let request = self.app.begin(batch, item, ordinal, Occasion::Replay);
         let request = request
             .ok()
             .flatten()

@@ -7,7 +7,7 @@ use byzantine_proof::{CLIENT_HEADER, Digest};
 use http::{HeaderName, HeaderValue, header};
 
 use crate::config::Behavior;
-use crate::executor::determinism::Inputs;
+use crate::executor::determinism::{Inputs, Occasion};
 use crate::message::idempotency::KEY_HEADER;
 use crate::message::legacy::migrated::MigratedCall;
 use crate::message::request::RequestRules;
@@ -43,8 +43,8 @@ impl Stamp {
     }
 
     /// Lets an unmodified app see them from its next request on.
-    pub(super) fn begin(&self, inputs: &mut Inputs) {
-        inputs.begin(self.time.0, &self.public_seed);
+    pub(super) fn begin(&self, inputs: &mut Inputs, occasion: Occasion) {
+        inputs.begin(self.time.0, &self.public_seed, occasion);
     }
 
     /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use byzantine_sidecar::Config;
 use byzantine_sidecar::storage::replay_settings::ReplaySettings;
 
+use super::contacts::Contacts;
 use crate::app::command::Template;
 use crate::app::control::Control;
 use crate::app::instance::{Instance, free_port};
@@ -22,6 +23,7 @@ pub(super) struct AuditedVersion {
     command: Template,
     base: Arc<Base>,
     variables: Variables,
+    contacts: Arc<Contacts>,
 }
 
 /// An app with a directory of its own.
@@ -31,6 +33,8 @@ pub(super) struct AuditedApp {
     launch: Launch,
     port: u16,
     instance: Option<Instance>,
+    page: Option<PathBuf>,
+    contacts: Arc<Contacts>,
 }
 
 impl AuditedVersion {
@@ -38,11 +42,13 @@ impl AuditedVersion {
         command: Template,
         base: &AuditBase,
         variables: Variables,
+        contacts: Arc<Contacts>,
     ) -> Result<Self, CliError> {
         Ok(Self {
             base: base.open(command.layout())?,
             command,
             variables,
+            contacts,
         })
     }
 }
@@ -86,6 +92,8 @@ impl AuditedApp {
             launch,
             port,
             instance: None,
+            page: config.app.determinism.as_ref().map(|it| it.page.clone()),
+            contacts: Arc::clone(&version.contacts),
         };
         Ok((app, config))
     }
@@ -110,6 +118,9 @@ impl AuditedApp {
     pub(super) async fn finish(self) -> Result<(), CliError> {
         if let Some(instance) = self.instance {
             instance.kill().await;
+        }
+        if let Some(page) = &self.page {
+            self.contacts.note(page);
         }
         Ok(files::remove_all(&self.directory.0)?)
     }

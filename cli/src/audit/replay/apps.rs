@@ -2,16 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_config::StateDirectory;
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, INITIAL_VERSION, Membership, is_version_label};
+use byzantine_resource::{Outbound, OutboundReplays};
 use byzantine_sidecar::executor::Rerun;
 use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
 
 use super::ReplayArguments;
 use super::app::{AuditedApp, AuditedVersion};
+use super::contacts::Contacts;
 use super::outcome::{Cause, Finding, Stop};
 use super::source::Source;
 use crate::app::command::Template;
@@ -30,6 +33,8 @@ pub(super) struct Commands {
     variables: Variables,
     /// The service whose manifest they are from.
     service: Option<String>,
+    /// That manifest's.
+    outbound: Outbound,
 }
 
 pub(super) struct Apps {
@@ -41,16 +46,20 @@ pub(super) struct Apps {
     has_times: bool,
     timeout: Duration,
     scratch: PathBuf,
+    outbound: byzantine_config::Outbound,
+    contacts: Arc<Contacts>,
 }
 
 impl Commands {
     pub(super) fn new(arguments: &ReplayArguments) -> Result<Self, CliError> {
         let (mut first, mut variables, mut service) = (arguments.command.clone(), Vec::new(), None);
+        let mut outbound = Outbound::default();
         if let Some(file) = &arguments.file {
             let read = manifest::read(file, arguments.name.as_deref())?;
             if first.is_empty() {
                 first = manifest::local_command(&read, file)?;
             }
+            outbound.clone_from(&read.additions().outbound);
             let all = read.spec.app.env.into_iter();
             variables.extend(all.filter_map(|it| Some((it.name, it.value?))));
             service = Some(read.metadata.name);
@@ -81,6 +90,7 @@ impl Commands {
             by_version: all,
             variables,
             service,
+            outbound,
         })
     }
 
@@ -117,9 +127,11 @@ impl Apps {
         if let Some(why) = other_base.take_if(|_| base.is_named() && !arguments.recorded_base) {
             output::note(format_args!("note: {why}"));
         }
-        let mut versions = BTreeMap::new();
+        let outbound = outbound(arguments, commands.outbound, source);
+        let (mut versions, contacts) = (BTreeMap::new(), Arc::default());
         for (label, command) in commands.by_version {
-            let version = AuditedVersion::new(command, &base, commands.variables.clone())?;
+            let variables = commands.variables.clone();
+            let version = AuditedVersion::new(command, &base, variables, Arc::clone(&contacts))?;
             versions.insert(label, version);
         }
         let secret = |label: &str| {
@@ -133,6 +145,8 @@ impl Apps {
             has_times: base.has_times,
             timeout: arguments.timeout(),
             scratch: scratch.join("replica"),
+            outbound,
+            contacts,
         })
     }
 
@@ -160,7 +174,7 @@ impl Apps {
         let secret = self.secrets.get(label).and_then(Option::as_ref);
         let secret = secret.unwrap_or(&substitute).to_hex();
         files::write_atomically(&config.app.secret, secret.as_bytes())?;
-        let rerun = Rerun::open(&config, settings.behavior(), chain);
+        let rerun = Rerun::open_with(&config, &self.outbound, settings.behavior(), chain);
         let rerun = rerun.map_err(CliError::from)?;
         let rerun = rerun.skipping(&settings.skipped_points);
         Ok((app, rerun, config.directory))
@@ -182,6 +196,11 @@ impl Apps {
                 "ask the service's operator for the file `secret`, and those of its rotations";
             return Some(Stop::undecided(Cause::NoSecret, why, next));
         }
+        if let Some(addresses) = self.contacts.blocked() {
+            let why = format!("the app could not connect to {addresses}, and the service's could");
+            let next = "if its calls are safe to repeat, add --outbound-replays allow";
+            return Some(Stop::undecided(Cause::OutboundBlocked, why, next));
+        }
         if let Some(why) = &self.other_base {
             let next = "if your files are what the service must run, name them with --project DIR \
                         or --no-project";
@@ -195,6 +214,23 @@ impl Apps {
             Stop::undecided(Cause::NoBase, why, next)
         })
     }
+}
+
+/// The options decide. Without them, connections are blocked if the manifest or the replica says so.
+fn outbound(
+    arguments: &ReplayArguments,
+    mut outbound: Outbound,
+    source: &Source,
+) -> byzantine_config::Outbound {
+    let configured = source.outbound();
+    if configured.block_replays {
+        outbound.replays = OutboundReplays::Block;
+    }
+    if outbound.database_ports.is_empty() {
+        outbound.database_ports = configured.database_ports;
+    }
+    arguments.outbound.apply(&mut outbound);
+    (&outbound).into()
 }
 
 fn base(

@@ -39,6 +39,7 @@ pub(super) enum Cause {
     NoAppVersion,
     SnapshotSwitch,
     NoSecret,
+    OutboundBlocked,
     AfterLostResponse,
     VoidRequest,
     ReplaysDisagree,

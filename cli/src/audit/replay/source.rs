@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use byzantine_config::Seal;
+use byzantine_config::{Outbound, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, Digest, HttpSettings, Membership};
@@ -57,6 +57,14 @@ impl Source {
         stopped.open_archive(&arguments.archive)?;
         let (description, membership) = (stopped.description()?, stopped.membership().clone());
         Ok((Self::Stopped(Box::new(stopped)), description, membership))
+    }
+
+    /// A stopped replica's settings for its app's connections. A gateway does not publish them.
+    pub(super) fn outbound(&self) -> Outbound {
+        match self {
+            Self::Gateway(_) => Outbound::default(),
+            Self::Stopped(stopped) => stopped.outbound().clone(),
+        }
     }
 
     /// The verified configurations. With a trusted membership, the source accepts no recovery itself.

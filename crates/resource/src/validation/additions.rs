@@ -2,12 +2,19 @@
 
 use super::Findings;
 use crate::additions::{Additions, History};
-use crate::application::{State, StateType};
+use crate::application::{Determinism, State, StateType};
+use crate::outbound::OutboundReplays;
 use crate::spec::Spec;
 
 pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions) {
     if let Some(most) = additions.restart_at_most {
         restart_at_most(findings, &spec.app.state, most);
+    }
+    let is_own = spec.app.determinism() == Determinism::Own;
+    if additions.outbound.replays == OutboundReplays::Block && is_own {
+        let why = "only the preloaded library can block connections";
+        let next = "set `app.determinism: Provided`, or remove it";
+        findings.add("spec.outbound.replays", "Block", why, next);
     }
     match (additions.history, &additions.archive) {
         (History::Bounded, _) if spec.http.public_ledger => {

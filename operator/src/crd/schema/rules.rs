@@ -350,6 +350,14 @@ const RULES: &[(&str, &str, &str)] = &[
         "storage.ledger.archive: only entries that are deleted are archived; set \
          `history: Bounded`, or remove the archive",
     ),
+    (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == 'Allow' \
+         || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == 'Provided' \
+             : self.app.state.type in ['Memory', 'Directory'])",
+        "outbound.replays: only the preloaded library can block connections; set \
+         `app.determinism: Provided`, or remove it",
+    ),
     ("spec.storage.ledger", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
     ("spec.storage.app", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
 ];

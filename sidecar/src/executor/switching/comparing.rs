@@ -6,6 +6,7 @@ use byzantine_proof::Digest;
 use http_body_util::{Either, Full};
 
 use crate::executor::caller::Caller;
+use crate::executor::determinism::Occasion;
 use crate::executor::instance::{Callee, Instance};
 use crate::executor::stamp::Stamp;
 use crate::message::response::AppBody;
@@ -60,7 +61,7 @@ async fn read(
         Either::Left(Full::default()),
     );
     let outgoing = outgoing.ok_or("is no valid request")?;
-    stamp.begin(app.inputs());
+    stamp.begin(app.inputs(), Occasion::Replay);
     let callee = Callee::new(app.instances(), instance);
     let exchange = app.client().read(outgoing, callee, MAX_RESPONSE_BYTES);
     let response = tokio::time::timeout(app.timeout(), exchange).await;

@@ -27,6 +27,7 @@ mod keys;
 mod large_bodies;
 mod nondeterminism;
 mod online_backups;
+mod outbound;
 mod parsing;
 mod projects;
 mod proxy;

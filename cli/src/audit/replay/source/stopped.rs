@@ -5,7 +5,7 @@ use std::io::{Read as _, Take};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use byzantine_config::{Config, Seal};
+use byzantine_config::{Config, Outbound, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
@@ -156,6 +156,10 @@ impl Stopped {
     /// Whether it and its archive have every entry, if only without bodies.
     pub(super) fn has_all_entries(&self) -> bool {
         self.archive.reaches(self.ledger.horizon().next(), false) <= Sequence(1)
+    }
+
+    pub(super) const fn outbound(&self) -> &Outbound {
+        &self.config.outbound
     }
 
     pub(super) fn membership(&self) -> &Membership {

@@ -1,0 +1,43 @@
+//! The options for an app's connections to other services.
+
+use byzantine_resource::{Outbound, OutboundReplays};
+use clap::{Args, ValueEnum};
+
+/// The options for `spec.outbound`.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct OutboundOptions {
+    /// Whether the app can connect to other services while it starts and while calls are replayed
+    /// [default: as the service last ran, or else allow; block in `byz doctor`]
+    #[arg(long, value_enum, value_name = "MODE")]
+    pub(crate) outbound_replays: Option<ReplaysOption>,
+    /// The port of a replica's own database, which is neither reported nor blocked; may be repeated
+    #[arg(long = "database-port", value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) database_ports: Vec<u16>,
+}
+
+/// `--outbound-replays`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ReplaysOption {
+    /// A replay repeats the app's calls to other services
+    Allow,
+    /// Those connections fail
+    Block,
+}
+
+impl OutboundOptions {
+    pub(crate) const fn is_given(&self) -> bool {
+        self.outbound_replays.is_some() || !self.database_ports.is_empty()
+    }
+
+    /// Replaces the settings for which an option was given.
+    pub(crate) fn apply(&self, outbound: &mut Outbound) {
+        outbound.replays = match self.outbound_replays {
+            Some(ReplaysOption::Allow) => OutboundReplays::Allow,
+            Some(ReplaysOption::Block) => OutboundReplays::Block,
+            None => outbound.replays,
+        };
+        if !self.database_ports.is_empty() {
+            outbound.database_ports.clone_from(&self.database_ports);
+        }
+    }
+}

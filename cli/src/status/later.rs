@@ -1,0 +1,39 @@
+//! The members of `/status` that the released [`Status`] lacks.
+
+use byzantine_status::{LedgerStatus, OutboundStatus, Status, WholeStatus};
+use serde_json::{Value, json};
+
+use super::{ledgers, outbound};
+
+/// Those of one replica.
+#[derive(Default)]
+pub(super) struct Later {
+    ledger: Option<LedgerStatus>,
+    outbound: Option<OutboundStatus>,
+}
+
+impl Later {
+    pub(super) fn add_to(&self, status: &mut Value) {
+        if let Some(ledger) = &self.ledger {
+            status["ledger"] = json!(ledger);
+        }
+        if let Some(outbound) = &self.outbound {
+            status["outbound"] = json!(outbound);
+        }
+    }
+}
+
+pub(super) fn split(answers: Vec<Option<WholeStatus>>) -> (Vec<Option<Status>>, Vec<Later>) {
+    let parts = |it: WholeStatus| {
+        let (ledger, outbound) = (it.ledger, it.outbound);
+        (Some(it.status), Later { ledger, outbound })
+    };
+    let answers = answers.into_iter();
+    answers.map(|it| it.map(parts).unwrap_or_default()).unzip()
+}
+
+pub(super) fn print(statuses: &[Option<Status>], later: &[Later]) {
+    ledgers::print(statuses, later.iter().map(|it| it.ledger.as_ref()));
+    let answered = statuses.iter().zip(later).filter(|it| it.0.is_some());
+    outbound::print(answered.filter_map(|it| it.1.outbound.as_ref()));
+}

@@ -1,0 +1,30 @@
+//! The services to which a replica's app has connected.
+
+use serde::{Deserialize, Serialize};
+
+/// The app's TCP connections to destinations that are not the replica's own, since its pod or
+/// `byz run` started.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct OutboundStatus {
+    /// Whether they fail while the app starts, and in replays.
+    pub blocks_replays: bool,
+    /// Sorted by address.
+    pub destinations: Vec<OutboundDestination>,
+    /// The attempts to reach destinations for which the list had no room.
+    pub unlisted: u64,
+}
+
+/// One destination.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct OutboundDestination {
+    /// `HOST:PORT`.
+    pub address: String,
+    /// The attempts to connect that were let through.
+    pub allowed: u64,
+    /// Those that were made to fail.
+    pub blocked: u64,
+}

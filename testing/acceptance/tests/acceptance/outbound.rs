@@ -1,0 +1,190 @@
+//! Apps that call other services: the destinations are named, and replays can be kept from them.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use byzantine_harness::comeback::caught_up;
+use byzantine_harness::eventually::{eventually, until};
+use byzantine_harness::installed::installed_app;
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Call, Launch, Service};
+use serde_json::{Value, json};
+
+const BLOCK: [&str; 2] = ["--outbound-replays", "block"];
+
+/// Another service, which counts its requests and gives each the same payment.
+struct Provider {
+    port: String,
+    requests: Arc<AtomicUsize>,
+}
+
+impl Provider {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port().to_string();
+        let requests = Arc::<AtomicUsize>::default();
+        let counter = Arc::clone(&requests);
+        std::thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                let counter = Arc::clone(&counter);
+                std::thread::spawn(move || serve(&stream, &counter));
+            }
+        });
+        Self { port, requests }
+    }
+
+    fn requests(&self) -> usize {
+        self.requests.load(Ordering::SeqCst)
+    }
+}
+
+fn serve(mut stream: &TcpStream, requests: &AtomicUsize) -> std::io::Result<()> {
+    let (mut reader, mut length) = (BufReader::new(stream), 0);
+    loop {
+        let mut line = String::new();
+        if reader.read_line(&mut line)? == 0 {
+            return Ok(());
+        }
+        if let Some(value) = line.to_lowercase().strip_prefix("content-length:") {
+            length = value.trim().parse().unwrap();
+        } else if line == "\r\n" {
+            reader.read_exact(&mut vec![0; std::mem::take(&mut length)])?;
+            requests.fetch_add(1, Ordering::SeqCst);
+            let body = r#"{"id": "pi_1", "object": "payment_intent"}"#;
+            let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}", body.len());
+            stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
+        }
+    }
+}
+
+/// Returns once every replica has executed the request.
+async fn post(service: &mut Service, path: &str, key: &str) -> Value {
+    let call = Call::post(path, &json!({}), key);
+    let response = service.client().call(&call, 0).await;
+    for replica in service.replicas() {
+        caught_up(service, replica).await;
+    }
+    response.json()
+}
+
+fn mailer(ports: &[&str]) -> Launch {
+    let project = repository().join("testing/acceptance/apps/projects/mailer");
+    Launch::command(&[&["python3", "-S", "app.py"], ports].concat()).in_project(&project)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_replay_trial_or_audit_reaches_anything_but_the_database() {
+    let (provider, database) = (Provider::start(), Provider::start());
+    let ports = [&*provider.port, &database.port];
+    let launch = mailer(&ports).with_options(&BLOCK);
+    let launch = launch.with_options(&["--database-port", &database.port]);
+    let mut service = launch.start().await;
+    assert_eq!(post(&mut service, "/", "first").await, 1);
+    let (sent, address) = (provider.requests(), format!("localhost:{}", provider.port));
+    assert!((3..=4).contains(&sent), "{sent}");
+    service
+        .printed(&format!("the app connects to {address}\n"))
+        .await;
+    let data = service.data().display().to_string();
+    let status = byz(["status", "--data", &data]).output;
+    let line = format!("  - {address} (connections: {sent} allowed, ");
+    assert!(status.contains(&line), "{status}");
+    assert!(
+        !status.contains(&format!("localhost:{}", database.port)),
+        "{status}"
+    );
+
+    // The options are not repeated, and the edited command is tried by a replay.
+    service.kill_everything();
+    let mut stored = database.requests();
+    service.reconfigure(mailer(&[ports[1], ports[0]]).with_options(&["--switch"]));
+    service.spawn();
+    service.printed("switched: version v2").await;
+    service
+        .printed(&format!("blocked the app's connection to {address} "))
+        .await;
+    assert_eq!(provider.requests(), sent);
+    assert!(database.requests() > stored + 4, "the replays reach it");
+    assert_eq!(post(&mut service, "/", "second").await, 2);
+    assert!(provider.requests() >= sent + 3, "new calls connect");
+    service.stop().await;
+
+    let project = repository().join("testing/acceptance/apps/projects/mailer");
+    let (project, console) = (project.display().to_string(), service.console());
+    let label = console.split("switched: version ").nth(1).unwrap();
+    let label = label.split([' ', ',', ';']).next().unwrap();
+    let command = ["python3", "-S", "app.py", ports[0], ports[1]];
+    let version = format!("{label}={}", command.join(" "));
+    for (options, repeated, said) in [
+        (&[][..], false, "blocked the app's connections to"),
+        (
+            &["--outbound-replays", "allow"],
+            true,
+            "has repeated the app's calls to",
+        ),
+    ] {
+        let sent = provider.requests();
+        stored = database.requests();
+        let audit = ["audit", "--replay", "--data", &data, "--project", &project];
+        let more = ["--app-version", &version, "--"];
+        let ran = byz([&audit[..], options, &more, &command].concat());
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+        assert!(ran.errors.contains(&format!("{said} {address}")), "{ran:?}");
+        assert_eq!(provider.requests() > sent, repeated);
+        assert!(database.requests() > stored);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shop_that_needs_its_provider_stays_unready_until_replays_are_allowed() {
+    let Some(installation) = installed_app("shop") else {
+        return;
+    };
+    let (provider, project) = (Provider::start(), tempfile::tempdir().unwrap());
+    let address = format!("127.0.0.1:{}", provider.port);
+    let [python, shop] = ["bin/python", "shop.py"].map(|it| installation.join(it));
+    let (python, shop) = (python.to_str().unwrap(), shop.to_str().unwrap());
+    let variable = format!("PROVIDER=http://{address}");
+    let launch = Launch::command(&["env", &variable, python, shop]).in_project(project.path());
+    let mut service = launch.clone().with_options(&BLOCK).start().await;
+    assert!(!service.console().contains("the app connects to"));
+    let order = post(&mut service, "/orders", "order").await;
+    assert_eq!(order, json!({"payment": "pi_1"}));
+    service
+        .printed(&format!("the app connects to {address}\n"))
+        .await;
+    let charged = provider.requests();
+
+    for replica in service.replicas() {
+        service.kill(replica, Part::App);
+    }
+    for replica in service.replicas() {
+        let status = async || {
+            service
+                .status(replica)
+                .await
+                .filter(|it| it.app.replay_mismatch)
+        };
+        eventually("the replay differs", status).await;
+    }
+    service
+        .printed(&format!("blocked the app's connection to {address} "))
+        .await;
+    service.stop().await;
+    assert_eq!(provider.requests(), charged);
+
+    service.reconfigure(launch.with_options(&["--outbound-replays", "allow"]));
+    service.start().await;
+    let orders = service
+        .client()
+        .call(&Call::get("/orders", "list"), 0)
+        .await;
+    assert_eq!(orders.json(), json!(["pi_1"]));
+    let requests = async || provider.requests();
+    until("each replay charges", requests, |it| *it >= charged + 4).await;
+    service.stop().await;
+}
