@@ -76,6 +76,8 @@ use idle_record::IdleRecord;
 use instance::{Instance, Instances};
 pub(crate) use listening::listening_in_pod;
 #[doc(hidden)]
+pub use listening::listening_socket;
+#[doc(hidden)]
 pub use listening::sock_diag::listening as listening_sockets;
 use outcome_log::OutcomeLog;
 use reads::ReadQueue;

@@ -1,11 +1,9 @@
 //! The TCP sockets that listen on this machine.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use byzantine_sidecar::executor::listening_sockets;
-
-/// The state of a listening socket in `/proc/net/tcp`.
-const LISTEN: &str = "0A";
+use byzantine_sidecar::executor::{listening_socket, listening_sockets};
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Listener {
@@ -27,30 +25,22 @@ pub(super) fn all() -> Vec<Listener> {
     let Ok(sockets) = listening_sockets(0) else {
         return from_tables();
     };
-    let listeners = sockets.into_iter().map(|(address, inode)| Listener {
-        port: address.port(),
-        is_wildcard: address.ip().is_unspecified(),
-        link: format!("socket:[{inode}]").into(),
-    });
-    listeners.collect()
+    sockets.into_iter().map(listener).collect()
 }
 
 /// This takes a hundred times as long.
 fn from_tables() -> Vec<Listener> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(std::fs::read_to_string);
     let rows = tables.iter().flatten().flat_map(|table| table.lines());
-    rows.filter_map(parse).collect()
+    rows.filter_map(listening_socket).map(listener).collect()
 }
 
-fn parse(row: &str) -> Option<Listener> {
-    let mut columns = row.split_whitespace();
-    let (address, port) = columns.nth(1)?.split_once(':')?;
-    columns.nth(1).filter(|state| *state == LISTEN)?;
-    Some(Listener {
-        port: u16::from_str_radix(port, 16).ok()?,
-        is_wildcard: address.bytes().all(|digit| digit == b'0'),
-        link: format!("socket:[{}]", columns.nth(5)?).into(),
-    })
+fn listener((address, inode): (SocketAddr, u64)) -> Listener {
+    Listener {
+        port: address.port(),
+        is_wildcard: address.ip().is_unspecified(),
+        link: format!("socket:[{inode}]").into(),
+    }
 }
 
 #[cfg(test)]

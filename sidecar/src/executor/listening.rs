@@ -150,7 +150,7 @@ fn namespace() -> String {
 }
 
 /// Address and inode of a line that tells of a listening socket.
-fn listening_socket(line: &str) -> Option<(SocketAddr, u64)> {
+pub fn listening_socket(line: &str) -> Option<(SocketAddr, u64)> {
     let mut fields = line.split_ascii_whitespace();
     let local = fields.nth(1)?;
     if fields.nth(1)? != LISTENS {
