@@ -503,7 +503,7 @@ impl Executor {
                 return Some(*answer);
             }
         };
-        let mut attempts = 0;
+        let (mut attempts, occasion) = (0, Occasion::of(execution, &*self.history));
         while attempts < MAX_ATTEMPTS {
             let instance = self.recovery.bring_to(&mut self.app, ordinal).await?;
             let tentative = self.tentative.as_mut();
@@ -517,8 +517,7 @@ impl Executor {
             let result = if let Some(result) = held {
                 result
             } else {
-                let begun = self.app.begin_when_readable(call, Occasion::New, health);
-                match begun.await {
+                match self.app.begin_when_readable(call, occasion, health).await {
                     Ok(Some(request)) => self.app.call(request, &instance, ordinal).await,
                     Ok(None) => break,
                     // The call is not skipped: the app lacks it until a replay or a snapshot has it.

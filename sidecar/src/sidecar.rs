@@ -417,7 +417,7 @@ impl Foundation {
             interposer,
             observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
         })
-        .checking_replays(self.config.replay)
+        .checking_replays(self.config.replay_check())
     }
 
     fn gateway(&self, parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Gateway {

@@ -100,7 +100,7 @@ fn explain_addition(problem: &Problem) -> Option<CliError> {
         "spec.outbound.replays" => (
             "--outbound-replays",
             "block",
-            "add --determinism provided, or remove the option",
+            "use --outbound-replays allow; blocking needs --determinism provided and --replay strict",
         ),
         path if path.starts_with("spec.outbound.databasePorts") => ("--database-port", given, next),
         "spec.storage.ledger.history" => ("--history", "bounded", "use --history keep"),

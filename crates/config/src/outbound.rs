@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::app::App;
+use crate::app::ReplayCheck;
+use crate::config::Config;
 use crate::error::{ConfigError, refused};
 
 /// The section `outbound`.
@@ -24,14 +25,28 @@ impl Outbound {
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
     }
+}
 
-    pub(crate) fn check(&self, app: &App) -> Result<(), ConfigError> {
-        if self.block_replays && app.determinism.is_none() {
+impl Config {
+    /// `replay`, which is `Strict` if replays are blocked: they could otherwise drop acknowledged
+    /// writes on all replicas, and go on.
+    pub fn replay_check(&self) -> Option<ReplayCheck> {
+        let strict = self.outbound.block_replays.then_some(ReplayCheck::Strict);
+        self.replay.or(strict)
+    }
+
+    pub(crate) fn check_outbound(&self) -> Result<(), ConfigError> {
+        let blocks = self.outbound.block_replays;
+        if blocks && self.replay == Some(ReplayCheck::Report) {
+            let rule = "a blocked replay could lose acknowledged writes; remove `replay: Report`";
+            return Err(refused("outbound.blockReplays", &true, rule));
+        }
+        if blocks && self.app.determinism.is_none() {
             let rule = "only the preloaded library can block connections; set app.determinism";
             return Err(refused("outbound.blockReplays", &true, rule));
         }
-        let ports = &self.database_ports;
-        if ports.len() > Self::MAX_DATABASE_PORTS || ports.contains(&0) {
+        let ports = &self.outbound.database_ports;
+        if ports.len() > Outbound::MAX_DATABASE_PORTS || ports.contains(&0) {
             let (given, rule) = (format!("{ports:?}"), "list up to 16 ports from 1 to 65535");
             return Err(refused("outbound.databasePorts", &given, rule));
         }

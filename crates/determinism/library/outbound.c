@@ -140,8 +140,11 @@ APART long admit_connection(int file, const void *address, uint32_t length, cons
     return 0;
 }
 
+/// The sidecar closes the table before it sends a replay, and the last new call may still be at work.
+static int has_replay_begun(void) { return page->running == page->sent; }
+
 APART void cut_connections(void) {
-    if (!has_tracked || !is_blocking()) return;
+    if (!has_tracked || !is_blocking() || !has_replay_begun()) return;
     has_tracked = 0;
     for (int i = 0; i < TRACKED; i++) {
         uint64_t socket = __atomic_exchange_n((uint64_t *)&tracked[i], 0, __ATOMIC_RELAXED);

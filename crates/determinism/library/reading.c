@@ -19,6 +19,8 @@ static _Atomic uint8_t partial[MAX_DESCRIPTORS];
 static ssize_t arrived(int file, const struct iovec *parts, size_t count, ssize_t length, int flags) {
     // With MSG_TRUNC the result is not the number of bytes stored, and TCP stores none.
     struct page *page = length > 0 && !(flags & MSG_TRUNC) ? shared() : NULL;
+    // Another process of the app, such as a proxy, may have read the request first.
+    if (page) cut_connections();
     if (!page || (page->running == page->sent && !page->starting)) return length;
     int is_v2 = shared_v2() != NULL, resumes = is_v2 && file < MAX_DESCRIPTORS;
     int matched = resumes ? partial[file] : 0;

@@ -70,7 +70,8 @@ pub struct Connections {
 #[derive(Debug)]
 pub struct Outbound {
     file: File,
-    is_replaying: bool,
+    /// Unknown until the first call.
+    is_replaying: Option<bool>,
 }
 
 impl Outbound {
@@ -87,10 +88,12 @@ impl Outbound {
             replace(&path, &table, Permissions::from_mode(SHARED_MODE))?;
         }
         let file = open(&path, true)?;
-        file.write_all_at(&settings, 0)?;
+        // An app that has outlived its sidecar may be in a new call, so that number stays.
+        file.write_all_at(&settings[..8], 0)?;
+        file.write_all_at(&settings[DATABASE_PORTS..], DATABASE_PORTS as u64)?;
         Ok(Self {
             file,
-            is_replaying: true,
+            is_replaying: None,
         })
     }
 
@@ -99,10 +102,10 @@ impl Outbound {
     /// # Errors
     /// What the system says.
     pub fn begin(&mut self, page: &Page, is_replay: bool) -> io::Result<()> {
-        if is_replay != self.is_replaying {
+        if Some(is_replay) != self.is_replaying {
             let first = if is_replay { 0 } else { page.sent() };
             self.file.write_all_at(&first.to_ne_bytes(), NEW_FROM)?;
-            self.is_replaying = is_replay;
+            self.is_replaying = Some(is_replay);
         }
         Ok(())
     }

@@ -116,6 +116,9 @@ impl ConfiguredAdmin {
         (whole.status, whole.ledger) = (status, Some(self.ledger()));
         let page = self.app_page.as_deref();
         whole.outbound = page.map(|it| outbound::status(it, self.blocks_replays));
+        if let Some(outbound) = &whole.outbound {
+            outbound::explain_mismatch(&mut whole.status, outbound);
+        }
         json(&whole)
     }
 }

@@ -5,25 +5,57 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use byzantine_consensus::{Execution, Judgement, Sequence};
 
+use crate::runtime::tasks::lock;
 use crate::storage::ledger::{CallRange, Ledger, LedgerError, call_range};
 use crate::submission::History;
+
+/// Fetched batches that are remembered: far more than the core gives the app in advance.
+const MAX_FETCHED: usize = 4096;
 
 /// The calls of one replica's app, in order. The driver adds to it; its length is bounded by the
 /// core's window.
 pub struct CallHistory {
     ledger: Arc<Ledger>,
     recent: Mutex<VecDeque<Execution>>,
+    fetched: Mutex<Fetched>,
+}
+
+/// The batches that came from peers with their certificates.
+#[derive(Default)]
+struct Fetched {
+    /// The end of the latest entries.
+    last: Sequence,
+    sequences: VecDeque<Sequence>,
 }
 
 impl CallHistory {
     /// A history that begins with what is in the ledger.
     pub fn new(ledger: Arc<Ledger>) -> Self {
-        let recent = Mutex::default();
-        Self { ledger, recent }
+        Self {
+            ledger,
+            recent: Mutex::default(),
+            fetched: Mutex::default(),
+        }
+    }
+
+    /// Says that the batches which start from now on are certified already, up to `last`.
+    pub(super) fn caught_up(&self, last: Sequence) {
+        lock(&self.fetched).last = last;
+    }
+
+    fn note_if_fetched(&self, sequence: Sequence) {
+        let mut fetched = lock(&self.fetched);
+        if sequence <= fetched.last {
+            if fetched.sequences.len() == MAX_FETCHED {
+                fetched.sequences.pop_front();
+            }
+            fetched.sequences.push_back(sequence);
+        }
     }
 
     /// Notes what is handed to the executor.
     pub(super) fn started(&self, execution: &Execution) {
+        self.note_if_fetched(execution.sequence);
         let mut calls = execution.clone();
         // Those are this replica's own outcomes, and replays are compared with certified ones.
         calls.recorded = None;
@@ -89,5 +121,10 @@ impl History for CallHistory {
 
     fn last_certified(&self) -> Sequence {
         self.ledger.sequence()
+    }
+
+    fn was_fetched(&self, sequence: Sequence) -> bool {
+        let fetched = lock(&self.fetched);
+        sequence <= fetched.last && fetched.sequences.contains(&sequence)
     }
 }

@@ -423,6 +423,9 @@ impl World for DriverIo {
         if let Notice::Dropped(id, why) = notice {
             self.clients.dropped(&id, why);
         }
+        if let Notice::CaughtUp(last) = notice {
+            self.parts.history.caught_up(last);
+        }
         self.notices.take(&notice);
     }
 }

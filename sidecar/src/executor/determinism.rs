@@ -7,6 +7,7 @@
 use std::io;
 
 use byzantine_config::Config;
+use byzantine_consensus::Execution;
 use byzantine_determinism::{Outbound, OutboundPolicy, Page, Secret, Start};
 use byzantine_proof::Digest;
 
@@ -14,6 +15,7 @@ use crate::config::Behavior;
 use crate::config::{App, StateKind};
 use crate::error::SidecarError;
 use crate::storage::directory_snapshots::RestartPoint;
+use crate::storage::ledger::History;
 
 /// The `target` of log lines, which is part of the JSON output and does not follow this file.
 const LOG_TARGET: &str = "byzantine_sidecar::inputs";
@@ -21,10 +23,22 @@ const LOG_TARGET: &str = "byzantine_sidecar::inputs";
 /// Why the app gets a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
-    /// Its response is needed.
+    /// It is not certified yet.
     New,
-    /// The app is rebuilt, on trial or audited.
+    /// The app is rebuilt, catches up, is on trial or is audited.
     Replay,
+}
+
+impl Occasion {
+    /// A batch that is not certified counts as new even in a rebuild. Nothing checks its replay, so
+    /// a blocked connection could undo a write whose first response is then certified.
+    pub(super) fn of(batch: &Execution, history: &dyn History) -> Self {
+        if batch.recorded.is_some() || history.was_fetched(batch.sequence) {
+            Self::Replay
+        } else {
+            Self::New
+        }
+    }
 }
 
 /// The time and randomness of one app.
@@ -139,6 +153,10 @@ impl Inputs {
     pub(super) fn begin(&mut self, time: u64, public: &Digest, occasion: Occasion) {
         let key = self.secret.key(public.as_bytes());
         self.write(|page| page.begin(time, &key));
+        self.declare(occasion);
+    }
+
+    fn declare(&mut self, occasion: Occasion) {
         if let (Some(outbound), Some(page)) = (&mut self.outbound, &self.page)
             && let Err(error) = outbound.begin(page, occasion == Occasion::Replay)
         {
@@ -188,6 +206,7 @@ impl Inputs {
     /// Sets what a running new version finds while it loads the old version's snapshot.
     pub(super) fn migrate_now(&mut self, time: u64) {
         let key = self.starts().migration_key();
+        self.declare(Occasion::Replay);
         self.write(|page| page.interrupt(time, &key));
     }
 
@@ -235,4 +254,45 @@ fn prepare(app: &App, secret: &Secret, behavior: Behavior) -> io::Result<Option<
         Behavior::V3 => byzantine_determinism::Behavior::V3,
     };
     Page::open_with(&provided.page, &start, app.timeout, behavior).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use byzantine_consensus::Sequence;
+
+    use super::*;
+    use crate::error::LedgerError;
+
+    /// Has fetched the batches up to this one.
+    struct Fetched(Sequence);
+
+    impl History for Fetched {
+        fn calls_from(&self, _: Sequence, _: usize) -> Result<Vec<Execution>, LedgerError> {
+            Ok(Vec::new())
+        }
+
+        fn batch_of_call(&self, _: u64) -> Result<Sequence, LedgerError> {
+            Ok(self.0)
+        }
+
+        fn was_fetched(&self, sequence: Sequence) -> bool {
+            sequence <= self.0
+        }
+    }
+
+    #[test]
+    fn only_a_batch_with_known_responses_is_a_replay() {
+        let occasion = |sequence, recorded| {
+            let batch = Execution {
+                sequence: Sequence(sequence),
+                batch: Digest::of(b""),
+                items: Vec::new(),
+                recorded,
+            };
+            Occasion::of(&batch, &Fetched(Sequence(1)))
+        };
+        assert_eq!(occasion(1, None), Occasion::Replay);
+        assert_eq!(occasion(2, Some(Vec::new())), Occasion::Replay);
+        assert_eq!(occasion(2, None), Occasion::New);
+    }
 }

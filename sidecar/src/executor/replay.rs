@@ -348,10 +348,8 @@ impl Replayer {
                 return self.differed(replay.health, item, ordinal, how);
             }
         };
-        let (app, health) = (&mut replay.app, &replay.health);
-        let request = app
-            .begin_when_readable(call, Occasion::Replay, health)
-            .await;
+        let (app, occasion) = (&mut replay.app, Occasion::of(batch, &*self.history));
+        let request = app.begin_when_readable(call, occasion, replay.health).await;
         let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
             return Ok(());
         };

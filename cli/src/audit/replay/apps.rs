@@ -197,7 +197,7 @@ impl Apps {
             return Some(Stop::undecided(Cause::NoSecret, why, next));
         }
         if let Some(addresses) = self.contacts.blocked() {
-            let why = format!("the app could not connect to {addresses}, and the service's could");
+            let why = format!("the app's connections to {addresses} were blocked");
             let next = "if its calls are safe to repeat, add --outbound-replays allow";
             return Some(Stop::undecided(Cause::OutboundBlocked, why, next));
         }

@@ -10,6 +10,7 @@ use crate::replica::{Process, Replica};
 crate::on_each_libc!(
     every_behavior_counts_connections_by_name,
     only_new_calls_connect,
+    a_process_behind_a_proxy_loses_its_pool_too,
     what_is_the_replicas_own_is_neither_counted_nor_blocked,
     a_full_table_still_blocks
 );
@@ -79,10 +80,24 @@ fn only_new_calls_connect(libc: Libc) {
         );
     }
     assert_eq!(app.ask(dial), "connected", "after a new call");
+    let mut policy = OutboundPolicy::default();
+    policy.blocks_replays = true;
+    Outbound::open(&replica.path("page"), &policy).expect("a table");
+    assert_eq!(app.ask(dial), "connected", "after a restart of the sidecar");
     drop(app);
     let mut app = Process::start(&mut replica.command(libc.app()));
     assert_eq!(app.ask(dial), "blocked", "at a restart");
-    assert_eq!(seen(&replica), [(format!("127.0.0.1:{port}"), 3, 4)]);
+    assert_eq!(seen(&replica), [(format!("127.0.0.1:{port}"), 4, 4)]);
+}
+
+fn a_process_behind_a_proxy_loses_its_pool_too(libc: Libc) {
+    let (_server, port) = server();
+    let (mut replica, mut table, mut proxy) = blocking(libc, |_| {});
+    let mut backend = Process::start(replica.command(libc.app()).env("BYZANTINE_START", "0"));
+    replica.call(&mut table, NEW, &mut proxy, "moment");
+    assert_eq!(backend.ask(&format!("dial 127.0.0.1 {port}")), "connected");
+    replica.call(&mut table, REPLAY, &mut proxy, "moment");
+    assert_eq!(backend.ask("again"), "cut");
 }
 
 fn what_is_the_replicas_own_is_neither_counted_nor_blocked(libc: Libc) {

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::additions::{Additions, History};
-use crate::application::{Determinism, State, StateType};
+use crate::application::{Determinism, Replay, State, StateType};
 use crate::outbound::OutboundReplays;
 use crate::spec::Spec;
 
@@ -10,11 +10,8 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
     if let Some(most) = additions.restart_at_most {
         restart_at_most(findings, &spec.app.state, most);
     }
-    let is_own = spec.app.determinism() == Determinism::Own;
-    if additions.outbound.replays == OutboundReplays::Block && is_own {
-        let why = "only the preloaded library can block connections";
-        let next = "set `app.determinism: Provided`, or remove it";
-        findings.add("spec.outbound.replays", "Block", why, next);
+    if additions.outbound.replays == OutboundReplays::Block {
+        blocked_replays(findings, spec);
     }
     match (additions.history, &additions.archive) {
         (History::Bounded, _) if spec.http.public_ledger => {
@@ -29,6 +26,27 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec, additions: &Additions)
             findings.add(path, &archive.claim_name, why, next);
         }
         _ => {}
+    }
+}
+
+fn blocked_replays(findings: &mut Findings, spec: &Spec) {
+    let path = "spec.outbound.replays";
+    if spec.app.determinism() == Determinism::Own {
+        let why = "only the preloaded library can block connections";
+        findings.add(
+            path,
+            "Block",
+            why,
+            "set `app.determinism: Provided`, or choose Allow",
+        );
+    } else if spec.app.state.replay == Some(Replay::Report) {
+        let why = "a blocked replay that is only reported can lose acknowledged writes";
+        findings.add(
+            path,
+            "Block",
+            why,
+            "remove `app.state.replay: Report`, or choose Allow",
+        );
     }
 }
 

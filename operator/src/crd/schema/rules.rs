@@ -356,7 +356,14 @@ const RULES: &[(&str, &str, &str)] = &[
          || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == 'Provided' \
              : self.app.state.type in ['Memory', 'Directory'])",
         "outbound.replays: only the preloaded library can block connections; set \
-         `app.determinism: Provided`, or remove it",
+         `app.determinism: Provided`, or choose Allow",
+    ),
+    (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == 'Allow' \
+         || !has(self.app) || !has(self.app.state.replay) || self.app.state.replay == 'Strict'",
+        "outbound.replays: a blocked replay that is only reported can lose acknowledged writes; \
+         remove `app.state.replay: Report`, or choose Allow",
     ),
     ("spec.storage.ledger", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),
     ("spec.storage.app", FIXED_VOLUME, FIXED_VOLUME_MESSAGE),

@@ -68,4 +68,9 @@ pub trait History: Send + Sync {
     fn last_certified(&self) -> Sequence {
         Sequence(u64::MAX)
     }
+
+    /// Whether a recent batch was certified before this replica learned of it. By default none was.
+    fn was_fetched(&self, _sequence: Sequence) -> bool {
+        false
+    }
 }

@@ -98,6 +98,13 @@ async fn no_replay_trial_or_audit_reaches_anything_but_the_database() {
         "{status}"
     );
 
+    // One replica fetches the history from the others.
+    service.stop().await;
+    std::fs::remove_dir_all(service.replica_directory(3).join("ledger")).unwrap();
+    service.start().await;
+    caught_up(&mut service, 3).await;
+    assert_eq!(provider.requests(), sent);
+
     // The options are not repeated, and the edited command is tried by a replay.
     service.kill_everything();
     let mut stored = database.requests();
@@ -173,6 +180,11 @@ async fn a_shop_that_needs_its_provider_stays_unready_until_replays_are_allowed(
     }
     service
         .printed(&format!("blocked the app's connection to {address} "))
+        .await;
+    service
+        .printed(&format!(
+            "stays unready: The replay could not connect to {address}. "
+        ))
         .await;
     service.stop().await;
     assert_eq!(provider.requests(), charged);
