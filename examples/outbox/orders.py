@@ -5,7 +5,7 @@ import sqlite3
 from json_server import Document, Refusal
 
 MAX_ORDERS = 100_000
-PAGE_SIZE = 20
+MAX_PAGE_SIZE = 20
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS orders (
@@ -33,7 +33,8 @@ PREDECESSORS = {"held": ("pending",), "paid": ("pending", "held"), "declined": (
 class Orders:
     """Takes one call at a time, which is how a sidecar calls its app."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, page_size: int = MAX_PAGE_SIZE) -> None:
+        self._page_size = page_size
         self._database = sqlite3.connect(path, check_same_thread=False)
         self._database.row_factory = sqlite3.Row
         self._database.executescript(SCHEMA)
@@ -61,12 +62,13 @@ class Orders:
 
     def page(self, state: str, after: int) -> Document:
         """`next` is the `after` of the following page, or None on the last."""
+        size = self._page_size
         rows = self._database.execute(
             f"{JOINED} WHERE state = ? AND number > ? ORDER BY number LIMIT ?",
-            (state, after, PAGE_SIZE + 1),
+            (state, after, size + 1),
         ).fetchall()
-        following = rows[PAGE_SIZE - 1]["number"] if len(rows) > PAGE_SIZE else None
-        return {"charges": [dict(row) for row in rows[:PAGE_SIZE]], "next": following}
+        following = rows[size - 1]["number"] if len(rows) > size else None
+        return {"charges": [dict(row) for row in rows[:size]], "next": following}
 
     def record(self, id: str, state: str, reference: str | None) -> Document:
         order = self.get(id)

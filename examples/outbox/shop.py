@@ -6,7 +6,7 @@ import sqlite3
 import sys
 
 from json_server import Document, Refusal, Request, Response, json_server, natural
-from orders import PREDECESSORS, Orders
+from orders import MAX_PAGE_SIZE, PREDECESSORS, Orders
 
 CENTS = {"tea": 450, "kettle": 3_900, "samovar": 125_000}
 
@@ -71,9 +71,17 @@ def main() -> None:
     parser.add_argument("--port", required=True, type=int)
     parser.add_argument("--database", required=True, help="the SQLite file")
     parser.add_argument("--worker", required=True, type=public_key, help="the worker's public key")
+    parser.add_argument(
+        "--page-size",
+        type=int,
+        choices=range(1, MAX_PAGE_SIZE + 1),
+        default=MAX_PAGE_SIZE,
+        metavar="N",
+        help="the most charges in one list [%(default)s]",
+    )
     arguments = parser.parse_args()
     try:
-        shop = Shop(Orders(arguments.database), arguments.worker)
+        shop = Shop(Orders(arguments.database, arguments.page_size), arguments.worker)
         server = json_server(arguments.port, shop.respond)
     except (OSError, OverflowError, sqlite3.Error) as error:
         sys.exit(f"error: {error}; check --port and --database")

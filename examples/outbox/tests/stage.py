@@ -21,6 +21,7 @@ from processes import PATIENCE, REPOSITORY, Process, Service, byz_run, output, p
 
 EXAMPLE = Path(__file__).resolve().parents[1]
 LIAR = 2
+PAGE_SIZE = 3
 
 
 class WatchedProvider(MockProvider):
@@ -106,7 +107,7 @@ class Stage:
     def shop(self) -> Iterator[None]:
         options = ["--name", "shop", "--client-signatures", "--state", "directory", "--crash-safe"]
         options += ["--project", EXAMPLE, "--fault", f"{LIAR}=lying-gateway"]
-        app = [sys.executable, "-B", "shop.py", "--port", "{port}"]
+        app = [sys.executable, "-B", "shop.py", "--port", "{port}", "--page-size", PAGE_SIZE]
         app += ["--database", "{data}/shop.db", "--worker", self.public_keys["worker"]]
         with (
             byz_run(*options, "--", *app, data=self.home / "data") as self.service,

@@ -2,13 +2,11 @@
 
 from collections import Counter
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Event
 
 from json_server import Response, json_server
-from orders import PAGE_SIZE
-from stage import LIAR, Relay, Stage, WatchedProvider, kill, serving
+from stage import LIAR, PAGE_SIZE, Relay, Stage, WatchedProvider, kill, serving
 
 from processes import PATIENCE
 
@@ -29,9 +27,8 @@ def test_each_order_is_charged_exactly_once(tmp_path: Path) -> None:
             orders += [an_old_charge_is_held_for_a_person(stage)]
 
             assert Counter(provider.charged()) == Counter(orders)
-            with ThreadPoolExecutor(PAGE_SIZE) as threads:
-                stored = list(threads.map(stage.look_up, provider.charged()))
-            for order, charge in zip(stored, provider.charges, strict=True):
+            for charge in provider.charges:
+                order = stage.look_up(charge["order"])
                 assert order["state"] == "paid"
                 assert order["customer"] == stage.public_keys["customer"]
                 assert all(order[it] == charge[it] for it in ("reference", "cents", "customer"))
@@ -115,8 +112,7 @@ def the_worker_dies_before_the_provider_responds(stage: Stage) -> str:
 
 def a_page_of_failing_charges_blocks_no_other(stage: Stage) -> list[str]:
     provider = stage.provider
-    with ThreadPoolExecutor(PAGE_SIZE) as threads:
-        failing = list(threads.map(stage.order, ["tea"] * PAGE_SIZE))
+    failing = [stage.order() for _ in range(PAGE_SIZE)]
     last, declined = stage.order("kettle"), stage.order("samovar")
 
     def fail(order: str, charge: Callable[[], Response]) -> Response:

@@ -60,12 +60,12 @@ def test_a_full_shop_refuses_orders(shop: Shop, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_results_between_two_pages_skip_no_charge(shop: Shop) -> None:
-    placed = [place(shop) for _ in range(2 * orders.PAGE_SIZE)]
+    placed = [place(shop) for _ in range(2 * orders.MAX_PAGE_SIZE)]
     first = call(shop, "worker", "/charges/pending")
     call(shop, "worker", f"/charges/{placed[0]}/result", PAID)
     second = call(shop, "worker", "/charges/pending", after=str(first["next"]))
     assert [charge["id"] for charge in first["charges"] + second["charges"]] == placed
-    assert len(first["charges"]) == orders.PAGE_SIZE and second["next"] is None
+    assert len(first["charges"]) == orders.MAX_PAGE_SIZE and second["next"] is None
 
 
 @pytest.mark.parametrize("results", [[PAID], [DECLINED], [HELD, PAID], [HELD, DECLINED]])
