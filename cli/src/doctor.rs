@@ -6,6 +6,7 @@
 
 mod agreed;
 mod call;
+mod choice;
 mod comparison;
 mod diagnosis;
 mod examination;
@@ -18,7 +19,9 @@ mod logs;
 mod outside;
 mod rejection;
 mod report;
+mod restart_point;
 mod settings;
+mod trial;
 mod warning;
 mod written;
 
@@ -47,7 +50,7 @@ response, event streams and static binaries. It covers only the requests that we
 important ones with --request: a write first, then a read of its result.
 
 With --state none or durable, the restarted instance keeps its files and gets only later requests.
-With --state directory, it must also exit cleanly on SIGTERM.
+With --state directory, it must also exit cleanly on SIGTERM, and lose nothing at a restart point.
 
 Examples:
   byz doctor -- ./my-service --port {port}
@@ -71,7 +74,7 @@ pub(crate) struct DoctorArguments {
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
     /// Where the app keeps its state, as in `byz run`; decides how a restart is checked [default:
-    /// memory]
+    /// checked as memory; directory is chosen if the app's files survive a restart point]
     #[arg(long, value_enum)]
     state: Option<StateOption>,
     /// The source of the app's time and random numbers, as in `byz run` [default: provided with

@@ -60,6 +60,11 @@ impl Exchange {
         })
     }
 
+    /// Whether its method promises to change nothing.
+    pub(crate) fn is_read(&self) -> bool {
+        matches!(&*self.method, "GET" | "HEAD" | "OPTIONS" | "PROPFIND")
+    }
+
     /// What a client sends to a gateway.
     ///
     /// # Errors

@@ -53,6 +53,18 @@ impl Agreed {
         &self.preload.page
     }
 
+    /// Sets what the app finds as it shuts down at the restart point after request `ordinal`.
+    pub(super) fn stop_at(&mut self, ordinal: u64) -> io::Result<()> {
+        let key = self.secret.stop_key(ordinal);
+        self.page.interrupt(time(ordinal), &key)
+    }
+
+    /// Sets what it finds as it starts there.
+    pub(super) fn start_at(&self, ordinal: u64) -> io::Result<()> {
+        let (time, key) = (time(ordinal), self.secret.restart_key(ordinal));
+        self.page.set_start(&Start::Agreed { time, key })
+    }
+
     /// Sets the time and randomness of the next request.
     pub(super) fn begin(&mut self, ordinal: u64) -> io::Result<()> {
         let key = self.secret.key(seed(ordinal).as_bytes());

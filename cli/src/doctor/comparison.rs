@@ -57,7 +57,13 @@ impl Comparison {
         problem["detail"].as_str().map(str::to_owned)
     }
 
-    fn compare(&self, kind: Kind, exchange: &Exchange, outcomes: [&Outcome; 2]) -> Vec<Finding> {
+    /// The same for one request.
+    pub(super) fn compare(
+        &self,
+        kind: Kind,
+        exchange: &Exchange,
+        outcomes: [&Outcome; 2],
+    ) -> Vec<Finding> {
         let [Some(ours), Some(theirs)] = outcomes.map(Outcome::response) else {
             return Vec::from_iter(Finding::failure(exchange, outcomes));
         };

@@ -7,12 +7,14 @@ use std::time::Duration;
 use byzantine_resource::Determinism;
 
 use super::call::Outcome;
+use super::choice::Choice;
 use super::comparison::Comparison;
 use super::examination::{Examination, Pair};
 use super::finding::{Finding, Kind};
 use super::instances::Series;
 use super::settings::Settings;
 use super::warning::Warning;
+use crate::app::options::StateOption;
 
 /// A request that usually takes this long is reported.
 const SLOW: Duration = Duration::from_secs(2);
@@ -28,6 +30,9 @@ pub(super) struct Diagnosis {
     pub(super) provided: Option<Vec<Finding>>,
     /// Between an instance and its replay, if there was one.
     pub(super) replayed: Option<Vec<Finding>>,
+    /// What a restart point loses, if one was tried and the app stopped cleanly.
+    pub(super) restart_point: Option<Vec<Finding>>,
+    pub(super) choice: Choice,
     /// All that would fail under `byz run`.
     pub(super) findings: Vec<Finding>,
     pub(super) warnings: Vec<Warning>,
@@ -78,18 +83,40 @@ impl Diagnosis {
         for finding in &mut findings {
             finding.adapt_to(settings.state);
         }
-        Self {
+        let mut diagnosis = Self {
             host: String::from_utf8_lossy(settings.host.as_bytes()).into_owned(),
             statuses: statuses(settings, &pair.series[0]),
             own,
             provided: (!examination.provided.has_failed).then_some(provided),
             replayed,
+            restart_point: None,
+            choice: Choice::new(settings, examination),
             findings,
             warnings: warnings(settings, examination),
             files: pair.written.clone(),
             differing_files: pair.differing.clone(),
             logs: pair.logs.clone(),
+        };
+        diagnosis.add_restart_point(examination);
+        diagnosis
+    }
+
+    /// Its effects are problems only for a `Directory` app.
+    fn add_restart_point(&mut self, examination: &Examination) {
+        let Some(effects) = &examination.restart_point else {
+            return;
+        };
+        let is_new = |request: &String| self.findings.iter().all(|it| it.request != *request);
+        let mut losses = effects.losses.clone();
+        losses.retain(|loss| is_new(&loss.request));
+        if self.choice.state == StateOption::Directory {
+            let redrawn = effects.redrawn.iter().filter(|request| is_new(request));
+            let redrawn = redrawn.map(|request| Warning::start_up_randomness(request));
+            let unclean = effects.has_unclean_stop.then(Warning::unclean_stop);
+            self.warnings.extend(redrawn.chain(unclean));
+            self.findings.extend(losses);
         }
+        self.restart_point = (!effects.has_unclean_stop).then(|| effects.losses.clone());
     }
 }
 

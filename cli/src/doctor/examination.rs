@@ -4,6 +4,7 @@
 //! directories: once with their own clock and randomness, once with the agreed ones. The first is
 //! then restarted and gets the same requests without pauses, as in a replay. An app that is never
 //! replayed is instead restarted before the last round, with the files that it has by then.
+//! The [trials](super::trial) come last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,11 +16,13 @@ use byzantine_resource::Determinism;
 use super::call::Outcome;
 use super::finding::Kind;
 use super::host;
-use super::instances::{Pace, ROUNDS, Series, Subject, differing, log_patterns};
+use super::instances::{Pace, ROUNDS, Series, Subject, differing, has_data, log_patterns};
 use super::linkage::Unreached;
 use super::outside::Outside;
 use super::rejection::Rejection;
+use super::restart_point::{self, Effects};
 use super::settings::Settings;
+use super::trial;
 use crate::app::options::StateOption;
 use crate::app::shared_files::SharedFiles;
 use crate::error::CliError;
@@ -40,6 +43,8 @@ pub(super) struct Examination {
     pub(super) replay: Option<Series>,
     /// A second replay with the original pauses; only if the first gave other responses.
     pub(super) paused_replay: Option<Series>,
+    /// Absent if none was tried.
+    pub(super) restart_point: Option<Effects>,
 }
 
 /// What two instances did side by side.
@@ -52,6 +57,8 @@ pub(super) struct Pair {
     pub(super) left_outside: Vec<PathBuf>,
     /// Files that the first wrote in its private directory.
     pub(super) written: Vec<PathBuf>,
+    /// Whether they wrote other files than logs, perhaps only as they stopped.
+    pub(super) has_data_files: bool,
     /// Written files whose content differs between the two.
     pub(super) differing: Vec<PathBuf>,
     /// The patterns that cover the logs among them.
@@ -117,12 +124,36 @@ pub(super) async fn examine(
         }
         replay = Some(replayed);
     }
-    Ok(Examination {
+    let mut examination = Examination {
         own,
         provided,
         replay,
         paused_replay,
-    })
+        restart_point: None,
+    };
+    trials(settings, &copies[0], &mut examination).await?;
+    Ok(examination)
+}
+
+async fn trials(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    examination: &mut Examination,
+) -> Result<(), CliError> {
+    let Some(replay) = examination.replay.as_ref().filter(|it| it.is_complete()) else {
+        return Ok(());
+    };
+    let has_restart_point = if settings.is_state_given {
+        settings.state == StateOption::Directory && !replay.has_unclean_stop
+    } else {
+        examination.replicas(settings).has_data_files
+    };
+    if has_restart_point {
+        progress("trying a restart point");
+        let expected = trial::uninterrupted(settings, copy).await?;
+        examination.restart_point = Some(restart_point::examine(settings, copy, &expected).await?);
+    }
+    Ok(())
 }
 
 async fn pair(
@@ -163,9 +194,11 @@ async fn pair(
     if let Some(second) = second {
         written.extend(second.finish().await);
     }
+    let has_data_files = has_data(&copies[0], &written);
     let (differing, pair) = (differing(copies, written), pair?);
     Ok(Pair {
         shared,
+        has_data_files,
         logs: log_patterns(&copies[0], &pair.written, &differing),
         differing,
         left_outside: after.changed_since(&before),

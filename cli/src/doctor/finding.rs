@@ -19,6 +19,8 @@ pub(super) enum Kind {
     Difference,
     /// A restarted instance responds differently to the same requests.
     Restart,
+    /// The app loses something at a restart point.
+    RestartPoint,
     /// The response depends on the pause before the request.
     WorkAfterResponse,
     RejectedHost,
@@ -43,6 +45,10 @@ impl Finding {
     pub(super) fn difference(kind: Kind, exchange: &Exchange, differs: Differs) -> Self {
         let ([first, second], advice) = match kind {
             Kind::Restart => (["at first", "after a restart"], AFTER_RESTART),
+            Kind::RestartPoint => (
+                ["without a restart point", "after one"],
+                loss_advice(&differs),
+            ),
             Kind::WorkAfterResponse => (
                 ["with a pause between requests", "without one"],
                 FINISH_FIRST,
@@ -82,6 +88,20 @@ impl Finding {
         }
     }
 
+    /// The app did not start after a restart point, so `exchange` would wait forever.
+    pub(super) fn failed_start(exchange: &Exchange, error: &str) -> Self {
+        let lines = error.lines().map(str::trim);
+        let cause: Vec<_> = lines.filter(|line| !line.starts_with("next:")).collect();
+        let cause = cause.join(" ");
+        Self {
+            kind: Kind::RestartPoint,
+            request: exchange.to_string(),
+            differs: statuses(["a response", "none"].map(str::to_owned)),
+            message: format!("the app does not start again after a restart point: {cause}"),
+            advice: START_AGAIN.to_owned(),
+        }
+    }
+
     /// Replaces advice that assumes a replay, for an app that gets none.
     pub(super) fn adapt_to(&mut self, state: StateOption) {
         let advice = match (self.kind, state) {
@@ -96,7 +116,7 @@ impl Finding {
     pub(super) fn is_difference(&self) -> bool {
         matches!(
             self.kind,
-            Kind::Difference | Kind::Restart | Kind::WorkAfterResponse
+            Kind::Difference | Kind::Restart | Kind::RestartPoint | Kind::WorkAfterResponse
         )
     }
 
@@ -107,6 +127,21 @@ impl Finding {
         self.request == other.request
             && self.is_difference() == other.is_difference()
             && (are_ranges || self.differs.place() == other.differs.place())
+    }
+
+    /// As [`Finding::is_same`], but all entries of a JSON array count as one place.
+    pub(super) fn is_alike(&self, other: &Self) -> bool {
+        let members = |finding: &Self| {
+            let steps = finding.differs.pointer.as_ref()?.split('/');
+            let named = steps.map(|step| step.trim_matches(|it: char| it.is_ascii_digit()));
+            Some(named.collect::<Vec<_>>().join("/"))
+        };
+        let is_same_member = members(self).is_some() && members(self) == members(other);
+        self.is_same(other) || self.request == other.request && is_same_member
+    }
+
+    pub(super) fn is_status(&self) -> bool {
+        self.differs.part == "status"
     }
 
     fn is_byte_range(&self) -> bool {
@@ -138,6 +173,16 @@ impl fmt::Display for Finding {
 const AFTER_RESTART: &str = "a restarted replica gets all requests again and must give the same \
     responses: keep all state in memory or under the working directory, which is reset, and keep \
     the process id and the time since start-up out of responses";
+
+const LOST_LOGIN: &str = "each restart point would log all clients out, because the app makes a \
+    secret as it starts or keeps sessions in memory: make it keep them in a file (look for an \
+    option such as a secret file), or use --state memory";
+
+const LOST_STATE: &str = "a restart point keeps only the app's files: make it write all state to \
+    them, at the latest on SIGTERM, and read them as it starts; or use --state memory";
+
+const START_AGAIN: &str = "the command must also work on the files of an earlier run: run a setup \
+    step only if its result is missing, and remove stale lock files; or use --state memory";
 
 const STATELESS: &str = "a stateless app gets no earlier request again, so no response may depend \
     on one: use --state memory or directory";
@@ -193,6 +238,15 @@ fn explain(outcome: &Outcome) -> Option<(Kind, String, &'static str)> {
             "run the app by hand and send the same requests: it probably exits",
         ),
     })
+}
+
+fn loss_advice(differs: &Differs) -> &'static str {
+    let is_refusal = matches!(plain(&differs.theirs), "401" | "403");
+    if differs.part == "status" && is_refusal {
+        LOST_LOGIN
+    } else {
+        LOST_STATE
+    }
 }
 
 fn advice(differs: &Differs) -> &'static str {

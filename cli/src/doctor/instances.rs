@@ -90,6 +90,24 @@ impl Series {
     }
 }
 
+/// The place of a restart point.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RestartPoint {
+    /// The number of the last request before it.
+    pub(super) ordinal: u64,
+    /// The app starts with the time and randomness of a point so many requests later.
+    pub(super) variant: u64,
+}
+
+/// What an instance is started for.
+#[derive(Debug, Clone, Copy)]
+enum Purpose {
+    Series,
+    /// It can be stopped at a restart point, whatever the state type.
+    Trial,
+    Resuming(RestartPoint),
+}
+
 /// An instance, treated as the app of a replica.
 pub(super) struct Subject<'a> {
     settings: &'a Settings,
@@ -111,14 +129,47 @@ impl<'a> Subject<'a> {
     ) -> Result<Self, CliError> {
         std::fs::create_dir_all(copy.directory()).map_err(runtime)?;
         copy.reset()?;
-        Self::launch(settings, determinism, number, copy).await
+        Self::launch(settings, determinism, number, copy, Purpose::Series).await
+    }
+
+    /// Starts replica 0 on reset files, so that it can be stopped at a restart point.
+    pub(super) async fn start_for_trial(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+    ) -> Result<Self, CliError> {
+        copy.reset()?;
+        Self::launch(settings, settings.determinism, 0, copy, Purpose::Trial).await
+    }
+
+    /// Starts replica 0 on the files that it left at a restart point.
+    pub(super) async fn start_at(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+        point: RestartPoint,
+    ) -> Result<Self, CliError> {
+        let purpose = Purpose::Resuming(point);
+        let mut subject = Self::launch(settings, settings.determinism, 0, copy, purpose).await?;
+        subject.ordinal = point.ordinal;
+        Ok(subject)
+    }
+
+    /// Gives the app the time and randomness for its shutdown.
+    pub(super) fn reach_restart_point(&mut self) -> Result<RestartPoint, CliError> {
+        if let Some(agreed) = &mut self.agreed {
+            agreed.stop_at(self.ordinal).map_err(runtime)?;
+        }
+        Ok(RestartPoint {
+            ordinal: self.ordinal,
+            variant: 0,
+        })
     }
 
     /// Replaces the process of replica 0 by a new one, which keeps its files and its place in the order.
     pub(super) async fn restart(self) -> Result<Self, CliError> {
         let (settings, copy, ordinal) = (self.settings, self.copy, self.ordinal);
         self.stop().await;
-        let restarted = Self::launch(settings, settings.determinism, 0, copy).await?;
+        let restarted =
+            Self::launch(settings, settings.determinism, 0, copy, Purpose::Series).await?;
         Ok(Self {
             ordinal,
             ..restarted
@@ -130,6 +181,7 @@ impl<'a> Subject<'a> {
         determinism: Determinism,
         number: usize,
         copy: &'a ProjectCopy,
+        purpose: Purpose,
     ) -> Result<Self, CliError> {
         let directory = copy.directory();
         let agreed = match determinism {
@@ -138,11 +190,16 @@ impl<'a> Subject<'a> {
                 Some(Agreed::install(directory, settings.timeout).map_err(runtime)?)
             }
         };
+        if let (Some(agreed), Purpose::Resuming(point)) = (&agreed, purpose) {
+            let ordinal = point.ordinal + point.variant;
+            agreed.start_at(ordinal).map_err(runtime)?;
+        }
+        let is_trial = !matches!(purpose, Purpose::Series);
         let at_start = listing(copy);
         let port = free_port()?;
         let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .preload(agreed.as_ref().map(Agreed::preload))
-            .restart_points(settings.state == StateOption::Directory)
+            .restart_points(is_trial || settings.state == StateOption::Directory)
             .build()?;
         let instance = Instance::start(&launch, port).await?;
         let subject = Self {
@@ -345,6 +402,12 @@ pub(super) fn log_patterns(
     places
         .filter_map(|(root, inside)| logs::pattern(&root, inside))
         .collect()
+}
+
+/// Whether any of the `written` files is not a log.
+pub(super) fn has_data(copy: &ProjectCopy, written: &BTreeSet<PathBuf>) -> bool {
+    let mut places = written.iter().map(|name| locate(copy, name));
+    places.any(|(root, inside)| logs::pattern(&root, inside).is_none())
 }
 
 /// The directory that holds a file of [`listing`], and its path there.

@@ -27,6 +27,9 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
         "host": diagnosis.host,
         "statuses": statuses.collect::<Value>(),
         "replayed": diagnosis.replayed.as_deref().map(findings),
+        "restartPoint": diagnosis.restart_point.as_deref().map(findings),
+        "state": diagnosis.choice.name(),
+        "stateReason": diagnosis.choice.reason,
         "warnings": diagnosis.warnings,
         "files": names(&diagnosis.files),
         "differingFiles": names(&diagnosis.differing_files),
@@ -61,6 +64,8 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
             replayed.as_deref().unwrap_or("not tried")
         ),
     ]);
+    let lost = diagnosis.restart_point.as_deref().map(places);
+    lines.extend(lost.map(|lost| format!("{:<33}{lost}", "after a restart point")));
     let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
     if diagnosis.findings.iter().any(is_rejected) {
         lines.push("           (responses that reject the host were not compared)".to_owned());
@@ -72,14 +77,29 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
         ));
     }
     lines.extend(differing_files(diagnosis));
-    let findings = diagnosis.findings.iter();
-    let findings = findings.map(|finding| (finding.to_string(), finding.advice.as_str()));
-    lines.extend(list("problems", &findings.collect::<Vec<_>>()));
+    lines.extend(state(diagnosis));
+    lines.extend(findings("problems", &diagnosis.findings));
     let warnings = diagnosis.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
     lines.push(format!("next       {}", next(settings, diagnosis)));
     lines.join("\n")
+}
+
+/// The state type, and what speaks against `Directory` if that was tried in vain.
+fn state(diagnosis: &Diagnosis) -> Vec<String> {
+    let choice = &diagnosis.choice;
+    let mut lines = vec![format!("state      {}: {}", choice.name(), choice.reason)];
+    if choice.state != StateOption::Directory {
+        let losses = diagnosis.restart_point.as_deref().unwrap_or_default();
+        lines.extend(findings("only with --state directory", losses));
+    }
+    lines
+}
+
+fn findings(title: &str, found: &[Finding]) -> Vec<String> {
+    let items = found.iter().map(|it| (it.to_string(), it.advice.as_str()));
+    list(title, &items.collect::<Vec<_>>())
 }
 
 fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
@@ -165,9 +185,10 @@ fn next(settings: &Settings, diagnosis: &Diagnosis) -> &'static str {
         "fix the problems above and run `byz doctor` again"
     } else if !diagnosis.warnings.is_empty() {
         "no response differed, but check the warnings above before you rely on that"
-    } else if settings.state == StateOption::Directory {
-        "make sure that the app keeps all of its state in files, which was not checked: a restart \
-         point loses what is only in memory; then run it with `byz run` and the same options"
+    } else if diagnosis.choice.state == StateOption::Directory {
+        "run it with `byz run` and --state directory; a restart point loses what is only in \
+         memory, and only these requests were checked, so add a write and a read for each kind of \
+         state"
     } else if is_own || settings.state != StateOption::Memory {
         "run it with `byz run` and the same --state and --determinism; only these requests were \
          checked, so add more with --request, especially writes"

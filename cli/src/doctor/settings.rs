@@ -20,6 +20,8 @@ use crate::request::parse_headers;
 pub(super) struct Settings {
     pub(super) template: Template,
     pub(super) state: StateOption,
+    /// If not, `state` is what is checked, and the diagnosis may choose another.
+    pub(super) is_state_given: bool,
     /// What `byz run` would give the app.
     pub(super) determinism: Determinism,
     /// The user's requests, followed by one for the health path.
@@ -54,6 +56,7 @@ impl Settings {
         let state = arguments.state.unwrap_or(StateOption::Memory);
         Ok(Self {
             state,
+            is_state_given: arguments.state.is_some(),
             determinism: arguments
                 .determinism
                 .map_or(state.default_determinism(), Into::into),

@@ -53,6 +53,17 @@ impl Warning {
         Self::new("unclean-stop", message, advice)
     }
 
+    pub(super) fn start_up_randomness(request: &str) -> Self {
+        let message = "the response depends on the time or the random numbers of the app's start, \
+                       which each restart point replaces";
+        let advice = "that is harmless for a new identifier. If it is a token or a cookie, each \
+                      restart point may log all clients out: make the app keep its secret in a file";
+        Self {
+            request: Some(request.to_owned()),
+            ..Self::new("start-up-randomness", message.to_owned(), advice)
+        }
+    }
+
     pub(super) fn late_work(exchange: &Exchange, activity: &Activity) -> Self {
         let warning = |what: &str| {
             let message = format!("the app {what} after it has responded");

@@ -70,7 +70,7 @@ impl Project {
         run
     }
 
-    fn command(&self, line: &str) -> Command {
+    pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_byz"));
         command.args(line.split_whitespace()).stdin(Stdio::null());
         command.current_dir(self.root.join("project")).env_clear();

@@ -11,6 +11,8 @@ mod curl_options;
 #[cfg(target_os = "linux")]
 mod dead_nodes;
 #[cfg(target_os = "linux")]
+mod doctor;
+#[cfg(target_os = "linux")]
 mod doctor_state;
 mod epochs;
 mod evidence;

@@ -1,0 +1,78 @@
+//! Interrupts an instance between two rounds of requests, as a service does with its app.
+//!
+//! Every trial sends one round, then has its interruption, and then sends the [`sequel`]. The sequel
+//! is compared with that of a trial without an interruption.
+
+use super::call::Outcome;
+use super::instances::{Pace, RestartPoint, Series, Subject};
+use super::settings::Settings;
+use crate::error::CliError;
+use crate::exchange::Exchange;
+use crate::project::ProjectCopy;
+
+/// How a trial with a restart point ended.
+pub(super) enum Restarted {
+    /// The outcomes of the sequel.
+    Served(Vec<Outcome>),
+    /// A service would take no snapshot, and skip the point.
+    UncleanStop,
+    /// Why the app did not start on the files that it had left.
+    FailedStart(String),
+}
+
+/// The requests after the interruption. The reads come first, since a write may restore what was lost.
+pub(super) fn sequel(settings: &Settings) -> Vec<Exchange> {
+    let all = settings.exchanges.iter();
+    let reads = all.clone().filter(|exchange| exchange.is_read());
+    reads.chain(all).cloned().collect()
+}
+
+pub(super) async fn uninterrupted(
+    settings: &Settings,
+    copy: &ProjectCopy,
+) -> Result<Vec<Outcome>, CliError> {
+    finish(settings, begin(settings, copy).await?).await
+}
+
+/// Trials with another `variant` differ only in the time and the random numbers of the new start.
+pub(super) async fn with_restart_point(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    variant: u64,
+) -> Result<Restarted, CliError> {
+    let mut subject = begin(settings, copy).await?;
+    let point = RestartPoint {
+        variant,
+        ..subject.reach_restart_point()?
+    };
+    if !subject.terminate().await {
+        return Ok(Restarted::UncleanStop);
+    }
+    copy.discard_layers()?;
+    match Subject::start_at(settings, copy, point).await {
+        Ok(subject) => Ok(Restarted::Served(finish(settings, subject).await?)),
+        Err(CliError::App(error)) => Ok(Restarted::FailedStart(error.to_string())),
+        Err(error) => Err(error),
+    }
+}
+
+async fn begin<'a>(settings: &'a Settings, copy: &'a ProjectCopy) -> Result<Subject<'a>, CliError> {
+    let mut subject = Subject::start_for_trial(settings, copy).await?;
+    let mut series = Series::default();
+    subject
+        .extend(&mut series, 1, Pace::BackToBack, false)
+        .await?;
+    Ok(subject)
+}
+
+async fn finish(settings: &Settings, mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
+    let mut outcomes = Vec::new();
+    for exchange in sequel(settings) {
+        outcomes.push(subject.send(&exchange, &settings.host).await?);
+        if outcomes.last().is_some_and(Outcome::is_final) {
+            break;
+        }
+    }
+    subject.stop().await;
+    Ok(outcomes)
+}
