@@ -2,7 +2,8 @@
 //!
 //! `examination` runs instances of the program as replicas would be run, and records what they do.
 //! `diagnosis` turns that record into findings (clients would get an error or a wrong response) and
-//! warnings (they might), and `report` prints it.
+//! warnings (they might), and `report` prints it, with the command and the manifest of
+//! `recommendation`.
 
 mod agreed;
 mod call;
@@ -16,11 +17,14 @@ mod host;
 mod instances;
 mod linkage;
 mod logs;
+mod manifest;
 mod outside;
+mod recommendation;
 mod rejection;
 mod report;
 mod restart_point;
 mod settings;
+mod shell;
 mod trial;
 mod warning;
 mod written;
@@ -38,6 +42,7 @@ use crate::output::{self, OutputFormat};
 use crate::project::{Base, ProjectArguments};
 use crate::scratch::Scratch;
 use diagnosis::Diagnosis;
+use recommendation::Recommendation;
 use settings::Settings;
 
 /// Arguments of `byz doctor`.
@@ -47,7 +52,8 @@ Two instances of the program get the same requests, first with their own time an
 with the agreed values that `byz run` provides. One is then restarted and gets the requests again.
 The report shows statuses, responses that differ, shared files, a rejected host, work done after the
 response, event streams and static binaries. It covers only the requests that were sent, so list the
-important ones with --request: a write first, then a read of its result.
+important ones with --request: a write first, then a read of its result. For an app that passes, it
+ends with a manifest and the `byz run` command.
 
 With --state none or durable, the restarted instance keeps its files and gets only later requests.
 With --state directory, it must also exit cleanly on SIGTERM, and lose nothing at a restart point.
@@ -127,9 +133,11 @@ pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliE
         Err(code) => return Ok(code),
     };
     let diagnosis = Diagnosis::new(&settings, &examination);
+    let recommendation = Recommendation::new(&arguments, &settings, &diagnosis);
+    let recommended = recommendation.as_ref();
     match arguments.output {
-        OutputFormat::Json => output::print_json(&report::json(&diagnosis)),
-        OutputFormat::Text => output::print(report::text(&settings, &diagnosis)),
+        OutputFormat::Json => output::print_json(&report::json(&diagnosis, recommended)),
+        OutputFormat::Text => output::print(report::text(&settings, &diagnosis, recommended)),
     }
     Ok(ExitCode::from(u8::from(!diagnosis.findings.is_empty())))
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::diagnosis::Diagnosis;
 use super::finding::{Finding, Kind};
 use super::instances::ROUNDS;
+use super::recommendation::Recommendation;
 use super::settings::Settings;
 use crate::app::options::StateOption;
 
@@ -15,7 +16,7 @@ use crate::app::options::StateOption;
 const IN_A_LINE: usize = 6;
 const IN_A_LIST: usize = 20;
 
-pub(super) fn json(diagnosis: &Diagnosis) -> Value {
+pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) -> Value {
     let findings = |found: &[Finding]| found.iter().map(Finding::to_json).collect::<Value>();
     let statuses = diagnosis.statuses.iter();
     let statuses = statuses.map(|(request, rounds)| json!({"request": request, "rounds": rounds}));
@@ -30,6 +31,8 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
         "restartPoint": diagnosis.restart_point.as_deref().map(findings),
         "state": diagnosis.choice.name(),
         "stateReason": diagnosis.choice.reason,
+        "command": recommended.and_then(|it| it.command.as_ref().ok()),
+        "manifest": recommended.and_then(|it| it.manifest.as_ref().ok()),
         "warnings": diagnosis.warnings,
         "files": names(&diagnosis.files),
         "differingFiles": names(&diagnosis.differing_files),
@@ -37,7 +40,11 @@ pub(super) fn json(diagnosis: &Diagnosis) -> Value {
     })
 }
 
-pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
+pub(super) fn text(
+    settings: &Settings,
+    diagnosis: &Diagnosis,
+    recommended: Option<&Recommendation>,
+) -> String {
     let (requests, host) = (requests(diagnosis).join(", "), &diagnosis.host);
     let mut lines = vec![format!(
         "requests   {requests}, {ROUNDS} times, as host {host}"
@@ -82,8 +89,26 @@ pub(super) fn text(settings: &Settings, diagnosis: &Diagnosis) -> String {
     let warnings = diagnosis.warnings.iter();
     let warnings = warnings.map(|warning| (warning.to_string(), warning.advice));
     lines.extend(list("warnings", &warnings.collect::<Vec<_>>()));
+    lines.extend(recommended.into_iter().flat_map(recommendation));
     lines.push(format!("next       {}", next(settings, diagnosis)));
     lines.join("\n")
+}
+
+fn recommendation(Recommendation { command, manifest }: &Recommendation) -> Vec<String> {
+    let mut lines = Vec::new();
+    match manifest {
+        Ok(text) => {
+            lines.push("manifest   for Kubernetes, or for `byz run -f`:".to_owned());
+            lines.extend(text.lines().map(|line| format!("  {line}")));
+        }
+        Err(why) if command.is_ok() => lines.push(format!("manifest   none: {why}")),
+        Err(_) => {}
+    }
+    lines.push(match command {
+        Ok(line) => format!("run        {line}"),
+        Err(why) => format!("run        no command: {why}"),
+    });
+    lines
 }
 
 /// The state type, and what speaks against `Directory` if that was tried in vain.

@@ -55,6 +55,21 @@ impl ProjectArguments {
         }
     }
 
+    /// The same options, for another command line.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let project = self.project.iter().map(|path| ("--project", path));
+        let links = self.link.iter().map(|path| ("--link", path));
+        let seed = self.seed_dir.iter().map(|path| ("--seed-dir", path));
+        let mut words = Vec::from_iter(self.no_project.then(|| "--no-project".to_owned()));
+        for (option, path) in project.chain(links).chain(seed) {
+            words.extend([option.to_owned(), path.display().to_string()]);
+        }
+        if let Some(view) = self.view.and_then(|view| view.to_possible_value()) {
+            words.extend(["--view", view.get_name()].map(str::to_owned));
+        }
+        words
+    }
+
     /// Whether `--view copy` was given.
     pub(crate) fn wants_copy(&self) -> bool {
         self.view == Some(ViewOption::Copy)

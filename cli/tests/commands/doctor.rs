@@ -1,5 +1,6 @@
 //! Runs `byz doctor` on `notes.py`.
 
+mod recommendation;
 mod restart_point;
 
 use std::process::Command;
