@@ -51,7 +51,7 @@ use settings::Settings;
 Two instances of the program get the same requests, first with their own time and randomness, then
 with the agreed values that `byz run` provides. One is then restarted and gets the requests again.
 The report shows statuses, responses that differ, shared files, a rejected host, work done after the
-response, event streams and static binaries. It covers only the requests that were sent, so list the
+response, timers, event streams and static binaries. It covers only the requests that were sent, so list the
 important ones with --request: a write first, then a read of its result. For an app that passes, it
 ends with a manifest and the `byz run` command.
 
@@ -93,6 +93,10 @@ pub(crate) struct DoctorArguments {
     /// How long to watch for background work after each response
     #[arg(long, value_name = "DURATION", default_value = "500ms")]
     pause: humantime::Duration,
+    /// How long to leave an instance without requests, to find timers; up to 24h, and 0s skips the
+    /// check [default: 25s, or 0s with --pause 0s]
+    #[arg(long, value_name = "DURATION")]
+    idle: Option<humantime::Duration>,
     /// How long a response may take, like spec.app.timeout in a manifest
     #[arg(long, value_name = "DURATION", default_value = "30s")]
     timeout: humantime::Duration,

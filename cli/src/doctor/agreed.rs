@@ -65,9 +65,15 @@ impl Agreed {
         self.page.set_start(&Start::Agreed { time, key })
     }
 
+    /// Moves the clock without a request.
+    pub(super) fn tick(&mut self, time: u64) -> io::Result<()> {
+        let key = self.secret.key(seed(time).as_bytes());
+        self.page.interrupt(time, &key)
+    }
+
     /// Sets the time and randomness of the next request.
-    pub(super) fn begin(&mut self, ordinal: u64) -> io::Result<()> {
+    pub(super) fn begin(&mut self, ordinal: u64, time: u64) -> io::Result<()> {
         let key = self.secret.key(seed(ordinal).as_bytes());
-        self.page.begin(time(ordinal), &key)
+        self.page.begin(time, &key)
     }
 }

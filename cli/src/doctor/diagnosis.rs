@@ -11,7 +11,7 @@ use super::choice::Choice;
 use super::comparison::Comparison;
 use super::examination::{Examination, Pair};
 use super::finding::{Finding, Kind};
-use super::instances::Series;
+use super::instances::{Activity, Series};
 use super::settings::Settings;
 use super::warning::Warning;
 use crate::app::options::StateOption;
@@ -32,6 +32,8 @@ pub(super) struct Diagnosis {
     pub(super) replayed: Option<Vec<Finding>>,
     /// What a restart point loses, if one was tried and the app stopped cleanly.
     pub(super) restart_point: Option<Vec<Finding>>,
+    /// What an idle period changes, if one was tried.
+    pub(super) idle: Option<Vec<Finding>>,
     pub(super) choice: Choice,
     /// All that would fail under `byz run`.
     pub(super) findings: Vec<Finding>,
@@ -90,6 +92,7 @@ impl Diagnosis {
             provided: (!examination.provided.has_failed).then_some(provided),
             replayed,
             restart_point: None,
+            idle: None,
             choice: Choice::new(settings, examination),
             findings,
             warnings: warnings(settings, examination),
@@ -97,8 +100,24 @@ impl Diagnosis {
             differing_files: pair.differing.clone(),
             logs: pair.logs.clone(),
         };
+        diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(examination);
         diagnosis
+    }
+
+    fn add_idle_period(&mut self, pair: &Pair, examination: &Examination) {
+        let Some(idle) = &examination.idle else {
+            return;
+        };
+        let mut changes = idle.changes.clone();
+        changes.retain(|change| !has_request(&self.findings, change));
+        self.findings.extend(changes);
+        let late = pair.series[0].late.intersection(&pair.series[1].late);
+        let reported: Vec<_> = late.map(|(_, activity)| activity).collect();
+        let written = idle.written.iter();
+        let new = written.filter(|&path| !reported.contains(&&Activity::Wrote(path.clone())));
+        self.warnings.extend(new.map(|path| Warning::timer(path)));
+        self.idle = Some(idle.changes.clone());
     }
 
     /// Its effects are problems only for a `Directory` app.

@@ -16,13 +16,13 @@ use byzantine_resource::Determinism;
 use super::call::Outcome;
 use super::finding::Kind;
 use super::host;
-use super::instances::{Pace, ROUNDS, Series, Subject, differing, has_data, log_patterns};
+use super::instances::{Pace, ROUNDS, Series, Subject, differing, is_log, log_patterns};
 use super::linkage::Unreached;
 use super::outside::Outside;
 use super::rejection::Rejection;
 use super::restart_point::{self, Effects};
 use super::settings::Settings;
-use super::trial;
+use super::trial::{self, Idled};
 use crate::app::options::StateOption;
 use crate::app::shared_files::SharedFiles;
 use crate::error::CliError;
@@ -45,6 +45,8 @@ pub(super) struct Examination {
     pub(super) paused_replay: Option<Series>,
     /// Absent if none was tried.
     pub(super) restart_point: Option<Effects>,
+    /// Absent if none was tried.
+    pub(super) idle: Option<Idled>,
 }
 
 /// What two instances did side by side.
@@ -130,6 +132,7 @@ pub(super) async fn examine(
         replay,
         paused_replay,
         restart_point: None,
+        idle: None,
     };
     trials(settings, &copies[0], &mut examination).await?;
     Ok(examination)
@@ -148,9 +151,18 @@ async fn trials(
     } else {
         examination.replicas(settings).has_data_files
     };
+    if !has_restart_point && settings.idle.is_zero() {
+        return Ok(());
+    }
+    progress("running one without an interruption");
+    let expected = trial::uninterrupted(settings, copy).await?;
+    if !settings.idle.is_zero() {
+        let period = humantime::format_duration(settings.idle);
+        progress(&format!("leaving one idle for {period}"));
+        examination.idle = Some(trial::with_idle_period(settings, copy, &expected).await?);
+    }
     if has_restart_point {
         progress("trying a restart point");
-        let expected = trial::uninterrupted(settings, copy).await?;
         examination.restart_point = Some(restart_point::examine(settings, copy, &expected).await?);
     }
     Ok(())
@@ -194,7 +206,7 @@ async fn pair(
     if let Some(second) = second {
         written.extend(second.finish().await);
     }
-    let has_data_files = has_data(&copies[0], &written);
+    let has_data_files = written.iter().any(|name| !is_log(&copies[0], name));
     let (differing, pair) = (differing(copies, written), pair?);
     Ok(Pair {
         shared,

@@ -23,6 +23,8 @@ pub(super) enum Kind {
     RestartPoint,
     /// The response depends on the pause before the request.
     WorkAfterResponse,
+    /// The response depends on an idle period before the request.
+    Timer,
     RejectedHost,
     EventStream,
     DroppedConnection,
@@ -49,6 +51,7 @@ impl Finding {
                 ["without a restart point", "after one"],
                 loss_advice(&differs),
             ),
+            Kind::Timer => (["in a replay", "after an idle period"], NO_TIMERS),
             Kind::WorkAfterResponse => (
                 ["with a pause between requests", "without one"],
                 FINISH_FIRST,
@@ -116,7 +119,11 @@ impl Finding {
     pub(super) fn is_difference(&self) -> bool {
         matches!(
             self.kind,
-            Kind::Difference | Kind::Restart | Kind::RestartPoint | Kind::WorkAfterResponse
+            Kind::Difference
+                | Kind::Restart
+                | Kind::RestartPoint
+                | Kind::Timer
+                | Kind::WorkAfterResponse
         )
     }
 
@@ -189,6 +196,11 @@ const STATELESS: &str = "a stateless app gets no earlier request again, so no re
 
 const DURABLE: &str = "a durable app gets no request again that it has stored: write all state to \
     its files before it responds, or use --state memory";
+
+/// The advice for work that no request causes.
+pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica, and a replay \
+    does not wait for them: turn off the app's scheduler, and let an outside one, such as cron, \
+    send a request that runs the job";
 
 /// The advice for work that continues after the response.
 pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \

@@ -21,7 +21,7 @@ use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{AppLaunch, Workspace};
 use crate::app::options::StateOption;
 use crate::error::CliError;
-use crate::exchange::Exchange;
+use crate::exchange::{self, Exchange};
 use crate::paths::ReplicaDirectory;
 use crate::project::{ProjectCopy, digest_of};
 
@@ -37,6 +37,9 @@ const GRACE: Duration = Duration::from_millis(40);
 /// How long a health path may fail after the app has begun to listen, and how often it is tried.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(5);
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How often the agreed clock moves in an idle period.
+const TICK: Duration = Duration::from_millis(100);
 
 /// How much of the end of the app's output is read.
 const LOG_BYTES: u64 = 256 << 10;
@@ -117,6 +120,8 @@ pub(super) struct Subject<'a> {
     at_start: Listing,
     /// The number of the last request.
     ordinal: u64,
+    /// The agreed time that has passed without requests, in milliseconds.
+    skipped: u64,
 }
 
 impl<'a> Subject<'a> {
@@ -209,6 +214,7 @@ impl<'a> Subject<'a> {
             agreed,
             at_start,
             ordinal: 0,
+            skipped: 0,
         };
         subject.wait_until_healthy().await;
         Ok(subject)
@@ -258,9 +264,11 @@ impl<'a> Subject<'a> {
     ) -> Result<Outcome, CliError> {
         self.ordinal += 1;
         let Settings { scheme, fields, .. } = self.settings;
-        let request = exchange.customized(self.ordinal, scheme, host, fields)?;
+        let mut request = exchange.customized(self.ordinal, scheme, host, fields)?;
+        let time = exchange::time(self.ordinal) + self.skipped;
+        request.headers_mut().insert("byzantine-time", time.into());
         if let Some(agreed) = &mut self.agreed {
-            agreed.begin(self.ordinal).map_err(runtime)?;
+            agreed.begin(self.ordinal, time).map_err(runtime)?;
         }
         Ok(call(
             self.port(),
@@ -269,6 +277,30 @@ impl<'a> Subject<'a> {
             self.settings.max_body_bytes,
         )
         .await)
+    }
+
+    /// Makes the agreed time of all further requests later by this much.
+    pub(super) fn skip(&mut self, time: Duration) {
+        self.skipped += milliseconds(time);
+    }
+
+    /// Waits for the idle period, and returns the files that the app has written meanwhile.
+    ///
+    /// The agreed clock runs on, as it does in a service with other clients. A scheduler that reads
+    /// it would otherwise find no job due.
+    pub(super) async fn idle(&mut self) -> Result<Vec<PathBuf>, CliError> {
+        let (started, last) = (Instant::now(), exchange::time(self.ordinal));
+        sleep(GRACE).await;
+        let files = listing(self.copy);
+        while let passed = started.elapsed()
+            && passed < self.settings.idle
+        {
+            if let Some(agreed) = &mut self.agreed {
+                agreed.tick(last + milliseconds(passed)).map_err(runtime)?;
+            }
+            sleep(TICK).await;
+        }
+        Ok(listing(self.copy).changed_since(&files))
     }
 
     pub(super) fn port(&self) -> u16 {
@@ -404,10 +436,10 @@ pub(super) fn log_patterns(
         .collect()
 }
 
-/// Whether any of the `written` files is not a log.
-pub(super) fn has_data(copy: &ProjectCopy, written: &BTreeSet<PathBuf>) -> bool {
-    let mut places = written.iter().map(|name| locate(copy, name));
-    places.any(|(root, inside)| logs::pattern(&root, inside).is_none())
+/// Whether a file that the app has written is evidently a log.
+pub(super) fn is_log(copy: &ProjectCopy, name: &Path) -> bool {
+    let (root, inside) = locate(copy, name);
+    logs::pattern(&root, inside).is_some()
 }
 
 /// The directory that holds a file of [`listing`], and its path there.
@@ -416,6 +448,10 @@ fn locate<'a>(copy: &ProjectCopy, name: &'a Path) -> (PathBuf, &'a Path) {
         Ok(inside) => (copy.data_directory(), inside),
         Err(_) => (copy.working_directory(), name),
     }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).expect("the idle period has a limit")
 }
 
 fn runtime(source: std::io::Error) -> CliError {

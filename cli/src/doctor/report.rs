@@ -29,6 +29,7 @@ pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) 
         "statuses": statuses.collect::<Value>(),
         "replayed": diagnosis.replayed.as_deref().map(findings),
         "restartPoint": diagnosis.restart_point.as_deref().map(findings),
+        "idle": diagnosis.idle.as_deref().map(findings),
         "state": diagnosis.choice.name(),
         "stateReason": diagnosis.choice.reason,
         "command": recommended.and_then(|it| it.command.as_ref().ok()),
@@ -71,8 +72,7 @@ pub(super) fn text(
             replayed.as_deref().unwrap_or("not tried")
         ),
     ]);
-    let lost = diagnosis.restart_point.as_deref().map(places);
-    lines.extend(lost.map(|lost| format!("{:<33}{lost}", "after a restart point")));
+    lines.extend(trials(diagnosis));
     let is_rejected = |finding: &Finding| finding.kind == Kind::RejectedHost;
     if diagnosis.findings.iter().any(is_rejected) {
         lines.push("           (responses that reject the host were not compared)".to_owned());
@@ -92,6 +92,17 @@ pub(super) fn text(
     lines.extend(recommended.into_iter().flat_map(recommendation));
     lines.push(format!("next       {}", next(settings, diagnosis)));
     lines.join("\n")
+}
+
+fn trials(diagnosis: &Diagnosis) -> impl Iterator<Item = String> {
+    let trials = [
+        ("after an idle period", &diagnosis.idle),
+        ("after a restart point", &diagnosis.restart_point),
+    ];
+    let line = |(title, found): (&str, &Option<Vec<Finding>>)| {
+        Some(format!("{title:<33}{}", places(found.as_ref()?)))
+    };
+    trials.into_iter().filter_map(line)
 }
 
 fn recommendation(Recommendation { command, manifest }: &Recommendation) -> Vec<String> {

@@ -16,6 +16,11 @@ use crate::exchange::Exchange;
 use crate::executable;
 use crate::request::parse_headers;
 
+/// Long enough for a job that runs every ten seconds. Its first run may count as missed, because the
+/// requests before it move the agreed clock faster than real time.
+const DEFAULT_IDLE: Duration = Duration::from_secs(25);
+const MAX_IDLE: Duration = Duration::from_hours(24);
+
 /// What to run, and what to send to it.
 pub(super) struct Settings {
     pub(super) template: Template,
@@ -32,6 +37,8 @@ pub(super) struct Settings {
     pub(super) max_body_bytes: usize,
     pub(super) fields: HeaderMap,
     pub(super) pause: Duration,
+    /// Zero if timers are not looked for.
+    pub(super) idle: Duration,
     pub(super) timeout: Duration,
     pub(super) comparison: Comparison,
 }
@@ -68,6 +75,7 @@ impl Settings {
             max_body_bytes: arguments.max_body_bytes,
             fields,
             pause: *arguments.pause,
+            idle: idle(arguments)?,
             timeout: timeout(arguments.timeout)?,
             comparison: Comparison::new(&arguments.drop_response_header, MAX_BODY_LIMIT),
         })
@@ -110,6 +118,21 @@ fn fields(headers: &[String]) -> Result<HeaderMap, CliError> {
         });
     }
     Ok(fields)
+}
+
+/// A user who turns off the watch for background work does not want to wait for timers either.
+fn idle(arguments: &DoctorArguments) -> Result<Duration, CliError> {
+    match arguments.idle {
+        None if arguments.pause.is_zero() => Ok(Duration::ZERO),
+        None => Ok(DEFAULT_IDLE),
+        Some(given) if *given <= MAX_IDLE => Ok(*given),
+        Some(given) => Err(CliError::Option {
+            option: "--idle",
+            given: given.to_string(),
+            why: "the limit is 24h".to_owned(),
+            next: "give twice the period of the app's slowest timer, such as 2m".to_owned(),
+        }),
+    }
 }
 
 fn timeout(given: humantime::Duration) -> Result<Duration, CliError> {

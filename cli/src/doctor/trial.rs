@@ -1,10 +1,14 @@
 //! Interrupts an instance between two rounds of requests, as a service does with its app.
 //!
 //! Every trial sends one round, then has its interruption, and then sends the [`sequel`]. The sequel
-//! is compared with that of a trial without an interruption.
+//! is compared with that of a trial without an interruption. In all of them the agreed time moves on
+//! by the idle period, as it does in a replay.
+
+use std::path::PathBuf;
 
 use super::call::Outcome;
-use super::instances::{Pace, RestartPoint, Series, Subject};
+use super::finding::{Finding, Kind};
+use super::instances::{Pace, RestartPoint, Series, Subject, is_log};
 use super::settings::Settings;
 use crate::error::CliError;
 use crate::exchange::Exchange;
@@ -20,6 +24,13 @@ pub(super) enum Restarted {
     FailedStart(String),
 }
 
+/// The effects of an idle period.
+pub(super) struct Idled {
+    pub(super) changes: Vec<Finding>,
+    /// The files other than logs that the app wrote meanwhile.
+    pub(super) written: Vec<PathBuf>,
+}
+
 /// The requests after the interruption. The reads come first, since a write may restore what was lost.
 pub(super) fn sequel(settings: &Settings) -> Vec<Exchange> {
     let all = settings.exchanges.iter();
@@ -32,6 +43,21 @@ pub(super) async fn uninterrupted(
     copy: &ProjectCopy,
 ) -> Result<Vec<Outcome>, CliError> {
     finish(settings, begin(settings, copy).await?).await
+}
+
+/// `expected` are the outcomes of a trial without an interruption.
+pub(super) async fn with_idle_period(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    expected: &[Outcome],
+) -> Result<Idled, CliError> {
+    let mut subject = begin(settings, copy).await?;
+    let mut written = subject.idle().await?;
+    written.retain(|path| !is_log(copy, path));
+    let (outcomes, sequel) = (finish(settings, subject).await?, sequel(settings));
+    let comparison = &settings.comparison;
+    let changes = comparison.findings(Kind::Timer, &sequel, [expected, &outcomes]);
+    Ok(Idled { changes, written })
 }
 
 /// Trials with another `variant` differ only in the time and the random numbers of the new start.
@@ -66,6 +92,7 @@ async fn begin<'a>(settings: &'a Settings, copy: &'a ProjectCopy) -> Result<Subj
 }
 
 async fn finish(settings: &Settings, mut subject: Subject<'_>) -> Result<Vec<Outcome>, CliError> {
+    subject.skip(settings.idle);
     let mut outcomes = Vec::new();
     for exchange in sequel(settings) {
         outcomes.push(subject.send(&exchange, &settings.host).await?);

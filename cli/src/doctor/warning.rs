@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::finding::FINISH_FIRST;
+use super::finding::{FINISH_FIRST, NO_TIMERS};
 use super::instances::Activity;
 use super::linkage::Unreached;
 use crate::exchange::Exchange;
@@ -62,6 +62,11 @@ impl Warning {
             request: Some(request.to_owned()),
             ..Self::new("start-up-randomness", message.to_owned(), advice)
         }
+    }
+
+    pub(super) fn timer(path: &Path) -> Self {
+        let message = format!("the app writes {} while it is idle", path.display());
+        Self::new("timer", message, NO_TIMERS).about(path)
     }
 
     pub(super) fn late_work(exchange: &Exchange, activity: &Activity) -> Self {

@@ -1,5 +1,6 @@
 //! Runs `byz doctor` on `notes.py`.
 
+mod idle;
 mod recommendation;
 mod restart_point;
 

@@ -5,6 +5,7 @@ import os
 import random
 import secrets
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -19,7 +20,10 @@ def append(path: Path, line: str) -> None:
         file.write(line + "\n")
 
 
-def settle() -> None:
+def settle(due: float) -> None:
+    """Like a scheduler, it checks the clock when its timer fires."""
+    if time.time() < due:
+        return
     memory["order"] = "settled"
     append(Path("settled"), "order")
 
@@ -37,7 +41,7 @@ class Handler(BaseHTTPRequestHandler):
             memory["draft"] = "saved"
         elif self.path == "/order" and memory["order"] == "none":
             memory["order"] = "open"
-            threading.Timer(1.5, settle).start()
+            threading.Timer(1.5, settle, [time.time() + 2.5]).start()
         self.respond(200, TOKEN if self.path == "/login" else "ok")
 
     def do_GET(self) -> None:
@@ -45,6 +49,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(401, "log in")
         elif self.path == "/notes":
             self.respond(200, json.dumps(NOTES.read_text().split()))
+        elif self.path == "/clock":
+            self.respond(200, f"{time.time()} {self.headers['Byzantine-Time']}")
         elif self.path == "/lines":
             self.respond(200, " ".join(["lines:", *lines]))
         else:

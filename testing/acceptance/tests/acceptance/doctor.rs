@@ -31,7 +31,8 @@ impl Project {
     /// The exit code and output of the doctor, run in the project directory.
     fn doctor(&self, options: &[&str], command: &[&str]) -> (i32, String) {
         let mut doctor = Command::new(program("byz"));
-        doctor.arg("doctor").args(options).arg("--").args(command);
+        doctor.args(["doctor", "--idle=0s"]).args(options);
+        doctor.arg("--").args(command);
         let ran = doctor.current_dir(&self.directory).output().unwrap();
         let printed = String::from_utf8(ran.stdout).unwrap();
         assert_ne!(printed, "", "{}", String::from_utf8_lossy(&ran.stderr));

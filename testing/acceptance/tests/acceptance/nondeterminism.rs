@@ -46,6 +46,7 @@ fn the_doctor_names_random_ids_and_the_clock() {
     let app = dice();
     let told = byz([
         "doctor",
+        "--idle=0s",
         "--request",
         "GET /everything",
         "--",
@@ -62,6 +63,6 @@ fn the_doctor_names_random_ids_and_the_clock() {
 #[test]
 fn the_doctor_finds_nothing_where_nothing_differs() {
     let app = dice();
-    let told = byz(["doctor", "--request", "GET /", "--", "python3", &app]);
+    let told = byz(["doctor", "--idle=0s", "--request=GET /", "--", "python3", &app]);
     assert_eq!(told.code, Some(0), "{told:?}");
 }
