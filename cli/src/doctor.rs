@@ -20,6 +20,8 @@ mod logs;
 mod manifest;
 mod outside;
 mod recommendation;
+mod recorder;
+mod recording;
 mod rejection;
 mod report;
 mod restart_point;
@@ -29,6 +31,7 @@ mod trial;
 mod warning;
 mod written;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_sidecar::config::MAX_BODY_LIMIT;
@@ -37,12 +40,14 @@ use clap::Args;
 use crate::app::interruption::interruptible;
 use crate::app::options::{DeterminismOption, StateOption};
 use crate::error::CliError;
-use crate::exchange;
 use crate::output::{self, OutputFormat};
-use crate::project::{Base, ProjectArguments};
+use crate::project::{Base, ProjectArguments, ProjectCopy};
 use crate::scratch::Scratch;
 use diagnosis::Diagnosis;
+use examination::Examination;
 use recommendation::Recommendation;
+use recorder::Recorder;
+use recording::Recording;
 use settings::Settings;
 
 /// Arguments of `byz doctor`.
@@ -61,6 +66,7 @@ With --state directory, it must also exit cleanly on SIGTERM, and lose nothing a
 Examples:
   byz doctor -- ./my-service --port {port}
   byz doctor --request 'POST /accounts {\"name\":\"a\"}' --request 'GET /accounts' -- ./my-service
+  byz doctor --record ../requests.json -- ./my-service
 
 Exit codes:
   0  nothing found, or only warnings
@@ -70,12 +76,23 @@ pub(crate) struct DoctorArguments {
     /// A request to send: METHOD PATH [BODY]; may be repeated [default: GET /]
     #[arg(long = "request", value_name = "REQUEST")]
     requests: Vec<String>,
+    /// Serve your own client until you press Enter, then save its requests in this new file and
+    /// examine them
+    #[arg(long, value_name = "FILE")]
+    record: Option<PathBuf>,
+    /// With --record: the loopback port for your client; 0 takes a free one
+    #[arg(long, requires = "record", default_value_t = 15080)]
+    port: u16,
+    /// Examine the requests that --record has saved in this file
+    #[arg(long, value_name = "FILE", conflicts_with = "record")]
+    recording: Option<PathBuf>,
     /// A header field for every request, such as 'Accept: application/json'; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE")]
     headers: Vec<String>,
     /// The Host that the app receives; with https://, it also gets X-Forwarded-Proto: https
-    #[arg(long, value_name = "[SCHEME://]HOST[:PORT]", default_value = exchange::GATEWAY)]
-    host: String,
+    /// [default: 127.0.0.1:15080, or the address of the recording]
+    #[arg(long, value_name = "[SCHEME://]HOST[:PORT]")]
+    host: Option<String>,
     /// The app's health path: compared like a request, and also probed between requests
     #[arg(long, visible_alias = "path-health", value_name = "PATH")]
     health_path: Option<String>,
@@ -126,13 +143,7 @@ fn body_limit(text: &str) -> Result<usize, String> {
 }
 
 pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliError> {
-    let settings = Settings::new(&arguments)?;
-    let examining = async {
-        let (scratch, layout) = (Scratch::create()?, settings.template.layout());
-        let base = Base::record(&arguments.project, scratch.path(), layout)?;
-        examination::examine(&settings, &base, scratch.path()).await
-    };
-    let examination = match interruptible(Box::pin(examining)).await {
+    let (settings, examination) = match interruptible(Box::pin(examine(&arguments))).await {
         Ok(examined) => examined?,
         Err(code) => return Ok(code),
     };
@@ -144,4 +155,26 @@ pub(crate) async fn execute(arguments: DoctorArguments) -> Result<ExitCode, CliE
         OutputFormat::Text => output::print(report::text(&settings, &diagnosis, recommended)),
     }
     Ok(ExitCode::from(u8::from(!diagnosis.findings.is_empty())))
+}
+
+/// The settings have the requests that were recorded, if any.
+async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Examination), CliError> {
+    let recorder = match &arguments.record {
+        Some(file) => Some(Recorder::bind(file, arguments.port).await?),
+        None => None,
+    };
+    let saved = arguments.recording.as_deref().map(Recording::read);
+    let mut recording = saved
+        .transpose()?
+        .or(recorder.as_ref().map(Recorder::blank));
+    let mut settings = Settings::new(arguments, recording.as_ref())?;
+    let (scratch, layout) = (Scratch::create()?, settings.template.layout());
+    let base = Base::record(&arguments.project, scratch.path(), layout)?;
+    if let (Some(recorder), Some(recording)) = (recorder, &mut recording) {
+        let copy = ProjectCopy::new(&base, &scratch.path().join("replica-0"));
+        recorder.record(&settings, &copy, recording).await?;
+        settings = Settings::new(arguments, Some(recording))?;
+    }
+    let examination = examination::examine(&settings, &base, scratch.path()).await?;
+    Ok((settings, examination))
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use byzantine_proof::Digest;
 use http::uri::Scheme;
-use http::{HeaderMap, HeaderValue, Request, Uri, header};
+use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 
 use crate::client::fresh_key;
 use crate::error::CliError;
@@ -33,6 +33,17 @@ pub(crate) struct Exchange {
     pub(crate) method: String,
     pub(crate) target: String,
     pub(crate) body: String,
+    /// If present, it replaces `body`, and `{i}` has no meaning.
+    pub(crate) recorded: Option<Recorded>,
+}
+
+/// What a client has sent besides the method and the target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Recorded {
+    pub(crate) fields: HeaderMap,
+    pub(crate) body: Bytes,
+    /// The status that it got.
+    pub(crate) status: u16,
 }
 
 impl Exchange {
@@ -57,6 +68,18 @@ impl Exchange {
             method,
             target,
             body: words.next().unwrap_or_default().to_owned(),
+            recorded: None,
+        })
+    }
+
+    /// `None` if the target is not a path.
+    pub(crate) fn recorded(method: &Method, target: &str, recorded: Recorded) -> Option<Self> {
+        let is_path = target.starts_with('/') && target.parse::<Uri>().is_ok();
+        is_path.then(|| Self {
+            method: method.to_string(),
+            target: target.to_owned(),
+            body: String::new(),
+            recorded: Some(recorded),
         })
     }
 
@@ -71,7 +94,10 @@ impl Exchange {
     /// [`CliError::Url`].
     pub(crate) fn request(&self, address: &str, number: u64) -> Result<Request<Bytes>, CliError> {
         let filled = |text: &str| text.replace("{i}", &number.to_string());
-        let (url, body) = (filled(&self.target), filled(&self.body));
+        let (url, body) = match self.recorded {
+            Some(_) => (self.target.clone(), String::new()),
+            None => (filled(&self.target), filled(&self.body)),
+        };
         let mut request = Request::builder()
             .method(self.method.as_str())
             .uri(parse_url(&format!("{address}{url}"))?)
@@ -79,9 +105,13 @@ impl Exchange {
         if !body.is_empty() {
             request = request.header(header::CONTENT_TYPE, "application/json");
         }
-        Ok(request
-            .body(body.into())
-            .expect("method and URL were checked"))
+        let request = request.body(body.into());
+        let mut request = request.expect("method and URL were checked");
+        if let Some(recorded) = &self.recorded {
+            request.headers_mut().extend(recorded.fields.clone());
+            *request.body_mut() = recorded.body.clone();
+        }
+        Ok(request)
     }
 
     /// What a sidecar sends to the app at `address` as call number `ordinal`.

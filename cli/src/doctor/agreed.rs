@@ -7,7 +7,7 @@ use std::time::Duration;
 use byzantine_determinism::{Behavior, Page, Secret, Start};
 
 use crate::app::launch::{Preload, TEMPORARY};
-use crate::exchange::{seed, time};
+use crate::exchange::seed;
 
 /// The shared page of an instance, and the library that reads it.
 pub(super) struct Agreed {
@@ -18,11 +18,12 @@ pub(super) struct Agreed {
 
 impl Agreed {
     /// Installs the library and the page in `directory`, with an empty directory for temporary files.
-    pub(super) fn install(directory: &Path, timeout: Duration) -> io::Result<Self> {
+    /// The app starts at `time`.
+    pub(super) fn install(directory: &Path, time: u64, timeout: Duration) -> io::Result<Self> {
         let (library, page) = (directory.join("libbyzantine.so"), directory.join("page"));
         // It guards nothing here, but must be the same for all instances.
         let secret = Secret::new([0; 32]);
-        let (time, key) = (time(0), secret.start_key());
+        let key = secret.start_key();
         byzantine_determinism::install(&library)?;
         let temporary = directory.join(TEMPORARY);
         if temporary.exists() {
@@ -54,14 +55,14 @@ impl Agreed {
     }
 
     /// Sets what the app finds as it shuts down at the restart point after request `ordinal`.
-    pub(super) fn stop_at(&mut self, ordinal: u64) -> io::Result<()> {
+    pub(super) fn stop_at(&mut self, ordinal: u64, time: u64) -> io::Result<()> {
         let key = self.secret.stop_key(ordinal);
-        self.page.interrupt(time(ordinal), &key)
+        self.page.interrupt(time, &key)
     }
 
     /// Sets what it finds as it starts there.
-    pub(super) fn start_at(&self, ordinal: u64) -> io::Result<()> {
-        let (time, key) = (time(ordinal), self.secret.restart_key(ordinal));
+    pub(super) fn start_at(&self, ordinal: u64, time: u64) -> io::Result<()> {
+        let key = self.secret.restart_key(ordinal);
         self.page.set_start(&Start::Agreed { time, key })
     }
 

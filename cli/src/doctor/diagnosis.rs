@@ -15,6 +15,7 @@ use super::instances::{Activity, Series};
 use super::settings::Settings;
 use super::warning::Warning;
 use crate::app::options::StateOption;
+use crate::exchange::Exchange;
 
 /// A request that usually takes this long is reported.
 const SLOW: Duration = Duration::from_secs(2);
@@ -219,6 +220,9 @@ fn slow_requests(settings: &Settings, examination: &Examination) -> Vec<Warning>
 
 /// Responses that are equal everywhere but of no use.
 fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
+    let recorded_status = |exchange: &Exchange| Some(exchange.recorded.as_ref()?.status);
+    let mut statuses = settings.exchanges.iter().filter_map(recorded_status);
+    let has_success = statuses.any(|status| status < 400);
     let limited = Comparison::new(&[], settings.max_body_bytes);
     let exchanges = settings.exchanges.iter().enumerate();
     let accepted = exchanges.filter(|(index, _)| !pair.rejections.contains_key(index));
@@ -230,7 +234,9 @@ fn response_warnings(settings: &Settings, pair: &Pair) -> Vec<Warning> {
             return Some(Warning::unhealthy(exchange, best.as_u16()));
         }
         if best.as_u16() >= 400 {
-            return Some(Warning::error_status(exchange, best.as_u16()));
+            // Clients ask for what does not exist, or try without credentials first.
+            let is_usual = has_success && recorded_status(exchange) == Some(best.as_u16());
+            return (!is_usual).then(|| Warning::error_status(exchange, best.as_u16()));
         }
         let mut responses = responses.into_iter();
         let why = responses.find_map(|response| limited.refusal(exchange, response))?;

@@ -21,7 +21,7 @@ use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{AppLaunch, Workspace};
 use crate::app::options::StateOption;
 use crate::error::CliError;
-use crate::exchange::{self, Exchange};
+use crate::exchange::Exchange;
 use crate::paths::ReplicaDirectory;
 use crate::project::{ProjectCopy, digest_of};
 
@@ -161,7 +161,8 @@ impl<'a> Subject<'a> {
     /// Gives the app the time and randomness for its shutdown.
     pub(super) fn reach_restart_point(&mut self) -> Result<RestartPoint, CliError> {
         if let Some(agreed) = &mut self.agreed {
-            agreed.stop_at(self.ordinal).map_err(runtime)?;
+            let time = self.settings.time(self.ordinal);
+            agreed.stop_at(self.ordinal, time).map_err(runtime)?;
         }
         Ok(RestartPoint {
             ordinal: self.ordinal,
@@ -191,13 +192,15 @@ impl<'a> Subject<'a> {
         let directory = copy.directory();
         let agreed = match determinism {
             Determinism::Own => None,
-            Determinism::Provided => {
-                Some(Agreed::install(directory, settings.timeout).map_err(runtime)?)
-            }
+            Determinism::Provided => Some(
+                Agreed::install(directory, settings.time(0), settings.timeout).map_err(runtime)?,
+            ),
         };
         if let (Some(agreed), Purpose::Resuming(point)) = (&agreed, purpose) {
             let ordinal = point.ordinal + point.variant;
-            agreed.start_at(ordinal).map_err(runtime)?;
+            agreed
+                .start_at(ordinal, settings.time(ordinal))
+                .map_err(runtime)?;
         }
         let is_trial = !matches!(purpose, Purpose::Series);
         let at_start = listing(copy);
@@ -265,7 +268,7 @@ impl<'a> Subject<'a> {
         self.ordinal += 1;
         let Settings { scheme, fields, .. } = self.settings;
         let mut request = exchange.customized(self.ordinal, scheme, host, fields)?;
-        let time = exchange::time(self.ordinal) + self.skipped;
+        let time = self.settings.time(self.ordinal) + self.skipped;
         request.headers_mut().insert("byzantine-time", time.into());
         if let Some(agreed) = &mut self.agreed {
             agreed.begin(self.ordinal, time).map_err(runtime)?;
@@ -289,7 +292,7 @@ impl<'a> Subject<'a> {
     /// The agreed clock runs on, as it does in a service with other clients. A scheduler that reads
     /// it would otherwise find no job due.
     pub(super) async fn idle(&mut self) -> Result<Vec<PathBuf>, CliError> {
-        let (started, last) = (Instant::now(), exchange::time(self.ordinal));
+        let (started, last) = (Instant::now(), self.settings.time(self.ordinal));
         sleep(GRACE).await;
         let files = listing(self.copy);
         while let passed = started.elapsed()

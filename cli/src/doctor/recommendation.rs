@@ -13,7 +13,6 @@ use super::finding::Kind;
 use super::settings::Settings;
 use super::{manifest, shell};
 use crate::app::options::StateOption;
-use crate::exchange::GATEWAY;
 
 /// How to run the app. Each part is the text, or the reason why there is none.
 pub(super) struct Recommendation {
@@ -75,8 +74,8 @@ fn service_settings(
     if let Some(path) = &arguments.health_path {
         all.push(Setting::new("spec.app.healthPath", &**path).flag("--health-path", path));
     }
-    if arguments.host != GATEWAY {
-        let host = arguments.host.to_ascii_lowercase();
+    if let Some(host) = &arguments.host {
+        let host = host.to_ascii_lowercase();
         all.push(Setting::new("spec.http.hosts", json!([host])).flag("--host", host));
     }
     if settings.max_body_bytes as u64 != Http::DEFAULT_MAX_BODY_BYTES {

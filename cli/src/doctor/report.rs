@@ -46,7 +46,7 @@ pub(super) fn text(
     diagnosis: &Diagnosis,
     recommended: Option<&Recommendation>,
 ) -> String {
-    let (requests, host) = (requests(diagnosis).join(", "), &diagnosis.host);
+    let (requests, host) = (summary(&requests(diagnosis)), &diagnosis.host);
     let mut lines = vec![format!(
         "requests   {requests}, {ROUNDS} times, as host {host}"
     )];
@@ -156,6 +156,14 @@ fn differing_files(diagnosis: &Diagnosis) -> Vec<String> {
         ));
     }
     lines
+}
+
+/// A recording has too many to name; the statuses show each.
+fn summary(requests: &[&str]) -> String {
+    match requests.len() {
+        ..=IN_A_LIST => requests.join(", "),
+        count => format!("{count} requests"),
+    }
 }
 
 fn requests(diagnosis: &Diagnosis) -> Vec<&str> {

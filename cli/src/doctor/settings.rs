@@ -9,10 +9,11 @@ use http::{HeaderMap, HeaderValue, header};
 
 use super::DoctorArguments;
 use super::comparison::Comparison;
+use super::recording::Recording;
 use crate::app::command::Template;
 use crate::app::options::StateOption;
 use crate::error::CliError;
-use crate::exchange::Exchange;
+use crate::exchange::{self, Exchange, GATEWAY};
 use crate::executable;
 use crate::request::parse_headers;
 
@@ -29,9 +30,11 @@ pub(super) struct Settings {
     pub(super) is_state_given: bool,
     /// What `byz run` would give the app.
     pub(super) determinism: Determinism,
-    /// The user's requests, followed by one for the health path.
+    /// The recorded requests, those of `--request`, and one for the health path.
     pub(super) exchanges: Vec<Exchange>,
     pub(super) health: Option<Exchange>,
+    /// The agreed time of the first start, in milliseconds since 1970.
+    start: u64,
     pub(super) host: HeaderValue,
     pub(super) scheme: Scheme,
     pub(super) max_body_bytes: usize,
@@ -49,14 +52,24 @@ impl Settings {
         matches!(self.state, StateOption::Memory | StateOption::Directory)
     }
 
-    pub(super) fn new(arguments: &DoctorArguments) -> Result<Self, CliError> {
+    /// The agreed time of a request, if no idle period came before it.
+    pub(super) fn time(&self, ordinal: u64) -> u64 {
+        self.start + (exchange::time(ordinal) - exchange::time(0))
+    }
+
+    pub(super) fn new(
+        arguments: &DoctorArguments,
+        recording: Option<&Recording>,
+    ) -> Result<Self, CliError> {
         let template = Template::new(&arguments.command, &executable::directory())?;
         let health = arguments.health_path.as_ref();
         let health = health.map(|path| Exchange::parse(&format!("GET {path}")));
         let health = health.transpose()?;
-        let mut exchanges = exchanges(&arguments.requests)?;
+        let mut exchanges = exchanges(&arguments.requests, recording)?;
         exchanges.extend(health.clone());
-        let ((scheme, host), fields) = (host(&arguments.host)?, fields(&arguments.headers)?);
+        let recorded = recording.map_or(GATEWAY, |it| &it.host);
+        let given = arguments.host.as_deref().unwrap_or(recorded);
+        let ((scheme, host), fields) = (host(given)?, fields(&arguments.headers)?);
         for exchange in &exchanges {
             exchange.customized(1, &scheme, &host, &fields)?;
         }
@@ -70,6 +83,7 @@ impl Settings {
             template,
             exchanges,
             health,
+            start: recording.map_or(exchange::time(0), |it| it.start),
             host,
             scheme,
             max_body_bytes: arguments.max_body_bytes,
@@ -82,11 +96,13 @@ impl Settings {
     }
 }
 
-fn exchanges(texts: &[String]) -> Result<Vec<Exchange>, CliError> {
-    if texts.is_empty() {
+fn exchanges(texts: &[String], recording: Option<&Recording>) -> Result<Vec<Exchange>, CliError> {
+    if texts.is_empty() && recording.is_none() {
         return Ok(vec![Exchange::parse("GET /")?]);
     }
-    texts.iter().map(|text| Exchange::parse(text)).collect()
+    let recorded = recording.into_iter().flat_map(Recording::exchanges);
+    let given = texts.iter().map(|text| Exchange::parse(text));
+    recorded.map(Ok).chain(given).collect()
 }
 
 fn host(text: &str) -> Result<(Scheme, HeaderValue), CliError> {

@@ -2,6 +2,7 @@
 
 mod idle;
 mod recommendation;
+mod recording;
 mod restart_point;
 
 use std::process::Command;

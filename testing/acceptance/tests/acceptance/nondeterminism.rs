@@ -63,6 +63,13 @@ fn the_doctor_names_random_ids_and_the_clock() {
 #[test]
 fn the_doctor_finds_nothing_where_nothing_differs() {
     let app = dice();
-    let told = byz(["doctor", "--idle=0s", "--request=GET /", "--", "python3", &app]);
+    let told = byz([
+        "doctor",
+        "--idle=0s",
+        "--request=GET /",
+        "--",
+        "python3",
+        &app,
+    ]);
     assert_eq!(told.code, Some(0), "{told:?}");
 }
