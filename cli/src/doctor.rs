@@ -18,6 +18,7 @@ mod instances;
 mod linkage;
 mod logs;
 mod manifest;
+mod orphans;
 mod outside;
 mod recommendation;
 mod recorder;
@@ -45,6 +46,7 @@ use crate::project::{Base, ProjectArguments, ProjectCopy};
 use crate::scratch::Scratch;
 use diagnosis::Diagnosis;
 use examination::Examination;
+use orphans::Orphans;
 use recommendation::Recommendation;
 use recorder::Recorder;
 use recording::Recording;
@@ -170,11 +172,13 @@ async fn examine(arguments: &DoctorArguments) -> Result<(Settings, Examination),
     let mut settings = Settings::new(arguments, recording.as_ref())?;
     let (scratch, layout) = (Scratch::create()?, settings.template.layout());
     let base = Base::record(&arguments.project, scratch.path(), layout)?;
+    // It is dropped after the instances, and before their files.
+    let orphans = Orphans::adopt()?;
     if let (Some(recorder), Some(recording)) = (recorder, &mut recording) {
         let copy = ProjectCopy::new(&base, &scratch.path().join("replica-0"));
         recorder.record(&settings, &copy, recording).await?;
         settings = Settings::new(arguments, Some(recording))?;
     }
-    let examination = examination::examine(&settings, &base, scratch.path()).await?;
+    let examination = examination::examine(&settings, &base, scratch.path(), &orphans).await?;
     Ok((settings, examination))
 }

@@ -18,6 +18,7 @@ use super::finding::Kind;
 use super::host;
 use super::instances::{Pace, ROUNDS, Series, Subject, differing, is_log, log_patterns};
 use super::linkage::Unreached;
+use super::orphans::Orphans;
 use super::outside::Outside;
 use super::rejection::Rejection;
 use super::restart_point::{self, Effects};
@@ -93,13 +94,17 @@ pub(super) async fn examine(
     settings: &Settings,
     base: &Arc<Base>,
     directory: &Path,
+    orphans: &Orphans,
 ) -> Result<Examination, CliError> {
     let copy = |name: &str| ProjectCopy::new(base, &directory.join(name));
     let outside = Outside::named_in(settings.template.words(), base.project(), directory);
-    progress("comparing two instances as they are");
+    next_step(orphans, "comparing two instances as they are");
     let own_copies = ["own-0", "own-1"].map(copy);
     let own = pair(settings, Determinism::Own, &own_copies, &outside).await?;
-    progress("comparing two instances with agreed time and randomness");
+    next_step(
+        orphans,
+        "comparing two instances with agreed time and randomness",
+    );
     let copies = ["replica-0", "replica-1"].map(copy);
     let provided = match pair(settings, Determinism::Provided, &copies, &outside).await {
         // That is one of the reasons to choose `--determinism own`.
@@ -118,10 +123,10 @@ pub(super) async fn examine(
     };
     let (mut replay, mut paused_replay) = (None, None);
     if replicas.series.iter().all(Series::is_complete) {
-        progress("restarting one");
+        next_step(orphans, "restarting one");
         let replayed = restart(settings, &copies[0], Pace::BackToBack).await?;
         if differs_only_in_replay(settings, replicas, &replayed) {
-            progress("restarting it again, with pauses between requests");
+            next_step(orphans, "restarting it again, with pauses between requests");
             paused_replay = Some(restart(settings, &copies[0], Pace::Paused).await?);
         }
         replay = Some(replayed);
@@ -134,13 +139,14 @@ pub(super) async fn examine(
         restart_point: None,
         idle: None,
     };
-    trials(settings, &copies[0], &mut examination).await?;
+    trials(settings, &copies[0], orphans, &mut examination).await?;
     Ok(examination)
 }
 
 async fn trials(
     settings: &Settings,
     copy: &ProjectCopy,
+    orphans: &Orphans,
     examination: &mut Examination,
 ) -> Result<(), CliError> {
     let Some(replay) = examination.replay.as_ref().filter(|it| it.is_complete()) else {
@@ -154,15 +160,15 @@ async fn trials(
     if !has_restart_point && settings.idle.is_zero() {
         return Ok(());
     }
-    progress("running one without an interruption");
+    next_step(orphans, "running one without an interruption");
     let expected = trial::uninterrupted(settings, copy).await?;
     if !settings.idle.is_zero() {
         let period = humantime::format_duration(settings.idle);
-        progress(&format!("leaving one idle for {period}"));
+        next_step(orphans, &format!("leaving one idle for {period}"));
         examination.idle = Some(trial::with_idle_period(settings, copy, &expected).await?);
     }
     if has_restart_point {
-        progress("trying a restart point");
+        next_step(orphans, "trying a restart point");
         examination.restart_point = Some(restart_point::examine(settings, copy, &expected).await?);
     }
     Ok(())
@@ -286,7 +292,9 @@ fn differs_only_in_replay(settings: &Settings, pair: &Pair, replay: &Series) -> 
     found.any(|finding| known.iter().all(|other| other.request != finding.request))
 }
 
-fn progress(step: &str) {
+/// What the last step left running must not disturb the next.
+fn next_step(orphans: &Orphans, step: &str) {
+    orphans.end();
     if output::is_watched() {
         output::note(format_args!("{step} ..."));
     }

@@ -1,6 +1,7 @@
 //! Runs `byz doctor` on `notes.py`.
 
 mod idle;
+mod processes;
 mod recommendation;
 mod recording;
 mod restart_point;

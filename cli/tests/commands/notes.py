@@ -49,6 +49,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(401, "log in")
         elif self.path == "/notes":
             self.respond(200, json.dumps(NOTES.read_text().split()))
+        elif self.path == "/hang":
+            threading.Event().wait()
         elif self.path == "/clock":
             self.respond(200, f"{time.time()} {self.headers['Byzantine-Time']}")
         elif self.path == "/lines":
