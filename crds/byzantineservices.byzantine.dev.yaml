@@ -1868,8 +1868,10 @@ spec:
               rule: '!has(self.members) || size(self.members) < 3 * self.faultTolerance + 1 || !self.members.exists(last, last.ordinal + 1 == (has(self.replicas) ? self.replicas : 3 * self.faultTolerance + 1) && size(self.members.filter(m, m.ordinal < last.ordinal)) == last.ordinal)'
             - message: 'storage.ledger.history: a public ledger serves every entry from the first; remove it, or create a service without http.publicLedger'
               rule: '!has(self.storage.ledger.history) || self.storage.ledger.history == ''Keep'' || !has(self.http.publicLedger) || !self.http.publicLedger'
-            - message: 'outbound.replays: only the preloaded library can block connections; set `app.determinism: Provided`, or remove it'
+            - message: 'outbound.replays: only the preloaded library can block connections; set `app.determinism: Provided`, or choose Allow'
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
+            - message: 'outbound.replays: a blocked replay that is only reported can lose acknowledged writes; remove `app.state.replay: Report`, or choose Allow'
+              rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || !has(self.app.state.replay) || self.app.state.replay == ''Strict'''
           status:
             default:
               observedGeneration: -1

@@ -25,8 +25,7 @@ const LENGTH: usize = SLOTS + 64 * SLOT_BYTES;
 /// The state of a slot that has been written.
 const COMPLETE: u32 = 2;
 
-/// The default ports of SQL Server, Oracle, MySQL, PostgreSQL, Redis, `PgBouncer`, `CockroachDB` and
-/// `MongoDB`.
+/// The default ports of widely used database servers.
 const USUAL_DATABASE_PORTS: [u16; 8] = [1433, 1521, 3306, 5432, 6379, 6432, 26257, 27017];
 
 /// Which destinations are a replica's own, and what happens to connections to the others.

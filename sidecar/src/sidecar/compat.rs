@@ -15,7 +15,7 @@ use crate::telemetry::status::{EnrolmentStatus, Fingerprint};
 /// Runs a sidecar until SIGINT or SIGTERM, or until it cannot go on.
 pub async fn run(config: Config, interposer: Box<dyn Interposer>) -> Result<(), SidecarError> {
     let signals = Signals::new()?;
-    run_until(config, interposer, signals.first()).await
+    Box::pin(run_until(config, interposer, signals.first())).await
 }
 
 /// [`serve_until`](super::serve_until) for the released configuration.
