@@ -19,6 +19,7 @@ mod linkage;
 mod logs;
 mod manifest;
 mod orphans;
+mod outbound;
 mod outside;
 mod recommendation;
 mod recorder;
@@ -40,6 +41,7 @@ use clap::Args;
 
 use crate::app::interruption::interruptible;
 use crate::app::options::{DeterminismOption, StateOption};
+use crate::app::outbound::OutboundOptions;
 use crate::error::CliError;
 use crate::output::{self, OutputFormat};
 use crate::project::{Base, ProjectArguments, ProjectCopy};
@@ -58,9 +60,9 @@ use settings::Settings;
 Two instances of the program get the same requests, first with their own time and randomness, then
 with the agreed values that `byz run` provides. One is then restarted and gets the requests again.
 The report shows statuses, responses that differ, shared files, a rejected host, work done after the
-response, timers, event streams and static binaries. It covers only the requests that were sent, so list the
-important ones with --request: a write first, then a read of its result. For an app that passes, it
-ends with a manifest and the `byz run` command.
+response, timers, calls to other services, event streams and static binaries. It covers only the
+requests that were sent, so list the important ones with --request: a write first, then a read of
+its result. For an app that passes, it ends with a manifest and the `byz run` command.
 
 With --state none or durable, the restarted instance keeps its files and gets only later requests.
 With --state directory, it must also exit cleanly on SIGTERM, and lose nothing at a restart point.
@@ -128,6 +130,8 @@ pub(crate) struct DoctorArguments {
     )]
     #[arg(value_parser = body_limit)]
     max_body_bytes: usize,
+    #[command(flatten)]
+    outbound: OutboundOptions,
     #[command(flatten)]
     project: ProjectArguments,
     /// The output format

@@ -10,7 +10,8 @@ pub(crate) struct OutboundOptions {
     /// [default: as the service last ran, or else allow; block in `byz doctor`]
     #[arg(long, value_enum, value_name = "MODE")]
     pub(crate) outbound_replays: Option<ReplaysOption>,
-    /// The port of a replica's own database, which is neither reported nor blocked; may be repeated
+    /// The port of a replica's own database, from 1 to 65535, which is neither reported nor blocked;
+    /// may be repeated
     #[arg(long = "database-port", value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) database_ports: Vec<u16>,
 }

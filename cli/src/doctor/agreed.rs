@@ -1,10 +1,10 @@
 //! The time and randomness of one instance, as a sidecar would provide them.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_determinism::{Behavior, Page, Secret, Start};
+use byzantine_determinism::{Behavior, Outbound, OutboundPolicy, Page, Secret, Start};
 
 use crate::app::launch::{Preload, TEMPORARY};
 use crate::exchange::seed;
@@ -16,15 +16,26 @@ pub(super) struct Agreed {
     preload: Preload,
 }
 
+pub(super) fn page_in(directory: &Path) -> PathBuf {
+    directory.join("page")
+}
+
 impl Agreed {
     /// Installs the library and the page in `directory`, with an empty directory for temporary files.
     /// The app starts at `time`.
-    pub(super) fn install(directory: &Path, time: u64, timeout: Duration) -> io::Result<Self> {
-        let (library, page) = (directory.join("libbyzantine.so"), directory.join("page"));
+    pub(super) fn install(
+        directory: &Path,
+        time: u64,
+        timeout: Duration,
+        policy: &OutboundPolicy,
+    ) -> io::Result<Self> {
+        let (library, page) = (directory.join("libbyzantine.so"), page_in(directory));
         // It guards nothing here, but must be the same for all instances.
         let secret = Secret::new([0; 32]);
         let key = secret.start_key();
         byzantine_determinism::install(&library)?;
+        // No request is declared new, so a policy that blocks replays blocks them all.
+        Outbound::open(&page, policy)?;
         let temporary = directory.join(TEMPORARY);
         if temporary.exists() {
             std::fs::remove_dir_all(&temporary)?;

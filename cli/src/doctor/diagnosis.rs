@@ -16,6 +16,8 @@ use super::settings::Settings;
 use super::warning::Warning;
 use crate::app::options::StateOption;
 use crate::exchange::Exchange;
+use crate::outbound_advice::IF_BLOCKED;
+use crate::output::summary;
 
 /// A request that usually takes this long is reported.
 const SLOW: Duration = Duration::from_secs(2);
@@ -45,6 +47,8 @@ pub(super) struct Diagnosis {
     pub(super) differing_files: Vec<PathBuf>,
     /// The values of `--state-logs` for the logs among them.
     pub(super) logs: BTreeSet<String>,
+    /// The other services to which the app connected.
+    pub(super) destinations: Vec<String>,
 }
 
 impl Diagnosis {
@@ -100,10 +104,35 @@ impl Diagnosis {
             files: pair.written.clone(),
             differing_files: pair.differing.clone(),
             logs: pair.logs.clone(),
+            destinations: examination.destinations.clone(),
         };
+        diagnosis.add_outbound(&exchanges[0], examination);
         diagnosis.add_idle_period(pair, examination);
         diagnosis.add_restart_point(examination);
         diagnosis
+    }
+
+    fn add_outbound(&mut self, first: &Exchange, examination: &Examination) {
+        let destinations = self.destinations.iter();
+        self.warnings
+            .extend(destinations.map(|it| Warning::outbound_call(it)));
+        if examination.blocked.is_empty() {
+            return;
+        }
+        let blocked = summary(&examination.blocked);
+        for finding in self
+            .findings
+            .iter_mut()
+            .filter(|it| it.kind == Kind::Restart)
+        {
+            finding.advice = format!(
+                "the likely cause is that the replay ran with --outbound-replays block, and could \
+                 not connect to {blocked}: {IF_BLOCKED}"
+            );
+        }
+        if examination.has_blocked_start {
+            self.findings.push(Finding::blocked_start(first, &blocked));
+        }
     }
 
     fn add_idle_period(&mut self, pair: &Pair, examination: &Examination) {

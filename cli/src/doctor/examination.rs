@@ -19,6 +19,7 @@ use super::host;
 use super::instances::{Pace, ROUNDS, Series, Subject, differing, is_log, log_patterns};
 use super::linkage::Unreached;
 use super::orphans::Orphans;
+use super::outbound;
 use super::outside::Outside;
 use super::rejection::Rejection;
 use super::restart_point::{self, Effects};
@@ -48,6 +49,12 @@ pub(super) struct Examination {
     pub(super) restart_point: Option<Effects>,
     /// Absent if none was tried.
     pub(super) idle: Option<Idled>,
+    /// The other services to which the app connected.
+    pub(super) destinations: Vec<String>,
+    /// Those that the replay could not reach.
+    pub(super) blocked: Vec<String>,
+    /// Whether the app failed to start without them.
+    pub(super) has_blocked_start: bool,
 }
 
 /// What two instances did side by side.
@@ -117,30 +124,55 @@ pub(super) async fn examine(
         }
         other => other?,
     };
-    let (replicas, copies) = match settings.determinism {
-        Determinism::Own => (&own, own_copies),
-        Determinism::Provided => (&provided, copies),
-    };
-    let (mut replay, mut paused_replay) = (None, None);
-    if replicas.series.iter().all(Series::is_complete) {
-        next_step(orphans, "restarting one");
-        let replayed = restart(settings, &copies[0], Pace::BackToBack).await?;
-        if differs_only_in_replay(settings, replicas, &replayed) {
-            next_step(orphans, "restarting it again, with pauses between requests");
-            paused_replay = Some(restart(settings, &copies[0], Pace::Paused).await?);
-        }
-        replay = Some(replayed);
-    }
     let mut examination = Examination {
         own,
         provided,
-        replay,
-        paused_replay,
+        replay: None,
+        paused_replay: None,
         restart_point: None,
         idle: None,
+        destinations: Vec::new(),
+        blocked: Vec::new(),
+        has_blocked_start: false,
     };
-    trials(settings, &copies[0], orphans, &mut examination).await?;
+    let copy = match settings.determinism {
+        Determinism::Own => &own_copies[0],
+        Determinism::Provided => &copies[0],
+    };
+    replays(settings, copy, orphans, &mut examination).await?;
+    examination.blocked = outbound::blocked(copy);
+    // Trials would only make more real calls for an app that is known to depend on them.
+    if examination.blocked.is_empty() || examination.paused_replay.is_none() {
+        trials(settings, copy, orphans, &mut examination).await?;
+    }
+    examination.destinations = outbound::destinations(&copies[0]);
     Ok(examination)
+}
+
+async fn replays(
+    settings: &Settings,
+    copy: &ProjectCopy,
+    orphans: &Orphans,
+    examination: &mut Examination,
+) -> Result<(), CliError> {
+    let series = &examination.replicas(settings).series;
+    if !series.iter().all(Series::is_complete) {
+        return Ok(());
+    }
+    next_step(orphans, "restarting one");
+    let replayed = match restart(settings, copy, Pace::BackToBack).await {
+        Err(_) if !outbound::blocked(copy).is_empty() => {
+            examination.has_blocked_start = true;
+            return Ok(());
+        }
+        replayed => replayed?,
+    };
+    if differs_only_in_replay(settings, examination.replicas(settings), &replayed) {
+        next_step(orphans, "restarting it again, with pauses between requests");
+        examination.paused_replay = Some(restart(settings, copy, Pace::Paused).await?);
+    }
+    examination.replay = Some(replayed);
+    Ok(())
 }
 
 async fn trials(
@@ -265,7 +297,7 @@ async fn inspect(
 }
 
 async fn restart(settings: &Settings, copy: &ProjectCopy, pace: Pace) -> Result<Series, CliError> {
-    let mut subject = Subject::start(settings, settings.determinism, 0, copy).await?;
+    let mut subject = Subject::start_for_replay(settings, copy).await?;
     let (mut series, later) = (Series::default(), usize::from(!settings.replays()));
     let mut sent = subject
         .extend(&mut series, ROUNDS - later, pace, false)

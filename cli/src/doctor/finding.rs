@@ -10,6 +10,7 @@ use super::call::Outcome;
 use super::rejection::Rejection;
 use crate::app::options::StateOption;
 use crate::exchange::Exchange;
+use crate::outbound_advice::IF_BLOCKED;
 
 /// The classes of findings. Their names are part of the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -102,6 +103,17 @@ impl Finding {
             differs: statuses(["a response", "none"].map(str::to_owned)),
             message: format!("the app does not start again after a restart point: {cause}"),
             advice: START_AGAIN.to_owned(),
+        }
+    }
+
+    /// The app did not start without `addresses`, so `exchange` would wait forever.
+    pub(super) fn blocked_start(exchange: &Exchange, addresses: &str) -> Self {
+        Self {
+            kind: Kind::Restart,
+            request: exchange.to_string(),
+            differs: statuses(["a response", "none"].map(str::to_owned)),
+            message: format!("the app does not start when it cannot connect to {addresses}"),
+            advice: IF_BLOCKED.to_owned(),
         }
     }
 

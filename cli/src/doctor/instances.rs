@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep};
 use super::agreed::Agreed;
 use super::call::{Outcome, call};
 use super::linkage::Unreached;
-use super::logs;
 use super::settings::Settings;
 use super::written::Listing;
+use super::{logs, outbound};
 use crate::app::control::Control;
 use crate::app::instance::{Instance, free_port};
 use crate::app::launch::{AppLaunch, Workspace};
@@ -106,6 +106,8 @@ pub(super) struct RestartPoint {
 #[derive(Debug, Clone, Copy)]
 enum Purpose {
     Series,
+    /// It may be kept from other services.
+    Replay,
     /// It can be stopped at a restart point, whatever the state type.
     Trial,
     Resuming(RestartPoint),
@@ -135,6 +137,15 @@ impl<'a> Subject<'a> {
         std::fs::create_dir_all(copy.directory()).map_err(runtime)?;
         copy.reset()?;
         Self::launch(settings, determinism, number, copy, Purpose::Series).await
+    }
+
+    /// Starts replica 0 on reset files, as for a rebuild.
+    pub(super) async fn start_for_replay(
+        settings: &'a Settings,
+        copy: &'a ProjectCopy,
+    ) -> Result<Self, CliError> {
+        copy.reset()?;
+        Self::launch(settings, settings.determinism, 0, copy, Purpose::Replay).await
     }
 
     /// Starts replica 0 on reset files, so that it can be stopped at a restart point.
@@ -190,10 +201,12 @@ impl<'a> Subject<'a> {
         purpose: Purpose,
     ) -> Result<Self, CliError> {
         let directory = copy.directory();
+        let policy = outbound::policy(settings, matches!(purpose, Purpose::Replay));
         let agreed = match determinism {
             Determinism::Own => None,
             Determinism::Provided => Some(
-                Agreed::install(directory, settings.time(0), settings.timeout).map_err(runtime)?,
+                Agreed::install(directory, settings.time(0), settings.timeout, &policy)
+                    .map_err(runtime)?,
             ),
         };
         if let (Some(agreed), Purpose::Resuming(point)) = (&agreed, purpose) {
@@ -202,7 +215,7 @@ impl<'a> Subject<'a> {
                 .start_at(ordinal, settings.time(ordinal))
                 .map_err(runtime)?;
         }
-        let is_trial = !matches!(purpose, Purpose::Series);
+        let is_trial = !matches!(purpose, Purpose::Series | Purpose::Replay);
         let at_start = listing(copy);
         let port = free_port()?;
         let launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)

@@ -11,7 +11,7 @@ use super::DoctorArguments;
 use super::diagnosis::Diagnosis;
 use super::finding::Kind;
 use super::settings::Settings;
-use super::{manifest, shell};
+use super::{manifest, outbound, shell};
 use crate::app::options::StateOption;
 
 /// How to run the app. Each part is the text, or the reason why there is none.
@@ -71,6 +71,7 @@ fn service_settings(
         let patterns = patterns.into_iter();
         all.push(patterns.fold(logs, |logs, it| logs.flag("--state-logs", it)));
     }
+    all.extend(outbound_settings(settings));
     if let Some(path) = &arguments.health_path {
         all.push(Setting::new("spec.app.healthPath", &**path).flag("--health-path", path));
     }
@@ -90,6 +91,24 @@ fn service_settings(
     if json!(arguments.timeout.to_string()) != json!(defaults.timeout) {
         let timeout = format!("{}ms", settings.timeout.as_millis());
         all.push(Setting::new("spec.app.timeout", timeout));
+    }
+    all
+}
+
+/// Replays are blocked even if no connection was seen: other requests may make one.
+fn outbound_settings(settings: &Settings) -> Vec<Setting> {
+    let mut all = Vec::new();
+    if outbound::blocks_replays(settings) {
+        all.push(
+            Setting::new("spec.outbound.replays", "Block").flag("--outbound-replays", "block"),
+        );
+    }
+    let ports = &settings.outbound.database_ports;
+    if !ports.is_empty() {
+        let setting = Setting::new("spec.outbound.databasePorts", json!(ports));
+        all.push(ports.iter().fold(setting, |it, port| {
+            it.flag("--database-port", port.to_string())
+        }));
     }
     all
 }

@@ -34,6 +34,7 @@ pub(super) fn json(diagnosis: &Diagnosis, recommended: Option<&Recommendation>) 
         "stateReason": diagnosis.choice.reason,
         "command": recommended.and_then(|it| it.command.as_ref().ok()),
         "manifest": recommended.and_then(|it| it.manifest.as_ref().ok()),
+        "destinations": diagnosis.destinations,
         "warnings": diagnosis.warnings,
         "files": names(&diagnosis.files),
         "differingFiles": names(&diagnosis.differing_files),

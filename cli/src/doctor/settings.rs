@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use byzantine_resource::Determinism;
+use byzantine_resource::{Determinism, Outbound, OutboundReplays};
 use byzantine_sidecar::config::MAX_BODY_LIMIT;
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, header};
@@ -44,6 +44,7 @@ pub(super) struct Settings {
     pub(super) idle: Duration,
     pub(super) timeout: Duration,
     pub(super) comparison: Comparison,
+    pub(super) outbound: Outbound,
 }
 
 impl Settings {
@@ -74,7 +75,11 @@ impl Settings {
             exchange.customized(1, &scheme, &host, &fields)?;
         }
         let state = arguments.state.unwrap_or(StateOption::Memory);
+        let mut outbound = Outbound::default();
+        outbound.replays = OutboundReplays::Block;
+        arguments.outbound.apply(&mut outbound);
         Ok(Self {
+            outbound,
             state,
             is_state_given: arguments.state.is_some(),
             determinism: arguments

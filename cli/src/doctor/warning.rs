@@ -10,6 +10,7 @@ use super::finding::{FINISH_FIRST, NO_TIMERS};
 use super::instances::Activity;
 use super::linkage::Unreached;
 use crate::exchange::Exchange;
+use crate::outbound_advice::IF_ALLOWED;
 
 /// The advice for state outside the private directory.
 const KEEP_PRIVATE: &str = "give each replica its own files: use a path under the \
@@ -43,6 +44,12 @@ impl Warning {
         let name = path.display();
         let message = format!("the app left {name} behind, which a restart does not reset");
         Self::new("outside-file", message, KEEP_PRIVATE).about(path)
+    }
+
+    pub(super) fn outbound_call(address: &str) -> Self {
+        let message =
+            format!("the app connects to {address}, so every replica would make each call");
+        Self::new("outbound-call", message, IF_ALLOWED)
     }
 
     pub(super) fn unclean_stop() -> Self {

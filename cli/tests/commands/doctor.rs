@@ -1,6 +1,7 @@
 //! Runs `byz doctor` on `notes.py`.
 
 mod idle;
+mod outbound;
 mod processes;
 mod recommendation;
 mod recording;

@@ -1,0 +1,77 @@
+//! Apps that connect to other services.
+
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
+
+use super::{kinds, report};
+
+/// Connects at the moment in its second argument, and responds with what happened.
+const CALLER: &str = "
+import http.server, os, socket, sys
+port, when = sys.argv[1:]
+def call():
+    socket.create_connection(('127.0.0.1', port)).close()
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        status = 204
+        try:
+            if when != 'start': call()
+        except OSError:
+            if when == 'needed': status = 500
+        self.send_response(status)
+        self.end_headers()
+if when == 'start': call()
+http.server.HTTPServer(('127.0.0.1', int(os.environ['PORT'])), Handler).serve_forever()
+";
+
+/// The exit code, the report, the provider's address and the connections that it got.
+fn examine(options: &str, when: &str) -> (i32, Value, String, usize) {
+    let provider = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = provider.local_addr().unwrap();
+    let port = address.port().to_string();
+    let app = ["python3", "-S", "-c", CALLER, &port, when];
+    let (code, report) = report(&options.replace("PORT", &port), &["GET /"], &app);
+    provider.set_nonblocking(true).unwrap();
+    let connections = provider.incoming().map_while(Result::ok).count();
+    (code, report, address.to_string(), connections)
+}
+
+#[test]
+fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
+    let (code, report, address, connections) = examine("", "ignored");
+    assert_eq!((code, &report["destinations"]), (0, &json!([address])));
+    assert_eq!(kinds(&report["warnings"]), ["outbound-call -"]);
+    assert_eq!(
+        connections, 12,
+        "four instances connect, and the replay does not"
+    );
+    let command = report["command"].as_str().unwrap();
+    assert!(command.contains(" --outbound-replays block "), "{command}");
+}
+
+#[test]
+fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
+    for when in ["needed", "start"] {
+        let (code, report, address, _) = examine("", when);
+        assert_eq!(code, 1, "{report:#}");
+        assert_eq!(kinds(&report["findings"])[0], "restart GET /");
+        let finding = report["findings"][0].to_string();
+        assert!(
+            finding.contains(&format!("connect to {address}")),
+            "{finding}"
+        );
+    }
+}
+
+#[test]
+fn a_call_that_may_be_repeated_or_goes_to_the_database_passes() {
+    let (code, report, _, connections) = examine("--outbound-replays=allow", "needed");
+    assert_eq!((code, connections), (0, 15), "{report:#}");
+    assert!(!report["manifest"].as_str().unwrap().contains("outbound"));
+
+    let (code, report, _, _) = examine("--database-port=PORT", "needed");
+    assert_eq!((code, &report["warnings"]), (0, &json!([])), "{report:#}");
+    let command = report["command"].as_str().unwrap();
+    assert!(command.contains(" block --database-port "), "{command}");
+}
