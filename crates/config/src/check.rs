@@ -27,7 +27,7 @@ impl Config {
         self.app.check_tentative_execution()?;
         self.check_directory()?;
         self.ledger.check(&self.http)?;
-        self.check_outbound()?;
+        self.outbound.check(&self.app, self.replay)?;
         let body = self.http.max_body_bytes;
         if !(1..=MAX_BODY_LIMIT).contains(&body) {
             let rule = "1 byte to 1 GiB are supported";

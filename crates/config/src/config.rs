@@ -114,6 +114,13 @@ impl Config {
         }
     }
 
+    /// `replay`, which is `Strict` if replays are blocked: they could otherwise drop acknowledged
+    /// writes on all replicas, and go on.
+    pub fn replay_check(&self) -> Option<ReplayCheck> {
+        let strict = self.outbound.block_replays.then_some(ReplayCheck::Strict);
+        self.replay.or(strict)
+    }
+
     /// Reads and checks a configuration file. All replicas may share one if `replica` is given.
     ///
     /// # Errors
