@@ -751,7 +751,6 @@ spec:
                       The ports of each replica's own database, on any host. Connections to them are neither
                       reported nor blocked. Not needed for a database in the replica's pod.
                     items:
-                      format: uint16
                       maximum: 65535.0
                       minimum: 1.0
                       type: integer

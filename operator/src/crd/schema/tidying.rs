@@ -6,7 +6,7 @@ use super::rules;
 use crate::object::is_empty;
 
 /// Formats that Kubernetes does not know; the bounds say the same.
-const UNKNOWN_FORMATS: [&str; 4] = ["uint", "uint8", "uint32", "uint64"];
+const UNKNOWN_FORMATS: [&str; 5] = ["uint", "uint8", "uint16", "uint32", "uint64"];
 
 /// Removes nulls, defaults that say nothing, and formats that Kubernetes does not know: those of the
 /// manifest become rules.
