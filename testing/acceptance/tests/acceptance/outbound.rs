@@ -107,7 +107,7 @@ async fn no_replay_trial_or_audit_reaches_anything_but_the_database() {
 
     // The options are not repeated, and the edited command is tried by a replay.
     service.kill_everything();
-    let mut stored = database.requests();
+    let stored = database.requests();
     service.reconfigure(mailer(&[ports[1], ports[0]]).with_options(&["--switch"]));
     service.spawn();
     service.printed("switched: version v2").await;
@@ -119,7 +119,15 @@ async fn no_replay_trial_or_audit_reaches_anything_but_the_database() {
     assert_eq!(post(&mut service, "/", "second").await, 2);
     assert!(provider.requests() >= sent + 3, "new calls connect");
     service.stop().await;
+    audits_follow_the_setting(&service, &provider, &database);
+}
 
+fn audits_follow_the_setting(service: &Service, provider: &Provider, database: &Provider) {
+    let (ports, data) = (
+        [&*provider.port, &database.port],
+        service.data().display().to_string(),
+    );
+    let address = format!("localhost:{}", provider.port);
     let project = repository().join("testing/acceptance/apps/projects/mailer");
     let (project, console) = (project.display().to_string(), service.console());
     let label = console.split("switched: version ").nth(1).unwrap();
@@ -135,7 +143,7 @@ async fn no_replay_trial_or_audit_reaches_anything_but_the_database() {
         ),
     ] {
         let sent = provider.requests();
-        stored = database.requests();
+        let stored = database.requests();
         let audit = ["audit", "--replay", "--data", &data, "--project", &project];
         let more = ["--app-version", &version, "--"];
         let ran = byz([&audit[..], options, &more, &command].concat());
