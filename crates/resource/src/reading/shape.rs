@@ -18,8 +18,10 @@ pub(super) struct Mismatch {
     path: Vec<Step>,
     why: String,
     next_step: String,
-    /// Whether the name is unknown here, and resembles none that is known.
+    /// Whether the name is unknown here, in any case and with any separators.
     may_be_misplaced: bool,
+    /// The known name that it resembles.
+    similar: Option<String>,
 }
 
 impl Mismatch {
@@ -29,6 +31,7 @@ impl Mismatch {
             why: why.into(),
             next_step: next_step.into(),
             may_be_misplaced: false,
+            similar: None,
         }
     }
 
@@ -63,7 +66,10 @@ impl Mismatch {
         let places = self.may_be_misplaced.then(|| places::of(&self.path));
         if let Some(places) = places.filter(|it| !it.is_empty()) {
             self.why = format!("{}; it belongs at {}", self.why, places.join(" or "));
-            "move it there, or remove it".clone_into(&mut self.next_step);
+            self.next_step = match &self.similar {
+                Some(similar) => format!("move it there, or write `{similar}`"),
+                None => "move it there, or remove it".to_owned(),
+            };
         }
         self
     }
@@ -166,7 +172,8 @@ fn unknown(name: &str, known: &Map<String, Value>) -> Mismatch {
         format!("check its spelling and indentation; the fields here are {names}")
     };
     Mismatch {
-        may_be_misplaced: similar.is_none(),
+        may_be_misplaced: similar.is_none_or(|it| plain(it) != plain(name)),
+        similar: similar.cloned(),
         ..Mismatch::new("unknown field", next_step).in_field(name)
     }
 }
