@@ -352,6 +352,24 @@ fn directories() -> String {
 | a content in which a difference is located | 8 MiB; a larger one is compared by its digest |
 | the auditor's temporary files | a copy of the ledger without large bodies, and the app's files |
 
+## Connections to other services
+
+| Item | Limit |
+|---|---|
+| destinations that a replica names | 64; further ones are only counted |
+| `outbound.databasePorts` | 16 |
+| loopback ports that count as the app's own | the latest 256 |
+| open connections of one process that a replay shuts down | 1,024; fewer if descriptors exceed that number |
+
+## The doctor
+
+| Item | Limit |
+|---|---|
+| a [recording](../guides/doctor.md#record-your-own-client) | 100 requests, with 16 MiB of targets, header fields and bodies; it then ends, and a request that does not fit gets 413 |
+| the file of `--recording` | 64 MiB |
+| connections of the recorded client | 32; further ones wait |
+| `--idle` | 24 hours |
+
 ## Directory apps\n\n\
          Beyond the first four limits no [snapshot](../internals/directory-snapshots.md) is taken, and `/status` names the cause.\n\
          Files that match `state.exclude` do not count. The total size is limited by the listing, which has 32 bytes for each\n\
