@@ -1,5 +1,5 @@
 //! Everything that the replicas of a service agree on, apart from the log: its members, the version
-//! of its app and its HTTP settings. Each configuration is ordered by the one before it.
+//! of its app, its HTTP settings and its schedules. Each configuration is ordered by the one before it.
 
 mod http_settings;
 mod succession;
@@ -11,6 +11,7 @@ use crate::error::ProofError;
 use crate::membership::{Member, Membership};
 use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
+use crate::schedule::Schedules;
 use crate::text::{Lines, decimal, reject_edits};
 
 pub use http_settings::HttpSettings;
@@ -39,6 +40,7 @@ pub struct Configuration {
     /// Configuration 0 is in no log, so configuration 1 records its settings for replays.
     initial_http: Option<HttpSettings>,
     recovery: Option<Recovery>,
+    schedules: Schedules,
     seats: Vec<Seat>,
     membership: Membership,
 }
@@ -97,6 +99,7 @@ impl Configuration {
             http,
             initial_http: None,
             recovery: None,
+            schedules: Schedules::default(),
             seats: vec![Seat::default(); membership.n()],
             membership,
         }
@@ -128,6 +131,7 @@ impl Configuration {
         let is_recovered = lines.rest().starts_with("recovered ");
         let recovery = is_recovered.then(|| lines.parsed("recovered", Recovery::parse));
         let recovery = recovery.transpose()?;
+        let schedules = Schedules::read(&mut lines)?;
         let mut seats = Vec::new();
         while lines.rest().starts_with("member ") {
             seats.push(lines.parsed("member", |it| Seat::parse(it, seats.len()))?);
@@ -145,6 +149,7 @@ impl Configuration {
             http,
             initial_http,
             recovery,
+            schedules,
             seats,
             membership,
         })
@@ -171,6 +176,9 @@ impl Configuration {
         // Writing to a String cannot fail.
         if let Some(recovery) = &self.recovery {
             let _ = writeln!(text, "recovered {recovery}");
+        }
+        for schedule in self.schedules.iter() {
+            let _ = writeln!(text, "schedule {schedule}");
         }
         for (id, seat) in self.seats.iter().enumerate() {
             let address = seat.address.as_deref().unwrap_or("-");
@@ -225,6 +233,11 @@ impl Configuration {
     /// In configuration 1: the HTTP settings of configuration 0.
     pub const fn initial_http(&self) -> Option<&HttpSettings> {
         self.initial_http.as_ref()
+    }
+
+    /// The schedules. Configuration 0 has none.
+    pub const fn schedules(&self) -> &Schedules {
+        &self.schedules
     }
 
     /// In a configuration that began with a recovery: where it continues the log.

@@ -44,6 +44,7 @@ mod request_fields;
 mod request_target;
 mod saved_file;
 mod saved_response;
+mod schedule;
 mod service;
 mod sha256;
 mod text;
@@ -101,6 +102,10 @@ pub use request_fields::{FieldNames, RequestFields};
 pub use request_target::split_url;
 pub use saved_file::SavedFile;
 pub use saved_response::{SavedResponse, SavedResponseError};
+pub use schedule::{
+    Cron, MAX_SCHEDULES, SCHEDULE_HEADER, Schedule, ScheduleError, Schedules, TICK_DELAY_MS,
+    TICK_MEMORY_MS, Tick,
+};
 pub use service::{Origin, ServiceName};
 pub use tile::Tile;
 pub use tlog_proof::TlogProof;

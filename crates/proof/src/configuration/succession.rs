@@ -6,6 +6,7 @@ use crate::error::ProofError;
 use crate::membership::{Member, Membership};
 use crate::recovery::Recovery;
 use crate::replica_id::ReplicaId;
+use crate::schedule::Schedules;
 
 /// The most reconfigurations of one service. Replicas hold all proofs in memory.
 pub const MAX_RECONFIGURATIONS: u64 = 10_000;
@@ -29,6 +30,8 @@ pub enum Change {
     Resume(Option<Digest>),
     /// Ends the pause with the old version.
     Abort,
+    /// Replaces all schedules.
+    Schedules(Schedules),
 }
 
 /// Why a configuration cannot follow another.
@@ -46,8 +49,8 @@ pub enum SuccessionError {
     #[error("it changes nothing")]
     Unchanged,
     #[error(
-        "it changes more than one of the members, the app version and the HTTP settings; make \
-         one change at a time"
+        "it changes more than one of the members, the app version, the HTTP settings and the \
+         schedules; make one change at a time"
     )]
     Mixed,
     #[error("the service is paused for an app switch; wait until that has ended")]
@@ -101,6 +104,7 @@ impl Configuration {
                 next.app = self.switch.iter().map(|it| it.version.as_str()).collect();
             }
             Change::Abort => {}
+            Change::Schedules(schedules) => next.schedules = schedules,
         }
         // The parser knows the grammar of labels, addresses and settings.
         let next = Self::parse(&next.to_text())?;
@@ -165,6 +169,7 @@ impl Configuration {
             }
             _ if next.seats != self.seats => Change::Addresses(next.seats.clone()),
             _ if next.http != self.http => Change::Http(next.http.clone()),
+            _ if next.schedules != self.schedules => Change::Schedules(next.schedules.clone()),
             Some(switch) => Change::Pause(switch.clone()),
             None if next.app != self.app => Change::Resume(next.snapshot),
             None if self.switch.is_some() => Change::Abort,
@@ -197,6 +202,7 @@ impl Configuration {
                 ensure(settings.behavior >= self.http.behavior, Error::Behavior)?;
                 ensure(settings.clone().normalized() != self.http, Error::Unchanged)
             }
+            (Change::Schedules(all), None) => ensure(*all != self.schedules, Error::Unchanged),
             (Change::Pause(switch), None) => ensure(switch.version != self.app, Error::Unchanged),
         }
     }

@@ -23,6 +23,7 @@ mod reads;
 mod recovery;
 mod request_digests;
 mod saved_files;
+mod schedules;
 mod service;
 mod succession;
 mod vector;
