@@ -41,6 +41,10 @@ pub const HELD_BYTES: usize = 2 * GATEWAY_BYTES;
 pub const REQUEST_LIFETIME: Duration = Duration::from_mins(1);
 /// How long a key is remembered after its end, and a read or a refusal after it was judged.
 pub const KEY_GRACE: Duration = Duration::from_mins(10);
+/// How long a replica waits before it submits a tick again.
+pub const TICK_RETRY: Duration = Duration::from_secs(1);
+/// The most ticks of one schedule that one gap in the agreed time counts as missed.
+pub const MISSED_TICKS: usize = 1440;
 
 /// The most requests in one batch.
 pub const BATCH_REQUESTS: usize = 256;

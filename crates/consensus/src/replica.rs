@@ -6,6 +6,7 @@
 mod advance;
 mod reading;
 mod receive;
+mod scheduling;
 mod tentative;
 
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ use crate::repair::Repair;
 use crate::requests::Requests;
 use crate::state::State;
 use crate::succession::Succession;
+use crate::ticks::Ticks;
 use crate::timeouts::Timeouts;
 use crate::views::Views;
 use crate::{
@@ -46,6 +48,7 @@ pub struct Replica {
     tentative: Option<BatchId>,
     reads: Reads,
     lull: Lull,
+    ticks: Ticks,
 
     // Leaving a primary.
     views: Views,
@@ -86,6 +89,7 @@ impl Replica {
             tentative: None,
             reads: Reads::default(),
             lull: Lull::new(recovered.ledger.sequence, now.monotonic),
+            ticks: Ticks::default(),
             views: Views::default(),
             timeouts: Timeouts::default(),
             pace: Pace::default(),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use byzantine_proof::BatchLeaf;
+use byzantine_proof::{BatchLeaf, TICK_MEMORY_MS};
 
 use crate::limits::KEY_GRACE;
 use crate::sender::{Sender, key_hash};
@@ -87,6 +87,12 @@ impl State {
     /// So it runs once, and a 408 is true.
     fn judge(&self, cx: &Context, request: &KnownRequest, found: Found) -> Option<Judgement> {
         let (time, ordinal) = (self.time, self.calls + 1);
+        // Rule 78: a tick is a call or nothing, so no attempt can take its key or bar it.
+        if let Some(tick) = request.tick() {
+            let schedule = cx.members.schedule_of(request, &tick)?;
+            let runs = schedule.due(time.0) == Some(tick) && found.call.is_none();
+            return runs.then_some(Judgement::Call(ordinal));
+        }
         let horizon = time.after(cx.config.key_retention + KEY_GRACE);
         match (request.end, found.call) {
             (Some(end), _) if end.after(KEY_GRACE) < time || end > horizon => None,
@@ -108,10 +114,11 @@ impl State {
         let called = matches!(how, Judgement::Call(_));
         // A signed read that is forgotten before its end could be replayed in its client's name.
         let repeatable = request.safe && sender == Sender::Anonymous;
-        let until = match request.end {
+        let until = match (request.tick(), request.end) {
+            (Some(tick), _) => UnixMillis(tick.at_ms() + TICK_MEMORY_MS),
             _ if !called || repeatable => self.time.after(KEY_GRACE),
-            Some(end) => end.after(KEY_GRACE),
-            None => self.time.after(cx.config.key_retention + KEY_GRACE),
+            (None, Some(end)) => end.after(KEY_GRACE),
+            (None, None) => self.time.after(cx.config.key_retention + KEY_GRACE),
         };
         self.calls += u64::from(called);
         self.remember(

@@ -22,6 +22,7 @@ impl Replica {
         let tick = self.repair.status_is_due(&self.cx);
         if tick {
             self.tidy();
+            self.submit_ticks(world)?;
         }
         if tick && let Some(own) = self.views.suspicion(&self.cx) {
             self.cx.out.broadcast(own);
@@ -291,6 +292,9 @@ impl Replica {
         let mut judgements = execution.items.iter().map(|it| it.judgement);
         if judgements.any(|it| matches!(it, Judgement::Call(_))) {
             self.lull.end(&self.cx, execution.sequence);
+        }
+        for tick in execution.items.iter().filter_map(|it| it.request.tick()) {
+            self.ticks.ran(&self.cx, &tick);
         }
         if execution.recorded.is_none() {
             self.state.running(execution.sequence);

@@ -1,7 +1,6 @@
 //! Unordered reads: what they need to know of the other machines.
 
 use super::Replica;
-use super::receive::admitted;
 use crate::limits::READ_BYTES;
 use crate::reads::{self, Position};
 use crate::sender::Sender;
@@ -12,7 +11,7 @@ use crate::{
 impl Replica {
     /// Takes a read of the own gateway.
     pub(super) fn on_own_read(&mut self, request: &Request, world: &mut dyn World) {
-        let known = admitted(&request.encode(), world);
+        let known = self.admitted(&request.encode(), world);
         match known.filter(|it| self.is_eligible(it, world)) {
             None => reads::end(&self.cx, request.id(), Err(Fallback::Ineligible)),
             Some(known) if world.serves_read(request) => {
@@ -28,7 +27,9 @@ impl Replica {
         read: &Read,
         world: &mut dyn World,
     ) -> Result {
-        let request = admitted(&read.request, world).ok_or(Rejection::Request)?;
+        let request = self
+            .admitted(&read.request, world)
+            .ok_or(Rejection::Request)?;
         let served = self.is_eligible(&request, world) && world.serves_read(&request.decoded());
         let ticket = ReadTicket {
             gateway: from,

@@ -124,11 +124,20 @@ impl Replica {
         Ok(())
     }
 
+    /// Rule 1: decodes a request, if it has a form that this service orders. Rule 77: what claims to
+    /// be a tick must be one, though it need not be due.
+    pub(super) fn admitted(&self, bytes: &Bytes, world: &dyn World) -> Option<KnownRequest> {
+        let request = KnownRequest::parse(bytes)?;
+        let is_derived = |tick| self.cx.members.schedule_of(&request, &tick).is_some();
+        let has_form = !request.extended || world.takes_extended_requests();
+        (has_form && request.tick().is_none_or(is_derived)).then_some(request)
+    }
+
     /// Rule 3: sends the own gateway's requests to all members.
     fn on_submitted(&mut self, requests: &[Request], world: &mut dyn World) -> Result<(), Stopped> {
         let mut taken = Vec::new();
         for request in requests {
-            let Some(known) = admitted(&request.encode(), world) else {
+            let Some(known) = self.admitted(&request.encode(), world) else {
                 self.cx
                     .tell(Notice::Dropped(request.identity(), Dropped::Lapsed));
                 continue;
@@ -164,7 +173,7 @@ impl Replica {
         let (Source::Gateway(from) | Source::PassedOnBy(from)) = source;
         for Submitted { since, request } in all {
             self.requests.check_share(source)?;
-            let request = admitted(request, world).ok_or(Rejection::Request)?;
+            let request = self.admitted(request, world).ok_or(Rejection::Request)?;
             let found = self.state.find(&self.cx, &request, world)?;
             let new = found.answer(request.identity, self.state.time()).is_none();
             if new && is_here(request.blob, from, world) {
@@ -203,7 +212,7 @@ impl Replica {
         // The bodies of one GIVE are of one batch, so no more is fetched than fits into one.
         let (mut here, mut length) = (BTreeMap::new(), BatchLength::default());
         for body in bodies {
-            let request = admitted(body, world).ok_or(Rejection::Request)?;
+            let request = self.admitted(body, world).ok_or(Rejection::Request)?;
             ensure(length.takes(&request), Rejection::TooMany)?;
             if self.batches.wants(&request.id) && is_here(request.blob, from, world) {
                 here.insert(request.id, request);
@@ -335,9 +344,4 @@ impl Replica {
 /// Whether a long body is here, if there is one. If not, it is fetched from `holder`.
 fn is_here(blob: Option<Blob>, holder: ReplicaId, world: &mut dyn World) -> bool {
     blob.is_none_or(|blob| world.has(&blob, holder))
-}
-
-/// Rule 1: decodes a request, if it has a form that this service orders.
-pub(super) fn admitted(bytes: &Bytes, world: &dyn World) -> Option<KnownRequest> {
-    KnownRequest::parse(bytes).filter(|it| !it.extended || world.takes_extended_requests())
 }

@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use byzantine_proof::{Client, Digest, IdempotencyKey, key_expiry_ms, key_hash};
+use byzantine_proof::{Client, Digest, IdempotencyKey, Schedule, Tick, key_expiry_ms, key_hash};
 
 use crate::limits::{
     CONTEXT_BYTES, EXTENDED_REQUEST_BYTES, EXTENDED_REQUEST_FIELDS, KEY_BYTES, REQUEST_BYTES,
@@ -13,6 +13,9 @@ use crate::{Blob, Body, RequestId, UnixMillis, at_most};
 /// The name of the entry that holds a request's context. No header field has a space in its name.
 const CONTEXT: &str = "byzantine context";
 
+/// The name of the only entry of a tick, which has no value. No client can send it either.
+const TICK: &str = "byzantine tick";
+
 /// One HTTP request in canonical form.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Request {
@@ -21,7 +24,7 @@ pub struct Request {
     /// The target in origin form: path and query.
     pub target: String,
     /// Forwarded header fields: lower-case names, in the order received. The context, if there is
-    /// one, follows them; [`Request::fields`] leaves it out.
+    /// one, follows them; [`Request::fields`] leaves it out, and also the mark of a tick.
     #[borsh(deserialize_with = "at_most::<_, _, { EXTENDED_REQUEST_FIELDS + 1 }>")]
     pub headers: Vec<(String, Vec<u8>)>,
     /// The body, or its name.
@@ -31,6 +34,25 @@ pub struct Request {
 }
 
 impl Request {
+    /// Rule 77: the request that a tick of a schedule is.
+    pub fn of_tick(schedule: &Schedule, tick: &Tick) -> Self {
+        Self {
+            method: schedule.method().to_owned(),
+            target: schedule.path().to_owned(),
+            headers: vec![(TICK.to_owned(), Vec::new())],
+            body: Body::Inline(Bytes::new()),
+            key: tick.to_string(),
+        }
+    }
+
+    /// The tick that it claims to be. The claim is true if it was judged to be a call.
+    pub fn tick(&self) -> Option<Tick> {
+        match &self.headers[..] {
+            [(name, value)] if name == TICK && value.is_empty() => Tick::parse(&self.key),
+            _ => None,
+        }
+    }
+
     /// The canonical bytes.
     pub fn encode(&self) -> Bytes {
         super::encode(self)
@@ -70,6 +92,13 @@ impl Request {
 
     /// The header fields.
     pub fn fields(&self) -> &[(String, Vec<u8>)] {
+        match self.tick() {
+            Some(_) => &[],
+            None => self.without_context(),
+        }
+    }
+
+    fn without_context(&self) -> &[(String, Vec<u8>)] {
         &self.headers[..self.headers.len() - usize::from(self.context().is_some())]
     }
 
@@ -93,7 +122,7 @@ impl Request {
         let parts = (
             &self.method,
             &self.target,
-            self.fields(),
+            self.without_context(),
             &self.body,
             &self.key,
         );
@@ -105,8 +134,12 @@ impl Request {
         request_id(&self.encode())
     }
 
-    /// What the key is remembered under. All anonymous clients share one name space.
+    /// What the key is remembered under. All anonymous clients share one name space, and ticks
+    /// have their own.
     pub fn key_hash(&self) -> Option<Digest> {
+        if let Some(tick) = self.tick() {
+            return Some(tick.key_hash());
+        }
         let key = IdempotencyKey::new(&self.key).ok()?;
         Some(key_hash(&Client::Anonymous, &key))
     }
@@ -148,11 +181,16 @@ impl KnownRequest {
             identity: request.context().map_or(id, |_| request.identity()),
             extended: bytes.len() > REQUEST_BYTES || request.is_extended(),
             key_hash: request.key_hash()?,
-            end: key_end(&request.key),
+            end: key_end(&request.key).filter(|_| request.tick().is_none()),
             safe: matches!(request.method.as_str(), "GET" | "HEAD"),
             blob: request.body.blob(),
             bytes: bytes.clone(),
         })
+    }
+
+    /// The tick that it claims to be. Most requests have an end, and need not be decoded for this.
+    pub(crate) fn tick(&self) -> Option<Tick> {
+        self.end.is_none().then(|| self.decoded().tick())?
     }
 
     pub(crate) fn decoded(&self) -> Request {

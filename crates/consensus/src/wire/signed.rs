@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::{
-    Chain, Checkpoint, Configuration, Cosignature, Origin, SecretKey, Signature, read_statement,
+    BatchLeaf, Chain, Checkpoint, Configuration, Cosignature, Origin, Schedule, Schedules,
+    SecretKey, Signature, Tick, read_statement,
 };
 
-use crate::{BatchId, Digest, Ending, Membership, Rejection, ReplicaId, Result, Sequence, ensure};
+use crate::{
+    BatchId, Digest, Ending, KnownRequest, Membership, Rejection, ReplicaId, Request, Result,
+    Sequence, UnixMillis, ensure,
+};
 
 /// The keys of the membership, and this replica's own. Real ones outside; a table in simulations.
 pub trait Authority: Send + Sync {
@@ -66,6 +70,7 @@ pub struct Members {
     pub(crate) paused: bool,
     /// Whether the configuration verifies client signatures.
     pub(crate) client_signatures: bool,
+    pub(crate) schedules: Schedules,
     /// The digests of the batches that the configuration's recovery carries.
     carried: Vec<Digest>,
     origin: Origin,
@@ -88,6 +93,7 @@ impl Members {
             cosigners: quorum.max(membership.reply_quorum()),
             paused: false,
             client_signatures: false,
+            schedules: Schedules::default(),
             carried: Vec::new(),
             origin: membership.origin().clone(),
             configuration: Digest::of(membership.origin().as_str().as_bytes()),
@@ -122,10 +128,13 @@ impl Members {
         authority: Arc<dyn Authority>,
     ) -> Self {
         let mut earlier = std::mem::take(&mut self.earlier);
+        // Only certificates are checked by earlier members.
+        self.schedules = Schedules::default();
         earlier.push(Arc::new((self, ending)));
         Self {
             paused: next.switch().is_some(),
             client_signatures: next.http().client_signatures,
+            schedules: next.schedules().clone(),
             carried: next
                 .recovery()
                 .map_or_else(Vec::new, |it| it.carried.clone()),
@@ -140,6 +149,20 @@ impl Members {
         self.earlier
             .last()
             .map_or(Sequence(0), |it| it.1.sequence())
+    }
+
+    /// The agreed time of that sequence.
+    pub(crate) fn start_time(&self) -> UnixMillis {
+        let leaf = self.earlier.last().map(|it| &it.1.checkpoint.batch_leaf);
+        let leaf = leaf.and_then(|it| BatchLeaf::parse(it).ok());
+        UnixMillis(leaf.map_or(0, |it| it.time_ms))
+    }
+
+    /// Rule 77: the schedule from which exactly this request follows, for the tick that it claims to be.
+    pub(crate) fn schedule_of(&self, request: &KnownRequest, tick: &Tick) -> Option<&Schedule> {
+        let schedule = self.schedules.get(tick.name())?;
+        let derived = Request::of_tick(schedule, &schedule.tick(tick.at_ms())?);
+        (derived.id() == request.id).then_some(schedule)
     }
 
     /// The batches with which the configuration begins, if a recovery carries any.

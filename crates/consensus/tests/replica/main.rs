@@ -22,6 +22,7 @@ mod requests;
 mod resolving;
 mod restarts;
 mod scenarios;
+mod schedules;
 mod signatures;
 mod slow;
 mod switching;

@@ -60,7 +60,7 @@ pub struct Group {
     pub now: Duration,
     /// What the wall clocks would have shown when `now` was zero.
     pub origin: UnixMillis,
-    config: Config,
+    pub config: Config,
     history: History,
     referee: Referee,
     requests: usize,
