@@ -4,19 +4,22 @@ use std::time::Duration;
 
 use byzantine_consensus::limits::KEY_GRACE;
 use byzantine_consensus::{Sequence, UnixMillis};
-use byzantine_proof::{Chain, Membership};
+use byzantine_proof::{Chain, Membership, TICK_MEMORY_MS};
 
 /// Rule 62: the last agreed time at which a leaf up to `sequence`, which ran at `time`, can be
 /// remembered. It never falls as the sequence grows.
 ///
-/// A key may expire one grace period beyond the retention, and is remembered for another one.
+/// A key may expire one grace period beyond the retention, and is remembered for another one. A tick
+/// has run after its time, and is remembered for a fixed span from that.
 pub fn key_expiry(chain: &Chain, sequence: Sequence, time: UnixMillis) -> UnixMillis {
     let ends = chain.steps().iter().map(|it| it.proof().leaf());
     let ends = ends.take_while(|it| it.sequence < sequence.0);
     let times = ends.map(|it| UnixMillis(it.time_ms)).chain([time]);
     let expiries = times.zip(chain.configurations()).map(|(last, ordering)| {
         let retention = Duration::from_millis(ordering.http().key_retention_ms);
-        last.after(retention).after(2 * KEY_GRACE)
+        let ticks = TICK_MEMORY_MS * u64::from(!ordering.schedules().is_empty());
+        let keys = last.after(retention).after(2 * KEY_GRACE);
+        keys.max(last.after(Duration::from_millis(ticks)))
     });
     expiries.max().unwrap_or(time)
 }
