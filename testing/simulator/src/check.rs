@@ -16,6 +16,7 @@ mod order;
 mod reads;
 mod recovery;
 mod restart_points;
+pub mod ticks;
 mod verdicts;
 mod voids;
 mod votes;

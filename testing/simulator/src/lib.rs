@@ -31,6 +31,7 @@ pub mod random;
 pub mod restart_points;
 pub mod roster;
 pub mod say;
+pub mod schedules;
 pub mod seeds;
 pub mod selection;
 pub mod signers;

@@ -35,6 +35,10 @@ const LONG_PER_MILLE: u32 = 8;
 const CHANGING_PER_MILLE: u32 = 200;
 const ATTACKED_PER_MILLE: u32 = 500;
 
+/// How many runs in a thousand have schedules, and how many of those with liars attack them.
+const TICKS_PER_MILLE: u32 = 100;
+const FALSE_TICKS_PER_MILLE: u32 = 500;
+
 /// What a run is asked to be.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
@@ -56,6 +60,8 @@ pub struct Options {
     pub changes: usize,
     /// Whether replicas that take snapshots also prune their entries.
     pub bounded: bool,
+    /// Whether the service gets schedules, by one more change.
+    pub ticks: bool,
 }
 
 impl Options {
@@ -74,6 +80,7 @@ impl Options {
             shun: false,
             changes: if changing { Self::changes(seed) } else { 0 },
             bounded: Random::new(seed, "bounded").chance(BOUNDED_PER_MILLE),
+            ticks: Random::new(seed, "ticks").chance(TICKS_PER_MILLE),
         }
     }
 
@@ -112,6 +119,9 @@ impl Options {
         }
         if self.bounded {
             add("--bounded".to_owned());
+        }
+        if self.ticks {
+            add("--ticks".to_owned());
         }
         text
     }
@@ -191,6 +201,8 @@ pub struct Plan {
     pub snapshots: Option<SnapshotPlan>,
     /// Whether ledgers have horizons.
     pub is_bounded: bool,
+    /// Whether the first change sets schedules, and later ones may edit them.
+    pub has_ticks: bool,
     pub key_retention: Duration,
 }
 
@@ -212,9 +224,10 @@ impl Plan {
         let liars = liars(faults, tolerated, options.members, &mut random);
         let attack = attack(options, faults, &mut random);
         let needs_changes = attack.is_some_and(|it| AttackKind::ON_CHANGES.contains(&it));
+        let has_ticks = options.ticks || attack == Some(AttackKind::FalseTicks);
         let low = 2 * tolerated + 1;
         let reply_quorum = random.between(low as u64, (options.members - tolerated) as u64);
-        let chaos = random.between(500, 6000);
+        let chaos = random.between(500, 6000) + 2000 * u64::from(has_ticks);
         let slow = faults.has(Fault::SlowApp);
         let latency = random.pick(&[1, 3, 10, 40, 40, 250]) * MILLISECOND;
         let request_timeout = random.pick(&[300, 500, 1000, 2000]) * MILLISECOND;
@@ -225,7 +238,7 @@ impl Plan {
             faults,
             liars,
             attack,
-            changes: options.changes.max(usize::from(needs_changes)),
+            changes: options.changes.max(usize::from(needs_changes)) + usize::from(has_ticks),
             chaos: options.chaos.unwrap_or(chaos) * MILLISECOND,
             latency: (random.between(50, 500), latency),
             sync: random.pick(&[50, 500, 5000]),
@@ -245,6 +258,7 @@ impl Plan {
             encodes: random.chance(30),
             snapshots: None,
             is_bounded: false,
+            has_ticks,
             key_retention: KEY_RETENTION,
         };
         if faults.has(Fault::Snapshots) {
@@ -434,6 +448,9 @@ fn attack(options: &Options, faults: Faults, random: &mut Random) -> Option<Atta
     let mut on_changes = Random::new(options.seed, "attack on changes");
     if options.changes > 0 && on_changes.chance(ATTACKED_PER_MILLE) {
         drawn = on_changes.pick(AttackKind::ON_CHANGES);
+    }
+    if options.ticks && Random::new(options.seed, "tick attack").chance(FALSE_TICKS_PER_MILLE) {
+        drawn = AttackKind::FalseTicks;
     }
     match options.attack {
         Some(chosen) => Some(chosen),

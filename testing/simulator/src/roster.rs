@@ -8,6 +8,7 @@ use byzantine_proof::{Change, Configuration, Handover, HttpSettings, Membership,
 
 use crate::member::member;
 use crate::random::Random;
+use crate::schedules::other_schedules;
 use crate::world::replica_id;
 
 /// A machine that is not a member has this number plus its slot, as a guest.
@@ -40,6 +41,7 @@ pub enum Edit {
     /// Other settings, with this retention.
     Http(Duration),
     Pause(Handover),
+    Schedules,
 }
 
 /// The first slot and the first key that nothing has used yet.
@@ -95,6 +97,10 @@ impl Roster {
             }
             Edit::Pause(handover) => {
                 return self.changed(Change::Pause(switch(unused.key(), handover, random)));
+            }
+            Edit::Schedules => {
+                let others = other_schedules(self.configuration.schedules(), random);
+                return self.changed(Change::Schedules(others));
             }
             Edit::Replace(number) => {
                 (next.slots[number], next.keys[number]) = (unused.slot(), unused.key());

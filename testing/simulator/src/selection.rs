@@ -43,6 +43,9 @@ pub struct Selection {
     /// Replicas that take snapshots also prune their entries, and adopt anchors
     #[arg(long)]
     pub bounded: bool,
+    /// The service has schedules
+    #[arg(long)]
+    pub ticks: bool,
 }
 
 impl Selection {
@@ -63,6 +66,7 @@ impl Selection {
             shun: self.shun,
             changes: usize::from(self.changes),
             bounded: self.bounded,
+            ticks: self.ticks,
         }
     }
 }
@@ -98,6 +102,7 @@ mod tests {
         options.shun = true;
         options.changes = 2;
         options.bounded = true;
+        options.ticks = true;
         let read = Selection::parse_line(&options.arguments()).unwrap();
         assert_eq!(read.options(), options);
     }

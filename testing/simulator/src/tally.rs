@@ -9,7 +9,7 @@ use strum::VariantArray;
 use crate::executor::{DISCARDED, USED};
 use crate::fault::{Fault, Faults};
 use crate::plan::Options;
-use crate::world::{AROUND_HORIZONS, BOUNDED, CHANGES, CUTS, Report};
+use crate::world::{AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, CUTS, Report, TICKS};
 
 /// Every kind of message.
 pub const MESSAGES: [&str; 16] = [
@@ -130,7 +130,7 @@ impl Tally {
         let rare = |name: &str, of: u64| runs(name) * 100 < of * LEAST_PER_CENT;
         let changes = CHANGES.into_iter().chain(CUTS).chain(AROUND_CHANGES);
         let all = all
-            .chain(["reconfigured", BOUNDED])
+            .chain(["reconfigured", BOUNDED, TICKS])
             .filter(|it| rare(it, self.runs));
         let held = [USED, DISCARDED].into_iter();
         let forgeries = ["forgery ordered"].into_iter();
@@ -158,6 +158,7 @@ impl Tally {
                     .into_iter()
                     .filter(|it| rare(it, runs(BOUNDED))),
             )
+            .chain(AROUND_TICKS.into_iter().filter(|it| rare(it, runs(TICKS))))
             .map(|name| (name.to_owned(), runs(name)))
             .collect()
     }

@@ -14,6 +14,7 @@ mod lie;
 mod links;
 mod reading;
 mod recovering;
+mod scheduling;
 mod switching;
 mod transferring;
 mod transition;
@@ -50,6 +51,7 @@ use administer::Administration;
 use aging::Aging;
 use happening::{Happening, Queue};
 use links::{Link, SILENCE};
+use scheduling::Scheduling;
 use switching::{Attempt, Switches};
 use transition::Stage;
 use voting::Voting;
@@ -57,6 +59,7 @@ use voting::Voting;
 pub use administer::CHANGES;
 pub use aging::{AROUND_HORIZONS, BOUNDED};
 pub use recovering::COPIED;
+pub use scheduling::{AROUND_TICKS, TICKS};
 pub use transition::CUTS;
 
 /// The most events of one run: far more than any that ends.
@@ -189,6 +192,7 @@ struct World {
     switches: Switches,
     voting: Option<Voting>,
     aging: Aging,
+    scheduling: Scheduling,
 }
 
 impl World {
@@ -236,6 +240,7 @@ impl World {
             switches: Switches::default(),
             voting: Voting::of(&plan),
             aging: Aging::new(&plan),
+            scheduling: Scheduling::new(&plan),
             witnesses: BTreeMap::new(),
             misjudged: None,
             places: Vec::new(),
@@ -316,7 +321,7 @@ impl World {
         }
         self.at(self.plan.disturbance / 4, Happening::Disturb);
         self.at(self.plan.chaos, Happening::Heal);
-        if self.plan.snapshots.is_some() || self.voting.is_some() {
+        if self.plan.snapshots.is_some() || self.voting.is_some() || self.plan.has_ticks {
             self.at(0, Happening::Tick);
         }
         Ok(())

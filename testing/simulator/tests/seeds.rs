@@ -8,7 +8,7 @@ use byzantine_simulator::AttackKind;
 use byzantine_simulator::fault::Faults;
 use byzantine_simulator::plan::Options;
 use byzantine_simulator::seeds::read;
-use byzantine_simulator::world::run;
+use byzantine_simulator::world::{AROUND_TICKS, run};
 
 #[test]
 fn recorded_seeds_keep_every_promise() {
@@ -138,6 +138,24 @@ fn replicas_prune_entries_and_adopt_anchors() {
         let options = Options {
             forced: Faults::parse("context,snapshots").unwrap(),
             bounded: true,
+            ..Options::swarm(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        unseen.retain(|event| !report.counts.contains_key(event));
+        if unseen.is_empty() {
+            return;
+        }
+    }
+    panic!("no run had: {unseen:?}");
+}
+
+#[test]
+fn each_due_tick_runs_once_under_attack() {
+    let mut unseen = AROUND_TICKS.to_vec();
+    for seed in 0..30 {
+        let options = Options {
+            attack: AttackKind::parse("false-ticks"),
             ..Options::swarm(seed, 4)
         };
         let report = run(&options, false);

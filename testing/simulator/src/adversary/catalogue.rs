@@ -1,6 +1,7 @@
 //! All attacks by name.
 
 use super::false_entries::false_entries;
+use super::false_ticks::false_ticks;
 use super::forge_client::forge_client;
 use super::forged_views::forged_views;
 use super::hoard_certificates::hoard_certificates;
@@ -114,6 +115,7 @@ catalogue! {
     PrepareAtOne "prepare-at-one" prepare_at_one();
     StaleReads "stale-reads" stale_reads();
     EmptyBatches "empty-batches" proposals::empty_batches();
+    FalseTicks "false-ticks" false_ticks();
     CertifyAtOne "certify-at-one" successors::certify_at_one();
     ForceSuccessor "force-successor" successors::force_successor();
     GiveOnlyProof "give-only-proof" successors::give_only_proof();

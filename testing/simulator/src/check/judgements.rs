@@ -10,9 +10,10 @@ use byzantine_consensus::limits::{BATCH_BLOB_BYTES, BATCH_BYTES, KEY_GRACE};
 use byzantine_consensus::{
     Digest, KnownRequest, Request, RequestId, Settled, SettledAnswer, UnixMillis,
 };
-use byzantine_proof::{Chain, LeafKind};
+use byzantine_proof::{Chain, LeafKind, Schedules};
 
 use super::Violation;
+use super::ticks::Ticks;
 use crate::client::Call;
 use crate::executor::LATE;
 use crate::signers::looks_signed;
@@ -22,18 +23,18 @@ pub fn judged_rightly(
     log: &[Rc<Settled>],
     chain: &Chain,
     calls: &[Call],
-) -> Result<Signed, Violation> {
+) -> Result<(Signed, Ticks), Violation> {
     let signed = calls.iter().filter(|call| looks_signed(&call.request));
     let mut table = Table {
         signed_keys: signed.map(|call| (call.id, call.key)).collect(),
         ..Table::default()
     };
     for settled in log {
-        let http = chain.at(settled.sequence.0).http();
-        table.retention = Duration::from_millis(http.key_retention_ms);
-        table.follow(settled)?;
+        let configuration = chain.at(settled.sequence.0);
+        table.retention = Duration::from_millis(configuration.http().key_retention_ms);
+        table.follow(settled, configuration.schedules())?;
     }
-    Ok(table.signed)
+    Ok((table.signed, table.ticks))
 }
 
 /// How many requests with a signature were ordered.
@@ -57,10 +58,11 @@ struct Table {
     /// The key hash of each request that a client signed.
     signed_keys: BTreeMap<RequestId, Digest>,
     signed: Signed,
+    ticks: Ticks,
 }
 
 impl Table {
-    fn follow(&mut self, settled: &Settled) -> Result<(), Violation> {
+    fn follow(&mut self, settled: &Settled, schedules: &Schedules) -> Result<(), Violation> {
         let (sequence, mut answers) = (settled.sequence, settled.answers.iter().peekable());
         let requests: Vec<_> = settled
             .requests
@@ -75,7 +77,13 @@ impl Table {
             let found = answers
                 .next_if(|it| it.request_id == request.identity)
                 .map(judged);
-            let due = self.judge(&request, settled.time).filter(|_| !forged);
+            let due = match Request::decode(&request.bytes).filter(Ticks::is_marked) {
+                Some(tick) => {
+                    let until = self.ticks.judge(&tick, schedules, settled.time);
+                    until.map(|until| (LeafKind::App, until))
+                }
+                None => self.judge(&request, settled.time).filter(|_| !forged),
+            };
             found.map_or(Ok(()), |found| self.remember(&request, found))?;
             Violation::unless(found == due, "judgement", || {
                 format!(

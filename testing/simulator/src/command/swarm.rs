@@ -14,7 +14,7 @@ use crate::plan::Options;
 use crate::say::say;
 use crate::selection::allowed;
 use crate::tally::{AROUND_SNAPSHOTS, Tally};
-use crate::world::{AROUND_HORIZONS, BOUNDED, CHANGES, COPIED, CUTS};
+use crate::world::{AROUND_HORIZONS, AROUND_TICKS, BOUNDED, CHANGES, COPIED, CUTS, TICKS};
 
 /// Arguments of `sim swarm`.
 #[derive(Debug, Args)]
@@ -59,6 +59,9 @@ pub(super) struct Swarm {
     /// Prune entries in every run with snapshots, and not only in some
     #[arg(long)]
     bounded: bool,
+    /// Give the service schedules in every run, and not only in some
+    #[arg(long)]
+    ticks: bool,
     /// Threads
     #[arg(long, default_value_t = 1)]
     jobs: usize,
@@ -111,6 +114,7 @@ impl Swarm {
                 drawn.changes
             },
             bounded: self.bounded || drawn.bounded,
+            ticks: self.ticks || drawn.ticks,
             ..drawn
         }
     }
@@ -161,7 +165,9 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain(["snapshots"])
         .chain(AROUND_SNAPSHOTS)
         .chain([COPIED, "voids", "call voided", BOUNDED])
-        .chain(AROUND_HORIZONS);
+        .chain(AROUND_HORIZONS)
+        .chain([TICKS])
+        .chain(AROUND_TICKS);
     let told = told.filter_map(|name| Some(format!("{name} {}", tally.runs_with.get(name)?)));
     say!("runs with: {}", told.collect::<Vec<_>>().join(", "));
     tell_failures(tally);

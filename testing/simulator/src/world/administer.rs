@@ -62,7 +62,7 @@ struct Campaign {
 }
 
 /// What can be certified, as it is counted.
-pub const CHANGES: [&str; 8] = [
+pub const CHANGES: [&str; 9] = [
     "member replaced",
     "keys rotated",
     "group grown",
@@ -71,15 +71,19 @@ pub const CHANGES: [&str; 8] = [
     "paused",
     "resumed",
     "aborted",
+    SCHEDULES_CHANGED,
 ];
+
+const SCHEDULES_CHANGED: &str = "schedules changed";
 
 impl Administration {
     pub(super) fn new(plan: &Plan, places: usize) -> Self {
         let mut random = Random::new(plan.options.seed, "administrators");
         let postpones = plan.attack == Some(AttackKind::PostponeSuccessor);
+        let next_at = random.below(plan.chaos / if plan.is_bounded { 1 } else { 3 });
         Self {
             left: plan.changes,
-            next_at: random.below(plan.chaos / if plan.is_bounded { 1 } else { 3 }),
+            next_at: if plan.has_ticks { 0 } else { next_at },
             unused: Unused {
                 slot: places,
                 key: plan.options.members,
@@ -211,6 +215,9 @@ impl World {
 
     /// A group that has grown mostly shrinks again, and a broken member is often the one replaced.
     fn draw_edit(&mut self) -> (Edit, &'static str) {
+        if self.plan.has_ticks && (self.stages.len() == 1 || self.admin.random.chance(500)) {
+            return (Edit::Schedules, SCHEDULES_CHANGED);
+        }
         let (slots, whole) = (self.newest().roster.slots.clone(), self.whole());
         let random = &mut self.admin.random;
         let broken = slots.iter().position(|slot| !whole.contains(slot));

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use byzantine_consensus::limits::KEY_GRACE;
 use byzantine_consensus::{Event, Frame, Give, Sequence, Vote};
+use byzantine_proof::TICK_MEMORY_MS;
 
 use super::World;
 use crate::check::{Violation, expires_in_time, judges_with_all_keys};
@@ -117,6 +118,10 @@ impl World {
         let leaves = log.sequences().iter().flat_map(|it| &it.answers);
         let mut ends: Vec<_> = leaves.map(|it| it.until).filter(|it| *it > clock).collect();
         drop(log);
+        // Half of the jumps leave ticks remembered after everything else is forgotten.
+        let outlasts_ticks = self.plan.has_ticks && self.aging.random.chance(500);
+        let retention =
+            retention.max(Duration::from_millis(TICK_MEMORY_MS) * u32::from(outlasts_ticks));
         let all = clock.after(retention + 2 * KEY_GRACE + Duration::from_secs(10));
         ends.push(all);
         let random = &mut self.aging.random;

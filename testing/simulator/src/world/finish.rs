@@ -3,7 +3,7 @@
 use byzantine_consensus::{Abstention, Replica, Standing};
 
 use super::disturb::DAY;
-use super::{HEALED_LIMIT, Happening, Report, World};
+use super::{HEALED_LIMIT, Happening, Report, TICKS, World};
 use crate::check::{
     LoggedPoints, Violation, judged_rightly, linearizable, place_reads, rebuild, stands_at, witness,
 };
@@ -182,6 +182,7 @@ impl World {
     /// Everything was answered: views must come to an end, and the whole history be sound.
     pub(super) fn finish(&mut self) -> Result<(), Violation> {
         let answered_at = self.now;
+        self.due_ticks_run()?;
         self.grow_quiet()?;
         self.vote_again_in_the_end()?;
         self.states_follow_from_ledgers()?;
@@ -209,7 +210,14 @@ impl World {
         self.checks.only_the_log_has_proofs(&log)?;
         log.iter()
             .try_for_each(|it| self.checks.outvotes_nobody(it))?;
-        let signed = judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
+        let (signed, ticks) = judged_rightly(&log, &self.newest().chain, &self.clients.calls)?;
+        for event in ticks
+            .fates
+            .into_iter()
+            .chain(self.plan.has_ticks.then_some(TICKS))
+        {
+            self.trace.count(event);
+        }
         if signed.genuine > 0 {
             self.trace.count(Fault::Signatures.name());
         }

@@ -23,6 +23,7 @@ impl World {
     pub(super) fn tick(&mut self) -> Result<(), Violation> {
         self.at(TICK, Happening::Tick);
         self.vote_on_voids()?;
+        self.approach_ticks();
         if self.plan.snapshots.is_none() {
             return Ok(());
         }
