@@ -2,8 +2,8 @@
 
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::{
-    BatchLeaf, Chain, Change, Checkpoint, Cosignature, HttpSettings, Member, Membership,
-    Reconfiguration, ReplicaId, SecretKey, ServiceName,
+    BatchLeaf, Chain, Change, Checkpoint, Cosignature, Cron, HttpSettings, Member, Membership,
+    Reconfiguration, ReplicaId, Schedule, Schedules, SecretKey, ServiceName,
 };
 use byzantine_recovery::{choose_anchor, key_expiry};
 use fastrand::Rng;
@@ -40,10 +40,12 @@ fn http(number: u64, retention: u64) -> HttpSettings {
 }
 
 /// A single provider changes its retention at a sequence. Times are in minutes.
-fn reconfigure(chain: &mut Chain, (sequence, time): (u64, u64), retention: u64) {
-    let next = chain
-        .current()
-        .successor(Change::Http(http(sequence, retention)));
+fn reconfigure(chain: &mut Chain, at: (u64, u64), retention: u64) {
+    order(chain, at, Change::Http(http(at.0, retention)));
+}
+
+fn order(chain: &mut Chain, (sequence, time): (u64, u64), change: Change) {
+    let next = chain.current().successor(change);
     let text = next.expect("the settings differ").to_text();
     let membership = chain.current().membership();
     let leaf = BatchLeaf {
@@ -92,6 +94,27 @@ fn a_retention_counts_from_the_last_sequence_of_its_configuration() {
     for (sequence, time, due, why) in cases {
         assert_eq!(expiry(&chain, sequence, time), due, "{why}");
     }
+}
+
+/// Otherwise a replica that adopts an anchor would not know of a tick, and run it again.
+#[test]
+fn ticks_outlast_a_short_retention_also_after_their_schedule_is_removed() {
+    let mut chain = Chain::new(membership(0), http(0, 60));
+    let job = Cron::parse("0 3 * * *").and_then(|cron| Schedule::new("job", cron, "/job"));
+    let one = job.and_then(|it| Schedules::new(vec![it]));
+    order(
+        &mut chain,
+        (10, 200),
+        Change::Schedules(one.expect("it is valid")),
+    );
+    order(
+        &mut chain,
+        (20, 900),
+        Change::Schedules(Schedules::default()),
+    );
+    let cases = [(10, 200), (11, 200), (21, 900), (22, 2400)];
+    let expiries = cases.map(|(sequence, time)| expiry(&chain, sequence, time));
+    assert_eq!(expiries, [280, 200 + 25 * 60, 900 + 25 * 60, 2480]);
 }
 
 #[test]
