@@ -3,7 +3,7 @@
 mod legacy;
 
 use byzantine_consensus::{ExecutionItem, Judgement, Place, Request, RequestId, UnixMillis};
-use byzantine_proof::{CLIENT_HEADER, Digest};
+use byzantine_proof::{CLIENT_HEADER, Digest, SCHEDULE_HEADER};
 use http::{HeaderName, HeaderValue, header};
 
 use crate::config::Behavior;
@@ -79,6 +79,9 @@ impl Stamp {
             .header("byzantine-ordinal", self.ordinal);
         if let Some(client) = rules.signatures().client(request) {
             builder = builder.header(CLIENT_HEADER, client);
+        }
+        if let Some(tick) = request.tick() {
+            builder = builder.header(SCHEDULE_HEADER, tick.to_string());
         }
         for (name, value) in rules.app_fields(request) {
             let name = HeaderName::from_bytes(name.as_bytes()).ok()?;

@@ -10,12 +10,14 @@ mod hosts;
 mod legacy;
 mod limits;
 mod per_attempt;
+mod schedules;
 mod signatures;
 
 use bytes::Bytes;
 use byzantine_consensus::{Body, Request, UnixMillis};
 use byzantine_proof::{
-    FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, forwarded, is_forwarded,
+    FieldNames, IdempotencyKey, ProofError, RequestBase, RequestParts, Schedules, forwarded,
+    is_forwarded,
 };
 use http::request::Parts;
 use http::{HeaderMap, Method, Version, header};
@@ -49,6 +51,7 @@ pub struct RequestRules {
     /// Present from behavior version 2 on.
     hosts: Option<Hosts>,
     signatures: ClientSignatures,
+    schedules: Schedules,
 }
 
 impl RequestRules {
@@ -61,6 +64,7 @@ impl RequestRules {
             behavior: Behavior::V1,
             hosts: None,
             signatures: ClientSignatures::default(),
+            schedules: Schedules::default(),
         }
     }
 
@@ -141,6 +145,12 @@ impl RequestRules {
     pub fn reserving(self, path: Option<&str>) -> Self {
         let reserved = path.map(plain);
         Self { reserved, ..self }
+    }
+
+    /// Keeps clients away from these jobs.
+    #[must_use]
+    pub(crate) fn scheduling(self, schedules: Schedules) -> Self {
+        Self { schedules, ..self }
     }
 
     /// The largest body in bytes, of requests and of responses.
@@ -230,6 +240,7 @@ impl RequestRules {
                           its sidecar.";
             return Err(Problem::new(ProblemKind::NotOrderable, detail));
         }
+        schedules::check(&self.schedules, request, path)?;
         let headers: Vec<(&str, &[u8])> = self
             .app_fields(request)
             .flat_map(|(name, value)| self.lines(name, value).map(|line| (name.as_str(), line)))

@@ -45,6 +45,7 @@ impl HttpRules {
         let limit = usize::try_from(http.max_body_bytes).unwrap_or(usize::MAX);
         let mut rules = RequestRules::new(dropped, limit)
             .reserving(config.app.state.snapshot_path.as_deref())
+            .scheduling(configuration.schedules().clone())
             .signing(origins.switched(http.client_signatures));
         let mut host = format!("{}.{}", service.name(), service.namespace());
         if http.behavior >= 2 {
@@ -80,8 +81,9 @@ impl RulesHistory {
         let rules_of = |configuration| HttpRules::for_origins(config, configuration, &origins);
         let mut all = vec![(Sequence(0), Arc::new(rules_of(chain.at(0))?))];
         for (before, step) in chain.configurations().zip(chain.steps()) {
-            if before.http() != step.configuration().http() {
-                let rules = rules_of(step.configuration())?;
+            let next = step.configuration();
+            if before.http() != next.http() || before.schedules() != next.schedules() {
+                let rules = rules_of(next)?;
                 all.push((Sequence(step.sequence()), Arc::new(rules)));
             }
         }
